@@ -1,12 +1,14 @@
 """Keep /etc/hosts, the firewall, csync2 and chrony in step with the cluster's members.
 
 pcs distributes corosync.conf, the list of members, after every change. slipway-members.path watches
-that file. It also watches the join tokens, on which the firewall of a /32 or /128 link depends.
+that file. It also watches the records on which the firewall depends: the join tokens, for a /32 or
+/128 link, and the members' addresses on the networks for migration and replication.
 """
 
 from __future__ import annotations
 
 import time
+from collections.abc import Collection
 from pathlib import Path
 
 from agent.cluster.clock import peers
@@ -16,13 +18,14 @@ from agent.cluster.network.links import read_local_addresses, read_local_routes
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.corosync_conf import CorosyncConf
+from agent.cluster.store.registry import TRANSFER_ADDRESSES
 from agent.cluster.trust.records import TrustRecords
 from agent.core.errors import CommandFailed, TransientError
 from agent.node.systemd import Systemd
 
 UNIT = "slipway-members.path"
 LOOKS = 20
-# note-records replaces this file when the join tokens in the CIB change.
+# note-records replaces this file when those records change.
 TOKENS = Path("/run/slipway/records/tokens")
 
 
@@ -62,10 +65,23 @@ def _apply(conf: CorosyncConf, systemd: Systemd) -> None:
     networks = firewall.find_join_networks(
         ours, addresses, everyone, read_local_routes(), _has_valid_token
     )
-    if firewall.write_rules(networks, links=firewall.build_links(members, own)):
+    links = firewall.build_links(members, own)
+    if firewall.write_rules(networks, links=links, dedicated=read_transfer_addresses(members)):
         systemd.restart(firewall.UNIT)
-    if peers.write_sources(links[0] for name, links in members.items() if name != own):
+    if peers.write_sources(each[0] for name, each in members.items() if name != own):
         systemd.restart(peers.UNIT)
+
+
+def read_transfer_addresses(members: Collection[str]) -> list[str]:
+    """Return the members' addresses for migration and replication; none until Pacemaker runs."""
+    noted = TOKENS.read_text() if TOKENS.exists() else ""
+    if f"slipway-{TRANSFER_ADDRESSES.prefix}" not in noted:
+        return []
+    try:
+        published = TRANSFER_ADDRESSES.read_all(Cib().texts())
+    except CommandFailed:
+        return []
+    return sorted({address for name in members for address in published.get(name, ())})
 
 
 def _has_valid_token() -> bool:

@@ -30,6 +30,7 @@ NODE_RECORDS: tuple[RecordFamily[Any], ...] = (
     registry.COPY_REQUESTS,
     registry.DEFINITION_READERS,
     registry.REPLICATION_KEYS,
+    registry.TRANSFER_ADDRESSES,
     registry.MAINTENANCE,
     registry.SHUTDOWNS,
     registry.REQUESTED_ADDRESSES,

@@ -257,6 +257,18 @@ def _add_handover(actions: Subcommands) -> None:
     parser.add_argument("node", metavar="NODE", help="the destination node")
     set_handler(parser, send_uefi_and_tpm_state)
 
+    parser = add_command(
+        actions,
+        "prepare-migration",
+        INTERNAL,
+        "Prepare the live migration of an HA-managed VM, and print the options of `virsh migrate` "
+        "with those for encryption, network and bandwidth. The resource agent runs this.",
+        "slipway guest prepare-migration node2 --options=--p2p",
+    )
+    parser.add_argument("node", metavar="NODE", help="the destination node")
+    parser.add_argument("--options", default="", help="the resource's options for `virsh migrate`")
+    set_handler(parser, print_migration_options)
+
 
 def show_guests(options: argparse.Namespace) -> int:
     """Print the guests of a node or of the cluster."""
@@ -360,6 +372,13 @@ def send_uefi_and_tpm_state(options: argparse.Namespace) -> int:
     """Copy a stopped VM's firmware state to another member."""
     request = operations.SendFirmwareRequest(name=options.name, node=options.node)
     call_operation(options, operations.send_vm_firmware, request)
+    return 0
+
+
+def print_migration_options(options: argparse.Namespace) -> int:
+    """Prepare a migration for the resource agent, and print its options."""
+    request = operations.MigrationOptionsRequest(node=options.node, options=options.options.split())
+    print(*call_operation(options, operations.prepare_ha_migration, request))
     return 0
 
 

@@ -14,6 +14,7 @@ from agent.guests.definitions.model import GuestKind
 from agent.guests.definitions.running import save_stopped_vm_state
 from agent.guests.definitions.start_guard import authorize_start, transfer_claim
 from agent.guests.ha import handover
+from agent.guests.migration.channel import TUNNELLED, adapt_options, prepare_channel
 from agent.guests.migration.firmware import send_firmware
 from agent.guests.model import Guest, GuestName, GuestOwner
 from agent.node.guest_lock import lock_guest
@@ -77,6 +78,13 @@ class SendFirmwareRequest(Request):
 
     name: str
     node: str
+
+
+class MigrationOptionsRequest(Request):
+    """Holds the target of a live migration, and the options of `virsh migrate`."""
+
+    node: str
+    options: tuple[str, ...]
 
 
 def _locate(request: StartRequest) -> str:
@@ -159,6 +167,13 @@ def record_stopped_vm(request: VmXmlRequest) -> None:
 def publish_vm_state(request: PublishRequest) -> None:
     """Send what an HA-managed VM has changed to the other members."""
     handover.save_and_publish_vm_state(request.resource)
+
+
+@operation("guest.prepare-migration", role=Role.ROOT, changes=True)
+def prepare_ha_migration(request: MigrationOptionsRequest) -> tuple[str, ...]:
+    """Prepare both nodes for Pacemaker's migration of a VM, and return the options to use."""
+    channel = prepare_channel(request.node, tunnelled=TUNNELLED in request.options)
+    return adapt_options(request.options, request.node, channel)
 
 
 @operation("guest.send-firmware", role=Role.ROOT, changes=True)

@@ -60,6 +60,7 @@ FORBIDDEN = (
     "cluster refresh",
     "guest give vm web node2",
     "guest sync",
+    "guest prepare-migration node2",
     "guest publish vm-web",
     "guest record-stop",
     "guest send-firmware web node2",

@@ -96,10 +96,16 @@ def build_links(members: Mapping[str, Sequence[str]], own: str) -> tuple[Cluster
 
 
 def render_rules(
-    allowed: Sequence[IPv4Network | IPv6Network], links: Sequence[ClusterLink] = ()
+    allowed: Sequence[IPv4Network | IPv6Network],
+    links: Sequence[ClusterLink] = (),
+    dedicated: Sequence[str] = (),
 ) -> str:
-    """Render the nft rules. Nodes may join from `allowed`; without `links`, all are members."""
-    members = [ip_network(each) for link in links for each in (link.own, *link.others)] or allowed
+    """Render the nft rules. Nodes may join from `allowed`; without `links`, all are members.
+
+    `dedicated` holds the members' addresses on the networks for migration and replication.
+    """
+    addresses = [each for link in links for each in (link.own, *link.others)]
+    members = [ip_network(each) for each in dict.fromkeys((*addresses, *dedicated))] or allowed
     return render(
         "agent/etc/slipway/cluster.nft",
         corosync=ports.COROSYNC,
@@ -128,9 +134,10 @@ def write_rules(
     allowed: Sequence[IPv4Network | IPv6Network],
     path: Path = PATH,
     links: Sequence[ClusterLink] = (),
+    dedicated: Sequence[str] = (),
 ) -> bool:
     """Write the rules, and return whether they changed. Raises OSError."""
-    after = render_rules(allowed, links)
+    after = render_rules(allowed, links, dedicated)
     if path.exists() and path.read_text() == after:
         return False
     write_atomically(path, after)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import StrEnum
+from ipaddress import ip_address
 from typing import TypeVar
 
 from agent.cluster.store.records import Codec, Record, RecordFamily
@@ -59,6 +60,9 @@ NUMBER = Codec[int](int)
 # Only the existence of a flag matters.
 FLAG = Codec[bool](lambda _: True, lambda _: "yes")
 WORDS = Codec[tuple[str, ...]](lambda text: tuple(text.split()), " ".join)
+ADDRESSES = Codec[tuple[str, ...]](
+    lambda text: tuple(str(ip_address(word)) for word in text.split()), " ".join
+)
 # An XML attribute cannot hold line breaks.
 PEM = Codec[str](lambda text: text.replace("|", "\n"), lambda pem: pem.replace("\n", "|"))
 
@@ -122,6 +126,8 @@ REPLICATED_DISKS = _declare_family("disks-", TEXT)
 DIVERGENCES = _declare_family("ahead-", TEXT)
 # ssh-NODE: the node's public keys, while it takes part in a replication job.
 REPLICATION_KEYS = _declare_family("ssh-", TEXT, Watcher.GUESTS)
+# transfers-NODE: the node's addresses on the networks for migration and replication.
+TRANSFER_ADDRESSES = _declare_family("transfers-", ADDRESSES, Watcher.TOKENS, Watcher.GUESTS)
 
 # lvm-lock-GROUP: the node that changes a shared volume group, for the duration of one command.
 VOLUME_GROUP_LOCKS = _declare_family("lvm-lock-", TEXT)

@@ -29,7 +29,7 @@ mountpoint --quiet "$source" || [ "$(stat --format=%i "$source")" = 256 ] ||
 mount --bind --options ro,nosymfollow "$source" "$source" && cd "$source" || exit
 copy() {
     rsync --archive --acls --xattrs --numeric-ids --filter='-x system.*' --filter='-x btrfs.*' \\
-        ${RSYNC_RSH:+"--rsh=$RSYNC_RSH"} "$@"
+        ${RSYNC_RSH:+"--rsh=$RSYNC_RSH"} ${BANDWIDTH:+"--bwlimit=$BANDWIDTH"} "$@"
 }
 if [ "$pass" = first ]; then
     mkdir -p "${marker%/*}" && touch --date='2 seconds ago' "$marker" || exit

@@ -170,7 +170,8 @@ def build_migrate_options(copied: Sequence[str]) -> tuple[str, ...]:
     """Return the options of `virsh migrate --live`, given the disks that must be copied.
 
     Memory is tunnelled through libvirt's encrypted connection. libvirt cannot tunnel disks, so if
-    any are copied, all data uses a separate connection. The other disks are on shared storage.
+    any are copied, all data uses separate connections, for which agent.guests.migration.channel
+    adds TLS. The other disks are on shared storage.
     libvirt does not recognize SMB 2 and later as shared (virFileIsSharedFS lacks the magic number),
     so --unsafe disables that check.
     """

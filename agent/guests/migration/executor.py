@@ -6,6 +6,7 @@ import re
 import threading
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 
 from agent.cluster.network import libvirt
 from agent.core.cancellation import raise_if_cancelled, uninterruptible
@@ -17,6 +18,7 @@ from agent.core.progress import Meter, metering, report_note
 from agent.core.wait import poll_until
 from agent.guests.definitions.disk_dependencies import check_unused_by_guests, resolve_disk_path
 from agent.guests.definitions.model import parse_guest_key
+from agent.guests.migration.channel import Channel, prepare_channel
 from agent.guests.migration.plan import (
     MigratingGuest,
     MigrationPlan,
@@ -31,6 +33,8 @@ from agent.guests.migration.query import (
     read_migration_progress,
     read_migration_target,
 )
+from agent.guests.transfers.model import Route
+from agent.guests.transfers.query import find_route
 from agent.node import hypervisor
 from agent.node.guest_lock import lock_guest
 
@@ -46,17 +50,28 @@ def migrate_guest(name: str, node: str, own: str, *, dry_run: bool = False) -> P
         # Pacemaker would restart the VM if libvirt on the target does not respond yet.
         is_vm = parse_guest_key(what.key)[0] == "vm"
         target = read_migration_target(node) if is_vm else MigrationTarget()
-        move = plan_migration(what, node, here, target)
+        channel = _choose_channel(what, node, own, dry_run)
+        move = plan_migration(what, node, here, replace(target, channel=channel))
         if dry_run:
             return apply_plan((*move.begin, *move.finish, *move.forget), dry_run=True)
         _check_disks(what)
         text = f"Migrating {name} to {node}"
         with metering(Meter(text, lambda: read_migration_progress(name, what.claim.node))):
-            _run_migration(move, what, node)
+            _run_migration(move, what, node, channel.route)
         return Plan()
 
 
-def _run_migration(move: MigrationPlan, what: MigratingGuest, node: str) -> None:
+def _choose_channel(what: MigratingGuest, node: str, own: str, dry_run: bool) -> Channel:
+    """The resource agent repeats this for an HA-managed VM, but a failure there restarts the VM."""
+    if what.claim.node != own:
+        return Channel()
+    if not what.runs:
+        return Channel(find_route("migration", node) if what.uploads else Route())
+    copies = what.resource.local if what.resource else any(not x.shared for x in what.disks)
+    return prepare_channel(node, tunnelled=not copies, dry_run=dry_run)
+
+
+def _run_migration(move: MigrationPlan, what: MigratingGuest, node: str, route: Route) -> None:
     name = parse_guest_key(what.key)[1]
     raise_if_cancelled()
     with ExitStack() as committed:
@@ -70,7 +85,7 @@ def _run_migration(move: MigrationPlan, what: MigratingGuest, node: str) -> None
             committed.enter_context(uninterruptible())
         else:
             try:
-                with _cancelled_after(compute_migration_timeout(what), name):
+                with _cancelled_after(compute_migration_timeout(what, route), name):
                     _begin(move, name, node)
                 committed.enter_context(uninterruptible())
             except KeyboardInterrupt:

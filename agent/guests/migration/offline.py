@@ -1,11 +1,13 @@
 """Copies the local volumes of a stopped VM to another member.
 
-The bytes pass unchanged through libvirt's TLS connection, so a qcow2 image keeps its snapshots.
+The bytes pass unchanged, so a qcow2 image keeps its snapshots. They use libvirt's TLS connection,
+or rsync over SSH for a dedicated network or a bandwidth limit, which libvirt's upload lacks.
 """
 
 from __future__ import annotations
 
 import os
+import shlex
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -15,9 +17,15 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.core.command_plan import Command, command, plan_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition, require_absent, require_output
+from agent.core.process import run
 from agent.dispatch import router
+from agent.dispatch.ssh_sessions import make_session_key
 from agent.guests.definitions.model import make_guest_key
+from agent.guests.migration.channel import acting_as_administrator
+from agent.guests.migration.target.operations import UploadRequest, offer_upload
+from agent.guests.migration.target.uploads import RSYNC_MODULE
 from agent.guests.replication.jobs import has_replicated, replicate_guest
+from agent.guests.transfers.model import Route
 from agent.node import hypervisor
 from agent.node.hypervisor import Volume
 from agent.storages.volumes.meters import meter_reading
@@ -76,16 +84,40 @@ def plan_replication(name: str, node: str) -> Command:
     return plan_call(replicate, "replicate", "run", name)
 
 
-def plan_upload(volume: LocalVolume, node: str) -> tuple[Command, ...]:
-    """Plan to fill a new volume on a member, and to flush it there."""
+def plan_upload(vm: str, volume: LocalVolume, node: str, route: Route) -> tuple[Command, ...]:
+    """Plan to fill a VM's new volume on a member, and to flush it there."""
     place = ("--pool", volume.pool, "--vol", volume.name, "--file", volume.path)
     sparse = ("--sparse",) if volume.is_file else ()
     upload = command("virsh", "--connect", member_uri(node), "vol-upload", *place, *sparse)
+    if route != Route():
+        upload = Command(
+            (*build_rsync_argv(volume, route), f"{route.address or node}:{volume.path}"),
+            call=partial(_send_with_rsync, vm, volume, node, route),
+        )
     flush = replace(
         plan_call(partial(_flush, volume, node)), argv=("ssh", node, "sync", str(volume.path))
     )
     # The first call finds another path, or a member with an older release, before the long copy.
     return flush, meter_reading(upload, f"Copying {volume.name} to {node}", volume.path), flush
+
+
+def build_rsync_argv(volume: LocalVolume, route: Route) -> tuple[str, ...]:
+    """Return the command that sends a volume into an existing one, without the destination."""
+    kind = ("--sparse",) if volume.is_file else ("--copy-devices", "--write-devices")
+    limit = (f"--bwlimit={route.bandwidth_mib}M",) if route.bandwidth_mib else ()
+    # rsync sends holes as zeros, which compression removes.
+    how = ("--inplace", "--whole-file", "--ignore-times", "--compress", "--compress-choice=lz4")
+    return "rsync", *how, "--copy-links", *kind, *limit, str(volume.path)
+
+
+def _send_with_rsync(vm: str, volume: LocalVolume, node: str, route: Route) -> None:
+    with make_session_key() as key, acting_as_administrator():
+        request = UploadRequest(vm=vm, storage=volume.pool, name=volume.name, key=key.public)
+        offer = router.call(offer_upload, request, node)
+        key.trust(offer)
+        ssh = shlex.join((*key.ssh, *(f"-o{x}" for x in route.build_ssh_options(node))))
+        destination = f"{node}::{RSYNC_MODULE}/{offer.path.name}"
+        run((*build_rsync_argv(volume, route), f"--rsh={ssh}", destination))
 
 
 def _flush(volume: LocalVolume, node: str) -> None:

@@ -23,9 +23,11 @@ from agent.guests.definitions.start_guard import transfer_claim
 from agent.guests.ha.model import HaGroup, HaResource
 from agent.guests.ha.node_dependencies import HINT as TIES_HINT
 from agent.guests.ha.plan import MIGRATION_URI, build_migrate_options
+from agent.guests.migration.channel import Channel, adapt_options
 from agent.guests.migration.firmware import send_firmware
 from agent.guests.migration.offline import LocalVolume, plan_replication, plan_upload
 from agent.guests.networks.needs import NetworkNeed, NodeNetworks, check_network_needs
+from agent.guests.transfers.model import Route
 from agent.node.hypervisor import Volume
 from agent.storages.disks import VmDisk
 
@@ -92,12 +94,14 @@ class MigrationTarget:
         volumes: All volumes in those pools, as POOL/NAME.
         guests: The names of the node's VMs.
         networks: The node's networks; None if it runs a release that does not report them.
+        channel: How the VM's data travels there.
     """
 
     pools: frozenset[str] = frozenset()
     volumes: frozenset[str] = frozenset()
     guests: frozenset[str] = frozenset()
     networks: NodeNetworks | None = None
+    channel: Channel = Channel()
 
 
 @dataclass(frozen=True)
@@ -161,10 +165,13 @@ def check_no_node_dependencies(moving: MigratingGuest) -> None:
         )
 
 
-def compute_migration_timeout(moving: MigratingGuest) -> int:
+def compute_migration_timeout(moving: MigratingGuest, route: Route = Route()) -> int:
     """Return the seconds after which a migration outside HA is cancelled."""
     copied = sum(volume.size for volume in moving.volumes.values())
-    return MIGRATION_TIMEOUT_SECONDS + copied // SLOWEST_BYTES_PER_SECOND
+    # Each disk gets an equal share of a limit, and may need twice the time while the VM writes.
+    limited = (route.bandwidth_mib << 20) // (2 * len(moving.volumes) or 1)
+    rate = min(limited or SLOWEST_BYTES_PER_SECOND, SLOWEST_BYTES_PER_SECOND)
+    return MIGRATION_TIMEOUT_SECONDS + copied // rate
 
 
 def check_target_node(node: str, cluster: MigrationMembers) -> None:
@@ -245,7 +252,12 @@ def plan_migration(
         return MigrationPlan((*snapshots, plan_ha_move(moving, moving.resource, node, cluster)))
     _check_target(moving, node, target)
     local = _local(moving)
-    how = (*_migrate_arguments(moving, node), "--persistent", name, member_uri(node))
+    how = (
+        *_migrate_arguments(moving, node, target.channel),
+        "--persistent",
+        name,
+        member_uri(node),
+    )
     migrate = replace(command("virsh", "migrate", *how), proofs=moving.unchanged)
     firmware = plan_call(partial(send_firmware, name, node), "guest", "send-firmware", name, node)
     return MigrationPlan(
@@ -282,12 +294,14 @@ def plan_ha_move(
     )
 
 
-def _migrate_arguments(moving: MigratingGuest, node: str) -> tuple[str, ...]:
+def _migrate_arguments(moving: MigratingGuest, node: str, channel: Channel) -> tuple[str, ...]:
     copied = [disk.target for disk in _local(moving)]
     if not moving.runs:
         return ("--offline",)
-    beside = ("--migrateuri", MIGRATION_URI.format(node)) if copied else ()
-    return ("--live", "--auto-converge", *build_migrate_options(copied), *beside)
+    options = adapt_options(build_migrate_options(copied), node, channel)
+    by_name = copied and not channel.route.address
+    beside = ("--migrateuri", MIGRATION_URI.format(node)) if by_name else ()
+    return ("--live", "--auto-converge", *options, *beside)
 
 
 def _check_target(moving: MigratingGuest, node: str, target: MigrationTarget) -> None:
@@ -340,7 +354,8 @@ def _prepare_disks(moving: MigratingGuest, node: str, target: MigrationTarget) -
         yield plan_replication(name, node)
     else:
         yield from (_create(volume.as_raw, node) for volume in moving.uploads)
-        yield from (step for volume in moving.uploads for step in plan_upload(volume, node))
+        for volume in moving.uploads:
+            yield from plan_upload(name, volume, node, target.channel.route)
 
 
 def _create(volume: Volume, node: str) -> Command:

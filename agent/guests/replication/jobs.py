@@ -61,6 +61,7 @@ from agent.guests.replication import diverged_disks, plan, snapshots
 from agent.guests.replication.plan import GuestDisks, ReplicationClusterState
 from agent.guests.replication.reconcile import reconcile_replication
 from agent.guests.replication.transfer import update_replica
+from agent.guests.transfers.query import find_route
 from agent.node import config
 from agent.node.guest_lock import lock_guest
 from agent.node.storage import Zfs
@@ -257,11 +258,17 @@ def _run_job(name: str, *, dry_run: bool) -> Plan:
 
 
 def _copies(what: GuestDisks, job: ReplicationJob, own: str) -> list[Command]:
-    return [each for node in job.targets(own) for each in plan.plan_replication(what, node)]
+    routes = {node: find_route("replication", node) for node in job.targets(own)}
+    return [each for node in routes for each in plan.plan_replication(what, node, routes[node])]
 
 
-def _run(what: GuestDisks, job: ReplicationJob, own: str, shared: RecordStore) -> list[str]:
-    """Replicate to every target that is not in maintenance; return a message per failure."""
+def _run(
+    what: GuestDisks, job: ReplicationJob, own: str, shared: RecordStore, *, final: bool = False
+) -> list[str]:
+    """Replicate to every target that is not in maintenance; return a message per failure.
+
+    The `final` run has no bandwidth limit, because the guest is down and Pacemaker's timeout runs.
+    """
     _warn_of_omissions(what)
     _announce_disks(what, own, shared)
     # The guest runs from this node's disk, so that disk has not diverged.
@@ -269,7 +276,9 @@ def _run(what: GuestDisks, job: ReplicationJob, own: str, shared: RecordStore) -
     targets = job.targets(own)
     available = set(targets) - parse_unavailable_nodes(shared.texts())
     failed = {
-        node: line for node in sorted(available) if (line := _replicate(what, node, own, shared))
+        node: line
+        for node in sorted(available)
+        if (line := _replicate(what, node, own, shared, final=final))
     }
     try:
         for dataset in what.datasets:
@@ -306,9 +315,8 @@ def run_final_replication(key: str, shared: RecordStore = Cib()) -> None:
         # A run that began before the stop may have reported its success meanwhile.
         _mark_unfinished(key, own, shared)
         what = read_guest_disks(parse_guest_key(key)[1])
-        failed = _run(
-            what, plan.require_runnable_job(what, read_replication_cluster_state(own)), own, shared
-        )
+        job = plan.require_runnable_job(what, read_replication_cluster_state(own))
+        failed = _run(what, job, own, shared, final=True)
     if failed:
         raise SlipwayError("\n".join(failed))
 
@@ -357,7 +365,7 @@ def _keep_newer(what: GuestDisks, node: str, shared: RecordStore) -> None:
         select_divergence_record(what.key, node).delete(shared)
 
 
-def _replicate(what: GuestDisks, node: str, own: str, shared: RecordStore) -> str:
+def _replicate(what: GuestDisks, node: str, own: str, shared: RecordStore, *, final: bool) -> str:
     """Replicate to one target and record the result. Return a message if it failed."""
     last = read_latest_outcome(shared.texts(), what.key, node) or ReplicationOutcome(own)
     begin = int(time.time())
@@ -365,7 +373,8 @@ def _replicate(what: GuestDisks, node: str, own: str, shared: RecordStore) -> st
         # If one disk can no longer be replicated, the replicas of the others are useless.
         plan.check_disks(what)
         _keep_newer(what, node, shared)
-        sent = update_replica(what, node)
+        route = find_route("replication", node)
+        sent = update_replica(what, node, replace(route, bandwidth_mib=0) if final else route)
     except SlipwayError as error:
         text = plan.parse_failure_reason(
             error.output if isinstance(error, CommandFailed) else error.message

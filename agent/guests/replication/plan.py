@@ -21,6 +21,7 @@ from agent.guests.definitions.model import (
 )
 from agent.guests.definitions.replication_records import ReplicationJob
 from agent.guests.ha.model import HaPlacement
+from agent.guests.transfers.model import Route
 from agent.node.storage import StorageKind
 from agent.storages.disks import VmDisk, is_shared
 
@@ -263,12 +264,12 @@ def plan_snapshots(what: GuestDisks, name: str, *, pause: bool = False) -> tuple
     return (command("virsh", "suspend", *vm, undo=resume), *commands, command(*resume))
 
 
-def plan_replication(what: GuestDisks, node: str) -> tuple[Command, ...]:
+def plan_replication(what: GuestDisks, node: str, route: Route = Route()) -> tuple[Command, ...]:
     """Bring the replica on one member up to date: snapshot all disks, then send them."""
-    return (*plan_snapshots(what, make_snapshot_name(what, node)), *plan_send(what, node))
+    return (*plan_snapshots(what, make_snapshot_name(what, node)), *plan_send(what, node, route))
 
 
-def plan_send(what: GuestDisks, node: str) -> tuple[Command, ...]:
+def plan_send(what: GuestDisks, node: str, route: Route = Route()) -> tuple[Command, ...]:
     """Send the new snapshots to one member, one disk after the other."""
     options = (
         "--no-sync-snap",
@@ -278,6 +279,8 @@ def plan_send(what: GuestDisks, node: str) -> tuple[Command, ...]:
         "--pv-options=-nb",
         f"--sshkey={SSH_KEY_PATH}",
         *(f"--sshoption={name}={value}" for name, value in SSH_OPTIONS.items()),
+        *(f"--sshoption={option}" for option in route.build_ssh_options(node)),
+        *((f"--source-bwlimit={route.bandwidth_mib}M",) if route.bandwidth_mib else ()),
     )
     return tuple(
         command("syncoid", *options, dataset, f"root@{node}:{dataset}") for dataset in what.datasets

@@ -10,7 +10,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
-from agent.cluster.store.registry import REPLICATION_KEYS
+from agent.cluster.store.registry import REPLICATION_KEYS, TRANSFER_ADDRESSES
 from agent.core.command_plan import run_plan
 from agent.guests.definitions.model import parse_claims
 from agent.guests.definitions.replication_records import (
@@ -39,7 +39,8 @@ def reconcile_replication(shared: RecordStore = Cib()) -> None:
         public_keys = ssh_keys.ensure_local_keys()
         if REPLICATION_KEYS[own].read(texts) != public_keys:
             REPLICATION_KEYS[own].write(shared, public_keys)
-        members = {node.name: node.addresses for node in cluster.nodes}
+        dedicated = TRANSFER_ADDRESSES.read_all(texts)
+        members = {x.name: (*x.addresses, *dedicated.get(x.name, ())) for x in cluster.nodes}
         ssh_keys.write_changed_files(
             ssh_keys.render_ssh_files(ssh_keys.parse_member_keys(texts), members, own)
         )

@@ -13,6 +13,7 @@ from agent.core.progress import report_progress
 from agent.guests.definitions.model import parse_guest_key
 from agent.guests.replication import plan, snapshots
 from agent.guests.replication.diverged_disks import list_snapshots
+from agent.guests.transfers.model import Route
 
 
 @dataclass
@@ -41,7 +42,7 @@ class SendProgress:
         report_progress(self.text, self.done, max(self.done, self.earlier + self.estimate))
 
 
-def update_replica(what: plan.GuestDisks, node: str) -> int:
+def update_replica(what: plan.GuestDisks, node: str, route: Route = Route()) -> int:
     """Update the member's replica, and return the number of bytes sent. Raises SlipwayError."""
     # This comes first, so that an unreachable member costs no snapshot.
     for dataset in what.datasets:
@@ -51,7 +52,7 @@ def update_replica(what: plan.GuestDisks, node: str) -> int:
     pause = len(plan.group_by_pool(what)) > 1 and _is_running(parse_guest_key(what.key)[1])
     run_plan(plan.plan_snapshots(what, name, pause=pause))
     sent = 0
-    for dataset, each in zip(what.datasets, plan.plan_send(what, node), strict=True):
+    for dataset, each in zip(what.datasets, plan.plan_send(what, node, route), strict=True):
         progress = SendProgress(f"Replicating {dataset} to {node}")
         run(each.argv, on_line=progress.read_line)
         output = "\n".join(progress.messages)

@@ -53,6 +53,8 @@ from agent.guests.ha.query import read_storage_kinds
 from agent.guests.migration.plan import check_target_node, plan_ha_move
 from agent.guests.migration.query import read_migrating_guest, read_migration_members
 from agent.guests.replication.jobs import has_replicated, replicate_guest, run_final_replication
+from agent.guests.transfers.model import Route
+from agent.guests.transfers.query import find_route
 
 
 class MigrateRequest(ContainerRequest):
@@ -101,7 +103,8 @@ def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> P
         )
         record = router.call(target.check_arrival, check, request.node)
         keys = {disk.disk.id: stack.enter_context(make_session_key()) for disk in copied}
-        move = _Move(container, request.node, record, copied, keys, bool(job), stopped)
+        route = find_route("migration", request.node) if copied else Route()
+        move = _Move(container, request.node, record, copied, keys, bool(job), stopped, route)
         if resource := container.read_ha_resource():
             ha_move = plan_ha_move(read_migrating_guest(request.name), resource, move.node, members)
             steps = (*move.plan_replication(final=False), replace(ha_move, final=True))
@@ -174,6 +177,7 @@ class _Move:
     keys: dict[str, SessionKey]
     is_replicated: bool
     stopped: Path | None
+    route: Route
     may_restart: bool = field(default=True, init=False)
 
     def plan_handover(self, stack: ExitStack) -> Iterator[Command]:
@@ -227,11 +231,13 @@ class _Move:
             raise error(f"container {name} was not moved: replication to {self.node} failed")
 
     def _plan_copies(self, disks: Sequence[DiskState], *, final: bool) -> Iterator[Command]:
+        options = [f"-o{option}" for option in self.route.build_ssh_options(self.node)]
+        limit = {"BANDWIDTH": f"{self.route.bandwidth_mib}M"} if self.route.bandwidth_mib else {}
         for disk in disks:
-            shell = {"RSYNC_RSH": shlex.join(self.keys[disk.disk.id].ssh)}
+            shell = {"RSYNC_RSH": shlex.join((*self.keys[disk.disk.id].ssh, *options))}
             yield from disk.plan_open()
             copy = plan_file_copy(disk, f"{self.node}::{RSYNC_MODULE}", final=final)
-            yield replace(copy, env=shell)
+            yield replace(copy, env=shell | limit)
             yield from disk.plan_close()
 
     def _plan_remote(self, function: Callable[[], object], step: str) -> Command:

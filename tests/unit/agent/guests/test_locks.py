@@ -113,6 +113,7 @@ UNLOCKED = {
         "guest deactivate-disks",
         "guest may-start",
         "replicate align",
+        "guest prepare-migration",
         "guest publish",
         "guest record-stop",
         "guest write-seed",

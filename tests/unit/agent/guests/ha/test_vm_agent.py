@@ -19,7 +19,7 @@ JOB, SAID, BUSY = ROOT / "job", ROOT / "said", ROOT / "busy"
 USUAL = f"""#!/bin/sh
 [ "$1" != monitor ] || exit 0
 [ ! -e {JOB} ] || {{ echo "$1 locked out" >>{SAID}; exit 1; }}
-echo "$1 $OCF_RESKEY_migrate_options" >>{SAID}
+echo "$1 $OCF_RESKEY_migrate_options$OCF_RESKEY_migrateuri" >>{SAID}
 [ "$1" = migrate_to ] && [ -e {BUSY} ] || exit 0
 touch {JOB}
 while [ -e {JOB} ]; do sleep 0.1; done
@@ -30,6 +30,7 @@ case $1 in
 domjobinfo) [ -e {JOB} ] && echo 'Job type:    Unbounded' || echo 'Job type:    None' ;;
 domjobabort) rm {JOB} && echo aborted >>{SAID} ;;
 esac"""
+PREPARE = '[ "$2 $3" = "prepare-migration node2" ] && echo "${4#--options=}"'
 
 
 @pytest.fixture(autouse=True)
@@ -46,13 +47,15 @@ def node(tmp_path):
         yield
 
 
-def ask(action, seconds=900):
+def ask(action, seconds=900, **parameters):
     SAID.write_text("")
     environment = {
         "OCF_ROOT": str(ROOT),
         "OCF_RESKEY_config": f"{ROOT}/vm-web.xml",
         "OCF_RESKEY_migrate_options": "--p2p",
         "OCF_RESKEY_CRM_meta_timeout": f"{seconds}000",
+        "OCF_RESKEY_CRM_meta_migrate_target": "node2",
+        **{f"OCF_RESKEY_{name}": value for name, value in parameters.items()},
     }
     done = run(["sh", AGENT, "VirtualDomain", action], check=False, env=environment, timeout=120)
     return done.status, SAID.read_text().splitlines()
@@ -78,11 +81,28 @@ def test_memory_is_restored_only_while_its_rollback_waits():
 
 def test_a_backup_is_aborted_before_a_migration():
     JOB.touch()
+    stand_in("slipway", PREPARE)
     assert ask("migrate_to", 11) == (0, ["aborted", "migrate_to --p2p --auto-converge"])
+
+
+def test_a_migration_gets_the_prepared_options():
+    uri = {"migrateuri": " tcp://%n"}
+    stand_in("slipway", f"{PREPARE} --tls")
+    assert ask("migrate_to", **uri)[1] == ["migrate_to --p2p --auto-converge --tls tcp://%n"]
+    stand_in("slipway", f"{PREPARE} --migrateuri=tcp://a")
+    assert ask("migrate_to", **uri)[1] == ["migrate_to --p2p --auto-converge --migrateuri=tcp://a"]
+
+
+def test_only_a_tunnelled_migration_proceeds_without_preparation():
+    stand_in("slipway", "exit 1")
+    assert ask("migrate_to") == (1, [])
+    tunnelled = ask("migrate_to", migrate_options="--tunnelled")
+    assert tunnelled == (0, ["migrate_to --tunnelled --auto-converge"])
 
 
 def test_a_migration_that_does_not_converge_is_cancelled():
     BUSY.touch()
+    stand_in("slipway", PREPARE)
     assert ask("migrate_to", 1) == (1, ["migrate_to --p2p --auto-converge", "aborted"])
 
 

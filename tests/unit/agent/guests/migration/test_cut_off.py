@@ -18,6 +18,7 @@ from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import ProcessResult
 from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.migration import executor, plan
+from agent.guests.migration.channel import Channel
 from agent.guests.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.node.hypervisor import Volume
 from agent.storages.disks import VmDisk
@@ -53,6 +54,7 @@ class Both:
             ("read_migration_members", lambda own: replace(CLUSTER, own=own)),
             ("read_migrating_guest", self.moving),
             ("read_migration_target", self.look_at),
+            ("prepare_channel", lambda *_, **_options: Channel()),
             ("check_unused_by_guests", self.check_unneeded),
         ):
             monkeypatch.setattr(executor, name, stand_in)
@@ -185,7 +187,7 @@ def test_a_migration_that_does_not_converge_is_cancelled(monkeypatch):
         return both.run(argv, **options)
 
     monkeypatch.setattr(executor, "run", run)
-    monkeypatch.setattr(executor, "compute_migration_timeout", lambda _moving: 0.01)
+    monkeypatch.setattr(executor, "compute_migration_timeout", lambda *_: 0.01)
     with pytest.raises(SlipwayError, match="was cancelled"):
         executor.migrate_guest("web", "node2", "node1")
     assert both.nodes["node1"].guests["web"] and "web" not in both.nodes["node2"].volumes

@@ -1,0 +1,64 @@
+"""The operations that a migration's source calls on its target."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker import corosync_conf
+from agent.core.caller import Role, current_caller
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.model import LenientModel
+from agent.core.operation import ChangeRequest, Request, operation
+from agent.dispatch.ssh_sessions import PublicKey, SessionOffer
+from agent.guests.migration import certificates
+from agent.guests.migration.target import uploads
+
+
+class TrustRequest(ChangeRequest):
+    """The CA of the calling member's QEMU, as PEM. A dry run has none."""
+
+    ca: str = ""
+
+
+class TrustReply(LenientModel):
+    """Whether this node can encrypt a migration, and the CA of its QEMU."""
+
+    encrypts: bool
+    ca: str = ""
+
+
+class UploadRequest(Request):
+    """Names an arriving VM, its new volume, and the key whose holder may fill it."""
+
+    vm: str
+    storage: str
+    name: str
+    key: PublicKey
+
+
+class UploadOffer(SessionOffer):
+    """Also names the volume's file or device, without symbolic links."""
+
+    path: Path
+
+
+@operation("migrate.trust", role=Role.ADMINISTRATOR, changes=True)
+def exchange_certificates(request: TrustRequest) -> TrustReply:
+    """Make this node's QEMU trust that of the calling member."""
+    source, cluster = current_caller().origin, corosync_conf.read_corosync_conf()
+    if not source or cluster is None:
+        raise SlipwayError("only another member can begin a migration", code=ErrorCode.FORBIDDEN)
+    encrypts = not certificates.has_site_certificates()
+    if request.dry_run or not encrypts:
+        return TrustReply(encrypts=encrypts)
+    ca = certificates.ensure_identity(local_node_name())
+    certificates.trust_member(source, request.ca, [node.name for node in cluster.nodes])
+    return TrustReply(encrypts=True, ca=ca)
+
+
+@operation("migrate.upload", role=Role.ADMINISTRATOR, changes=True)
+def offer_upload(request: UploadRequest) -> UploadOffer:
+    """Accept one SSH connection that fills a volume."""
+    path = uploads.find_unused_volume(request.storage, request.name, request.vm)
+    return UploadOffer(path=path, **uploads.offer_upload(path, request.key).model_dump())

@@ -1,0 +1,1 @@
+"""The network and the bandwidth limit with which guests' data travels between members."""
