@@ -41,6 +41,7 @@ COMMANDS = {
     "ovs": "agent.commands.ovs",
     "storage": "agent.commands.storage",
     "network": "agent.commands.network",
+    "firewall": "agent.commands.firewall",
     "backup": "agent.commands.backup",
     "sign-in": "agent.commands.sign_in",
     "certificate": "agent.commands.web_certificate",

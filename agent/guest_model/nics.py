@@ -70,6 +70,12 @@ def list_nics(vm: Vm) -> tuple[Nic, ...]:
     return tuple(_describe(*each) for each in list_interfaces(vm.copy_root()).items())
 
 
+def list_host_interfaces(running: Vm) -> dict[str, str]:
+    """Return the node's interface of each NIC of a running VM, or "" if it has none."""
+    interfaces = list_interfaces(running.copy_root())
+    return {name: get_attribute(each, "target", "dev") for name, each in interfaces.items()}
+
+
 def find_nic(vm: Vm, name: str) -> Nic:
     """Return a NIC by name. Raises SlipwayError."""
     nics = {nic.name: nic for nic in list_nics(vm)}

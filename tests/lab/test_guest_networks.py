@@ -7,8 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.lab import accidents
 from tests.lab.containers import LIMITS, Containers
 from tests.lab.host import Host
+from tests.places import TOP
 from tests.unit.agent.guests.templates.server import serving
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -118,6 +120,13 @@ def test_the_firewall_of_a_guest(host: Host, other: list[str]) -> None:
     set_address(host, "filtered", "10.22.0.3")
     assert not reaches(host, "10.22.0.3")
     host.run("ip", "address", "del", "10.22.0.1/24", "dev", "vmbr0")
+
+
+def test_stateful_firewall_rules(host: Host) -> None:
+    """The kernels that run the unit tests may lack connection tracking in bridges."""
+    accidents.copy_to(host.ssh)
+    host.ssh.copy(TOP / "tests/firewall_wire.py", "/root/tests/firewall_wire.py")
+    host.ssh.run([*accidents.PYTHON, "tests.firewall_wire"], limit=900)
 
 
 BOND = ("type", "bond", "ifname", "bond9", "con-name", "bond9")

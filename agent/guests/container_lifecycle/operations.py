@@ -13,6 +13,7 @@ from agent.core.command_plan import Command, plan_call
 from agent.core.errors import ErrorCode
 from agent.core.operation import Plan, Request, apply_plan, operation
 from agent.core.progress import warn
+from agent.firewall.renaming import carrying_rules
 from agent.guest_model.metadata import read_metadata, with_metadata
 from agent.guests.container_lifecycle import creation, power, renaming
 from agent.guests.container_lifecycle.definition import (
@@ -155,9 +156,16 @@ def rename_container(request: RenameRequest) -> Plan:
         _check_not_replicated(container)
         container = prepare_offline_change(container, dry_run=dry_run)
         resource, commands = container.read_ha_resource(), renaming.plan_rename(container, new)
-        if resource is None:
-            return _apply(request, commands)
-        removed = _remove_from_ha(request)
+        with carrying_rules(name, new, skip=dry_run):
+            if resource is None:
+                return _apply(request, commands)
+            removed = _remove_from_ha(request)
+            try:
+                container = container if dry_run else read_container(name)
+                renamed = _apply(request, renaming.plan_rename(container, new))
+            except BaseException:
+                warn(f"{name} is no longer HA-managed; to add it again, run: slipway ha add {name}")
+                raise
         again = AddGuestRequest(
             guest=new,
             group=resource.group,
@@ -165,12 +173,6 @@ def rename_container(request: RenameRequest) -> Plan:
             stopped=True,
             ignore_networks=True,
         )
-        try:
-            container = container if dry_run else read_container(name)
-            renamed = _apply(request, renaming.plan_rename(container, new))
-        except BaseException:
-            warn(f"{name} is no longer HA-managed; to add it again, run: slipway ha add {name}")
-            raise
         add = plan_call(partial(add_ha_guest, again), "ha", "add", new)
         return removed + renamed + _apply(request, (add,))
 

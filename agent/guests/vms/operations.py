@@ -9,6 +9,7 @@ from agent.core.caller import Role
 from agent.core.command_plan import command
 from agent.core.model import LenientModel
 from agent.core.operation import Plan, apply_plan, operation
+from agent.firewall.renaming import carrying_rules
 from agent.guest_model.vm import Vm
 from agent.guests.power import VIRSH, choose_power_node
 from agent.guests.vms import creation, details, model, power, removal, renaming, settings
@@ -81,7 +82,9 @@ def rename_stopped_vm(request: model.RenameRequest) -> Plan:
         lock_guests({request.name, request.new}, "vm rename", skip=request.dry_run),
         lock_vm(request.name, "vm rename", skip=request.dry_run) as vm,
     ):
-        plan = apply_plan(renaming.plan_rename(vm, request.new), dry_run=request.dry_run, undo=True)
+        commands = renaming.plan_rename(vm, request.new)
+        with carrying_rules(request.name, request.new, skip=request.dry_run):
+            plan = apply_plan(commands, dry_run=request.dry_run, undo=True)
     warn_of_backup_schedules(request.name)
     return plan
 

@@ -1,0 +1,362 @@
+"""`slipway firewall`."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Any, get_args
+
+from agent.commands.calls import call_operation
+from agent.commands.parsers import (
+    INTERNAL,
+    Subcommands,
+    add_command_group,
+    add_dry_run_option,
+    add_json_option,
+)
+from agent.configuration import Change
+from agent.core.caller import acting_as, current_caller
+from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
+from agent.core.operation import Request
+from agent.firewall import model, operations
+
+POLICIES = get_args(model.Policy)
+ADDRESSES_HELP = "IP addresses, networks and @SETS, separated by commas"
+LEVELS = {
+    "node": "a node",
+    "guest": "a VM or container",
+    "group": "a security group",
+    "address_set": "an address set",
+}
+
+
+def add_parser(commands: Subcommands) -> None:
+    """Add the command."""
+    actions = add_command_group(
+        commands,
+        "firewall",
+        "filter the traffic of nodes and guests",
+        "Manage the firewall of all nodes and guests. A change that could lock you out is reverted "
+        "after a minute unless you confirm it.",
+        "slipway firewall rule add accept --guest web --protocol tcp --ports 80,443",
+        "slipway firewall enable",
+    )
+    summary = "show all settings and rules"
+    parser = add_command(actions, "show", summary, "Show the firewall.", "slipway firewall show")
+    add_json_option(parser)
+    set_handler(parser, show)
+    _add_switches(actions)
+    _add_settings(actions)
+    _add_guest(actions)
+    _add_rules(actions)
+    _add_internal(actions)
+
+
+def _add_change(
+    actions: Subcommands, name: str, summary: str, description: str, example: str
+) -> argparse.ArgumentParser:
+    parser = add_command(actions, name, summary, description, f"slipway firewall {example}")
+    add_dry_run_option(parser)
+    return parser
+
+
+def _add_switches(actions: Subcommands) -> None:
+    for name, description in (
+        ("enable", "Enforce the rules on all nodes. Confirm this change within a minute."),
+        ("disable", "Stop filtering the traffic of nodes and guests. The rules are kept."),
+    ):
+        parser = _add_change(actions, name, f"{name} the firewall", description, name)
+        parser.set_defaults(enabled=name == "enable", policy=None, management=None)
+        set_handler(parser, set_cluster, report=f"The firewall is {name}d.")
+    parser = add_command(
+        actions,
+        "confirm",
+        "keep a change that would be reverted",
+        "Keep the last change. Run this in a new session, because open connections are not cut.",
+        "slipway firewall confirm",
+    )
+    set_handler(parser, confirm, report="The change is confirmed.")
+
+
+def _add_settings(actions: Subcommands) -> None:
+    parser = _add_change(
+        actions,
+        "set",
+        "change the settings of all nodes",
+        "Change the policy of all nodes, and the addresses that may manage them.",
+        "set --management 192.0.2.0/24",
+    )
+    parser.add_argument("--policy", choices=POLICIES, help="action if no rule matches")
+    help = f"who may use SSH and the web UI: {ADDRESSES_HELP}"
+    parser.add_argument("--management", type=_split, metavar="ADDRESSES", help=help)
+    parser.set_defaults(enabled=None)
+    set_handler(parser, set_cluster, report="Changed the firewall's settings.")
+
+    description = "Give a node its own policy, or the cluster's again."
+    parser = _add_change(
+        actions, "node", "change a node's policy", description, "node node1 --policy accept"
+    )
+    parser.add_argument("name", metavar="NODE", help="name of the node")
+    help = "action if no rule matches"
+    parser.add_argument("--policy", choices=(*POLICIES, "cluster"), required=True, help=help)
+    set_handler(parser, set_node, report="Changed the policy of node {name}.")
+
+    parser = _add_change(
+        actions,
+        "address-set",
+        "create or replace an address set",
+        "Give a list of addresses a name, which rules can use as @NAME.",
+        "address-set admins 192.0.2.0/24,2001:db8::/64",
+    )
+    parser.add_argument("name", metavar="NAME", help="name of the set")
+    help = "IP addresses and networks, separated by commas"
+    parser.add_argument("addresses", type=_split, metavar="ADDRESSES", help=help)
+    parser.add_argument("--comment", metavar="TEXT", help="note for other administrators")
+    set_handler(parser, set_addresses, report="Saved address set {name}.")
+
+    parser = _add_change(
+        actions,
+        "remove",
+        "delete a guest's or node's settings, a group or a set",
+        "Delete all settings and rules of a guest or node, or an unused group or address set.",
+        "remove --guest web",
+    )
+    _add_levels(parser, *LEVELS, required=True)
+    set_handler(parser, remove, question="Delete these firewall settings?", report="Deleted.")
+
+
+def _add_guest(actions: Subcommands) -> None:
+    parser = _add_change(
+        actions,
+        "guest",
+        "give a guest a firewall, or change its settings",
+        "Filter the traffic of a VM or container. By default, it accepts no connections, may open "
+        "all connections, and may use only its own MAC addresses.",
+        "guest web --addresses 192.0.2.20",
+    )
+    parser.add_argument("name", metavar="GUEST", help="name of the VM or container")
+    for way, word in (("in", "incoming"), ("out", "outgoing")):
+        help = f"action for {word} traffic that no rule matches"
+        parser.add_argument(f"--policy-{way}", choices=POLICIES, help=help)
+    help = f"its only source addresses, or '' for all: {ADDRESSES_HELP}"
+    parser.add_argument("--addresses", type=_split, metavar="ADDRESSES", help=help)
+    for option, help in (
+        ("--enabled", "filter this guest"),
+        ("--mac-filter", "drop frames from other MAC addresses than its own"),
+        ("--router", "let it send DHCP replies and router advertisements"),
+        ("--stateful", "track its connections, so that replies need no rules"),
+    ):
+        parser.add_argument(option, action=argparse.BooleanOptionalAction, help=help)
+    set_handler(parser, set_guest, report="Changed the firewall of {name}.")
+
+
+def _add_rules(actions: Subcommands) -> None:
+    example = "rule add accept --guest web --protocol tcp --ports 80,443"
+    description = "Manage rules. Without --node, --guest or --group, they apply to all nodes."
+    rules = add_command_group(
+        actions, "rule", "add and remove rules", description, f"slipway firewall {example}"
+    )
+    description = "Add a rule. The first rule that matches a connection decides."
+    parser = _add_change(rules, "add", "add a rule", description, example)
+    what = parser.add_mutually_exclusive_group(required=True)
+    what.add_argument("action", nargs="?", choices=get_args(model.Action), help="what to do")
+    what.add_argument("--use-group", metavar="GROUP", help="apply a security group's rules")
+    _add_levels(parser, "node", "guest", "group")
+    parser.add_argument("--direction", choices=get_args(model.Direction), help="default: in")
+    parser.add_argument("--protocol", choices=get_args(model.Protocol), help="default: all")
+    for option, metavar, help in (
+        ("--ports", "PORTS", "destination ports, such as 80,443,8000-8080"),
+        ("--source-ports", "PORTS", "source ports"),
+        ("--source", "ADDRESSES", ADDRESSES_HELP),
+        ("--destination", "ADDRESSES", ADDRESSES_HELP),
+    ):
+        # An empty value is an error, because the rule would otherwise match everything.
+        parser.add_argument(option, type=lambda text: text.split(","), metavar=metavar, help=help)
+    parser.add_argument("--interface", help="a node's interface, or a guest's NIC such as net0")
+    parser.add_argument("--log", action="store_true", help="log matches to the kernel's log")
+    parser.add_argument("--comment", metavar="TEXT", help="note for other administrators")
+    help = "number of the new rule; default: after the last"
+    parser.add_argument("--position", type=int, metavar="NUMBER", help=help)
+    set_handler(parser, add_rule, report="Added the rule.")
+
+    example = "rule remove 2 --guest web"
+    parser = _add_change(rules, "remove", "remove a rule", "Remove a rule by its number.", example)
+    help = "number of the rule in `slipway firewall show`"
+    parser.add_argument("number", type=int, metavar="NUMBER", help=help)
+    _add_levels(parser, "node", "guest", "group")
+    set_handler(parser, remove_rule, report="Removed rule {number}.")
+
+
+def _add_levels(parser: argparse.ArgumentParser, *levels: str, required: bool = False) -> None:
+    choice = parser.add_mutually_exclusive_group(required=required)
+    for level in levels:
+        choice.add_argument(f"--{level.replace('_', '-')}", metavar="NAME", help=LEVELS[level])
+
+
+def _add_internal(actions: Subcommands) -> None:
+    description = "Load this node's firewall again, for the current members and running guests."
+    summary = "load this node's rules again"
+    set_handler(add_command(actions, "sync", summary, description, "slipway firewall sync"), sync)
+
+    description = "Filter a starting VM. libvirt's hook passes the VM's XML on standard input."
+    parser = add_command(actions, "filter-vm", INTERNAL, description, "slipway firewall filter-vm")
+    parser.add_argument("--arriving", action="store_true", help="the VM migrates to this node")
+    set_handler(parser, filter_vm)
+
+    description = "Filter a starting container. LXC's hook runs this."
+    example = "slipway firewall filter-container --pid 4242 web"
+    parser = add_command(actions, "filter-container", INTERNAL, description, example)
+    parser.add_argument("name", metavar="CONTAINER", help="name of the container")
+    parser.add_argument("--pid", type=int, required=True, help="its first process")
+    set_handler(parser, filter_container)
+
+
+def _split(text: str) -> list[str]:
+    return text.split(",") if text else []
+
+
+def _select(options: argparse.Namespace, *names: str) -> dict[str, Any]:
+    return {name: value for name in names if (value := getattr(options, name)) is not None}
+
+
+def _select_entry(options: argparse.Namespace) -> dict[str, Any]:
+    given = [x for x in LEVELS if getattr(options, x, None) is not None]
+    entry = {"level": given[0], "name": getattr(options, given[0])} if given else {}
+    return {**entry, "dry_run": options.explain}
+
+
+def _report(options: argparse.Namespace, change: Change) -> int:
+    for line in change.commands:
+        print(line)
+    if change.confirm_within and not options.explain:
+        print(_format_reminder(change.confirm_within), file=sys.stderr)
+    return 0
+
+
+def _format_reminder(seconds: int) -> str:
+    return (
+        f"The last change is reverted in {seconds} seconds. To keep it, log in with a new "
+        "connection and run: slipway firewall confirm"
+    )
+
+
+def set_cluster(options: argparse.Namespace) -> int:
+    """Change the settings of all nodes."""
+    values = _select(options, "enabled", "policy", "management")
+    request = operations.SetRequest(**values, dry_run=options.explain)
+    return _report(options, call_operation(options, operations.change_firewall, request))
+
+
+def set_node(options: argparse.Namespace) -> int:
+    """Change a node's policy."""
+    policy = None if options.policy == "cluster" else options.policy
+    request = operations.SetNodeRequest(name=options.name, policy=policy, dry_run=options.explain)
+    return _report(options, call_operation(options, operations.change_node_firewall, request))
+
+
+def set_guest(options: argparse.Namespace) -> int:
+    """Change a guest's settings."""
+    values = _select(options, *(operations.SetGuestRequest.model_fields.keys() - {"dry_run"}))
+    request = operations.SetGuestRequest(**values, dry_run=options.explain)
+    return _report(options, call_operation(options, operations.change_guest_firewall, request))
+
+
+def set_addresses(options: argparse.Namespace) -> int:
+    """Create or replace an address set."""
+    values = _select(options, "name", "addresses", "comment")
+    request = operations.SetAddressesRequest(**values, dry_run=options.explain)
+    return _report(options, call_operation(options, operations.change_address_set, request))
+
+
+def remove(options: argparse.Namespace) -> int:
+    """Remove an entry."""
+    request = operations.RemoveRequest(**_select_entry(options))
+    return _report(options, call_operation(options, operations.remove_firewall_entry, request))
+
+
+def add_rule(options: argparse.Namespace) -> int:
+    """Add a rule."""
+    rule = _select(options, *(model.Rule.model_fields.keys() - {"group", "enabled"}))
+    request = operations.AddRuleRequest(
+        **_select_entry(options),
+        rule={**rule, "group": options.use_group},
+        position=options.position,
+    )
+    return _report(options, call_operation(options, operations.add_firewall_rule, request))
+
+
+def remove_rule(options: argparse.Namespace) -> int:
+    """Remove a rule."""
+    request = operations.RemoveRuleRequest(**_select_entry(options), number=options.number)
+    return _report(options, call_operation(options, operations.remove_firewall_rule, request))
+
+
+def confirm(options: argparse.Namespace) -> int:
+    """Confirm the last change."""
+    call_operation(options, operations.confirm_firewall, Request())
+    return 0
+
+
+def show(options: argparse.Namespace) -> int:
+    """Print the settings and rules."""
+    status = call_operation(options, operations.read_firewall, Request())
+    if options.json:
+        print(status.model_dump_json(indent=2))
+        return 0
+    print(*_format_settings(status.settings), sep="\n")
+    if status.confirm_within:
+        print(f"\n{_format_reminder(status.confirm_within)}")
+    return 0
+
+
+def _format_settings(config: model.FirewallConfig) -> Iterator[str]:
+    yield f"The firewall is {'enabled' if config.enabled else 'disabled'}."
+    tables: list[tuple[str, model.Table]] = [("cluster", config)]
+    for level in LEVELS:
+        entries = sorted(getattr(config, level).items())
+        tables += [(f"{level.replace('_', ' ')} {name}", entry) for name, entry in entries]
+    for title, table in tables:
+        hidden = {"rule", *LEVELS, *(["enabled"] if table is config else [])}
+        values = table.model_dump(by_alias=True, exclude=hidden)
+        yield f"\n{title}: {_format_values(values)}".rstrip(": ")
+        for number, rule in enumerate(getattr(table, "rule", ()), 1):
+            start = f"{rule.direction} {rule.action}" if rule.action else f"group {rule.group}"
+            values = rule.model_dump(
+                by_alias=True, exclude_defaults=True, exclude={"direction", "action", "group"}
+            )
+            yield f"{number:4}  {start:10}  {_format_values(values)}".rstrip()
+
+
+def _format_values(values: dict[str, Any]) -> str:
+    def format_value(value: object) -> str:
+        if isinstance(value, bool):
+            return "yes" if value else "no"
+        return ",".join(value) if isinstance(value, tuple) else str(value)
+
+    given = ((key, value) for key, value in values.items() if value not in (None, "", ()))
+    return "  ".join(f"{key}={format_value(value)}" for key, value in given)
+
+
+def sync(options: argparse.Namespace) -> int:
+    """Load this node's tables again."""
+    call_operation(options, operations.sync_firewall, Request())
+    return 0
+
+
+def filter_vm(options: argparse.Namespace) -> int:
+    """Filter the VM whose XML is on standard input."""
+    request = operations.FilterVmRequest(xml=sys.stdin.read(), arriving=options.arriving)
+    call_operation(options, operations.filter_vm, request)
+    return 0
+
+
+def filter_container(options: argparse.Namespace) -> int:
+    """Filter a starting container."""
+    request = operations.FilterContainerRequest(name=options.name, pid=options.pid)
+    # LXC's hook inherits the login of the user who starts the container, but it is not their call.
+    with acting_as(replace(current_caller(), name="")):
+        call_operation(options, operations.filter_container, request)
+    return 0

@@ -1,0 +1,226 @@
+"""The table `[firewall]` of the cluster's configuration."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from ipaddress import ip_network
+from typing import Annotated, Literal, Self
+
+from pydantic import AfterValidator, BeforeValidator, ConfigDict, Field, model_validator
+
+from agent.core.field_types import PLAIN_NAME, Name, NodeName
+from agent.core.model import Model
+
+MAX_RULES = 256
+MAX_ADDRESSES = 1024
+MAX_COMMENT_CHARACTERS = 200
+ANYWHERE = ("0.0.0.0/0", "::/0")
+
+Action = Literal["accept", "drop", "reject"]
+Policy = Literal["accept", "drop"]
+Direction = Literal["in", "out"]
+Protocol = Literal["tcp", "udp", "sctp", "icmp", "gre", "esp", "ah", "vrrp", "ospf"]
+
+
+def _check_network(text: str) -> str:
+    try:
+        if re.fullmatch(r"[0-9A-Fa-f:.]+(/[0-9]{1,3})?", text):
+            ip_network(text)
+            return text
+    except ValueError:
+        pass
+    raise ValueError(
+        f"{text[:64]!r} is neither an IP address nor a network without host bits, such as "
+        "192.0.2.7 or 192.0.2.0/24"
+    )
+
+
+def _check_address(text: str) -> str:
+    return text if re.fullmatch(f"@{PLAIN_NAME}", text) else _check_network(text)
+
+
+def _check_port_range(value: object) -> str:
+    match = re.fullmatch(r"([1-9][0-9]{0,4})(?:-([1-9][0-9]{0,4}))?", str(value))
+    if not match or not int(match[1]) <= int(match[2] or match[1]) <= 65535:
+        raise ValueError("use a port from 1 to 65535, or a range such as 8000-8080")
+    return match[0]
+
+
+def _check_comment(text: str) -> str:
+    if not text.isprintable():
+        raise ValueError("a comment cannot contain line breaks or control characters")
+    return text
+
+
+def _check_guest_name(name: str) -> str:
+    if not name.isprintable() or "/" in name or not 0 < len(name.encode()) <= 255:
+        raise ValueError(f"invalid guest name: {name[:64]!r}")
+    return name
+
+
+Networks = Annotated[
+    tuple[Annotated[str, AfterValidator(_check_network)], ...], Field(max_length=MAX_ADDRESSES)
+]
+# IP addresses, networks, and the names of address sets in the form @NAME.
+Addresses = Annotated[
+    tuple[Annotated[str, AfterValidator(_check_address)], ...], Field(max_length=MAX_ADDRESSES)
+]
+Ports = Annotated[
+    tuple[Annotated[str, BeforeValidator(_check_port_range)], ...], Field(max_length=64)
+]
+Comment = Annotated[str, Field(max_length=MAX_COMMENT_CHARACTERS), AfterValidator(_check_comment)]
+GuestName = Annotated[str, AfterValidator(_check_guest_name)]
+
+
+class Table(Model):
+    """A TOML table, whose keys have hyphens."""
+
+    model_config = ConfigDict(
+        alias_generator=lambda name: name.replace("_", "-"), populate_by_name=True
+    )
+
+
+class Rule(Table):
+    """An action for the packets that match all given conditions, or the use of a security group.
+
+    Attributes:
+        ports: The destination ports.
+        interface: One of a node's interfaces, or one of a guest's NICs, such as net0.
+    """
+
+    action: Action | None = None
+    group: Name | None = None
+    direction: Direction = "in"
+    protocol: Protocol | None = None
+    ports: Ports = ()
+    source_ports: Ports = ()
+    source: Addresses = ()
+    destination: Addresses = ()
+    interface: Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,14}$")] | None = None
+    log: bool = False
+    enabled: bool = True
+    comment: Comment = ""
+
+    @model_validator(mode="after")
+    def _check(self) -> Self:
+        if (self.action is None) == (self.group is None):
+            raise ValueError("a rule needs either an action or a group")
+        given = self.model_dump(exclude_defaults=True).keys()
+        if self.group and given - {"group", "interface", "enabled", "comment"}:
+            raise ValueError("a rule that uses a group can have no condition except the interface")
+        if (self.ports or self.source_ports) and self.protocol not in ("tcp", "udp", "sctp"):
+            raise ValueError("a rule with ports needs the protocol tcp, udp or sctp")
+        return self
+
+
+def _check_node_rule(rule: Rule) -> Rule:
+    if rule.direction == "out":
+        raise ValueError(
+            "a node's outgoing connections cannot be filtered, because fencing and storage "
+            "depend on them"
+        )
+    return rule
+
+
+def _check_guest_rule(rule: Rule) -> Rule:
+    if rule.interface and not re.fullmatch(r"net(0|[1-9][0-9]{0,3})", rule.interface):
+        raise ValueError("the interface of a guest's rule is one of its NICs, such as net0")
+    return rule
+
+
+def _check_group_rule(rule: Rule) -> Rule:
+    if rule.group or rule.interface:
+        raise ValueError("a group's rule can name neither another group nor an interface")
+    return rule
+
+
+_LIMIT = Field(max_length=MAX_RULES)
+NodeRules = Annotated[tuple[Annotated[Rule, AfterValidator(_check_node_rule)], ...], _LIMIT]
+
+
+class AddressSet(Table):
+    """Addresses and networks with a name."""
+
+    addresses: Networks = ()
+    comment: Comment = ""
+
+
+class SecurityGroup(Table):
+    """Rules with a name, which nodes and guests can use."""
+
+    rule: Annotated[tuple[Annotated[Rule, AfterValidator(_check_group_rule)], ...], _LIMIT] = ()
+
+
+class NodeFirewall(Table):
+    """One node's rules, which precede the cluster's. Its policy replaces the cluster's."""
+
+    policy: Policy | None = None
+    rule: NodeRules = ()
+
+
+class GuestFirewall(Table):
+    """The firewall of a VM or container.
+
+    Attributes:
+        mac_filter: Each NIC may send only from its own MAC address.
+        addresses: The only IP addresses from which the guest may send; empty for all.
+        router: The guest may send DHCP replies and router advertisements.
+        stateful: Connections are tracked, so replies need no rules.
+    """
+
+    enabled: bool = True
+    policy_in: Policy = "drop"
+    policy_out: Policy = "accept"
+    mac_filter: bool = True
+    addresses: Addresses = ()
+    router: bool = False
+    stateful: bool = True
+    rule: Annotated[tuple[Annotated[Rule, AfterValidator(_check_guest_rule)], ...], _LIMIT] = ()
+
+
+class FirewallConfig(Table):
+    """The firewall of the nodes and the guests.
+
+    Attributes:
+        policy: What happens to a connection to a node that no rule matches.
+        management: The addresses that may use SSH and the web UI.
+        rule: The rules of all nodes.
+    """
+
+    enabled: bool = False
+    policy: Policy = "drop"
+    management: Addresses = ANYWHERE
+    rule: NodeRules = ()
+    node: dict[NodeName, NodeFirewall] = {}
+    group: dict[Name, SecurityGroup] = {}
+    address_set: dict[Name, AddressSet] = {}
+    guest: dict[GuestName, GuestFirewall] = {}
+
+    @model_validator(mode="after")
+    def _check_references(self) -> Self:
+        addresses = [("management", self.management)]
+        addresses += [(f"the guest {name}", x.addresses) for name, x in self.guest.items()]
+        for owner, rules in self.list_rule_lists():
+            for number, rule in enumerate(rules, 1):
+                where = f"rule {number} of {owner}"
+                if rule.group and rule.group not in self.group:
+                    raise ValueError(f"{where} needs the security group {rule.group}")
+                addresses.append((where, (*rule.source, *rule.destination)))
+        for where, words in addresses:
+            for word in words:
+                if word.startswith("@") and word[1:] not in self.address_set:
+                    raise ValueError(f"{where} needs the address set {word[1:]}")
+        return self
+
+    def list_rule_lists(self) -> Iterator[tuple[str, tuple[Rule, ...]]]:
+        """Yield each list of rules, with its owner as messages name it."""
+        yield "the cluster", self.rule
+        yield from ((f"the node {name}", each.rule) for name, each in self.node.items())
+        yield from ((f"the group {name}", each.rule) for name, each in self.group.items())
+        yield from ((f"the guest {name}", each.rule) for name, each in self.guest.items())
+
+    @property
+    def filtered_guests(self) -> dict[str, GuestFirewall]:
+        """The guests whose firewall is in force."""
+        return {name: each for name, each in self.guest.items() if each.enabled and self.enabled}

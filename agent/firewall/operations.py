@@ -1,0 +1,242 @@
+"""The operations that show and change the firewall, and those of its hooks and units."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable
+from typing import Annotated, Literal
+
+from pydantic import Field
+
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker.corosync_conf import read_corosync_conf
+from agent.configuration import Change, change_section, confirm_section, read_deadline, read_section
+from agent.core.caller import Role
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.model import LenientModel
+from agent.core.operation import ChangeRequest, Request, Secret, operation
+from agent.core.progress import warn
+from agent.firewall import enforcement, plan, query
+from agent.firewall.model import (
+    Addresses,
+    Comment,
+    FirewallConfig,
+    GuestName,
+    Networks,
+    Policy,
+    Rule,
+)
+from agent.firewall.section import SECTION
+from agent.guest_model.vm import Vm
+
+ADMINISTRATOR = Role.ADMINISTRATOR
+
+
+class FirewallStatus(LenientModel):
+    """The settings, and the seconds until they are reverted; 0 if they are confirmed."""
+
+    settings: FirewallConfig
+    confirm_within: int = 0
+
+
+class EntryRequest(ChangeRequest):
+    """Names the cluster, or one node, guest, group or address set."""
+
+    level: plan.Level = "cluster"
+    name: str = ""
+
+
+class RemoveRequest(EntryRequest):
+    """Names an entry to remove."""
+
+    level: Literal["node", "guest", "group", "address_set"]
+
+
+class RulesRequest(EntryRequest):
+    """Names a list of rules."""
+
+    level: Literal["cluster", "node", "guest", "group"] = "cluster"
+
+
+class AddRuleRequest(RulesRequest):
+    """A new rule, and its number; by default it becomes the last one."""
+
+    rule: Rule
+    position: Annotated[int, Field(ge=1)] | None = None
+
+
+class RemoveRuleRequest(RulesRequest):
+    """The number of a rule, counted from 1."""
+
+    number: int
+
+
+class SetRequest(ChangeRequest):
+    """New settings for all nodes. None leaves one unchanged."""
+
+    enabled: bool | None = None
+    policy: Policy | None = None
+    management: Addresses | None = None
+
+
+class SetNodeRequest(ChangeRequest):
+    """A node's own policy; None stands for the cluster's."""
+
+    name: str
+    policy: Policy | None
+
+
+class SetGuestRequest(ChangeRequest):
+    """New values for the fields of GuestFirewall. None leaves one unchanged."""
+
+    name: GuestName
+    enabled: bool | None = None
+    policy_in: Policy | None = None
+    policy_out: Policy | None = None
+    mac_filter: bool | None = None
+    addresses: Addresses | None = None
+    router: bool | None = None
+    stateful: bool | None = None
+
+
+class SetAddressesRequest(ChangeRequest):
+    """All addresses of an address set."""
+
+    name: str
+    addresses: Networks
+    comment: Comment | None = None
+
+
+class FilterVmRequest(Request):
+    """The running definition of a VM. `arriving`: it migrates to this node."""
+
+    xml: Secret
+    arriving: bool = False
+
+
+class FilterContainerRequest(Request):
+    """A container, and its first process."""
+
+    name: GuestName
+    pid: Annotated[int, Field(ge=1)]
+
+
+@operation("firewall.show", role=Role.VIEWER, changes=False)
+def read_firewall(_request: Request) -> FirewallStatus:
+    """Return the firewall's settings."""
+    deadline = read_deadline(SECTION)
+    seconds = max(math.ceil(deadline - time.time()), 1) if deadline else 0
+    return FirewallStatus(settings=read_section(SECTION), confirm_within=seconds)
+
+
+@operation("firewall.set", role=ADMINISTRATOR, changes=True)
+def change_firewall(request: SetRequest) -> Change:
+    """Enable or disable the firewall, or change the settings of all nodes."""
+    return _update(request, "cluster", "")
+
+
+@operation("firewall.node", role=ADMINISTRATOR, changes=True)
+def change_node_firewall(request: SetNodeRequest) -> Change:
+    """Change a node's policy."""
+    return _change(
+        request,
+        "node",
+        request.name,
+        lambda old: plan.update(old, "node", request.name, {"policy": request.policy}),
+    )
+
+
+@operation("firewall.guest", role=ADMINISTRATOR, changes=True)
+def change_guest_firewall(request: SetGuestRequest) -> Change:
+    """Give a guest a firewall, or change its settings."""
+    return _update(request, "guest", request.name)
+
+
+@operation("firewall.address-set", role=ADMINISTRATOR, changes=True)
+def change_address_set(request: SetAddressesRequest) -> Change:
+    """Create an address set, or replace its addresses."""
+    return _update(request, "address_set", request.name)
+
+
+@operation("firewall.remove", role=ADMINISTRATOR, changes=True)
+def remove_firewall_entry(request: RemoveRequest) -> Change:
+    """Remove the firewall of a node or guest, or an unused group or address set."""
+    level, name = request.level, request.name
+    return _change(request, level, name, lambda old: plan.remove(old, level, name))
+
+
+@operation("firewall.rule.add", role=ADMINISTRATOR, changes=True)
+def add_firewall_rule(request: AddRuleRequest) -> Change:
+    """Add a rule."""
+    level, name, rule, position = request.level, request.name, request.rule, request.position
+    return _change(request, level, name, lambda x: plan.insert_rule(x, level, name, rule, position))
+
+
+@operation("firewall.rule.remove", role=ADMINISTRATOR, changes=True)
+def remove_firewall_rule(request: RemoveRuleRequest) -> Change:
+    """Remove a rule."""
+    level, name = request.level, request.name
+    return _change(request, level, name, lambda x: plan.remove_rule(x, level, name, request.number))
+
+
+def _update(request: ChangeRequest, level: plan.Level, name: str) -> Change:
+    values = request.model_dump(exclude={"dry_run", "name"}, exclude_none=True)
+    return _change(request, level, name, lambda old: plan.update(old, level, name, values))
+
+
+def _change(
+    request: ChangeRequest,
+    level: plan.Level,
+    name: str,
+    edit: Callable[[FirewallConfig], FirewallConfig],
+) -> Change:
+    summary = f"change {plan.describe_entry(level, name)} in the firewall"
+    change = change_section(SECTION, edit, dry_run=request.dry_run, summary=summary)
+    config = read_section(SECTION)
+    if not request.dry_run and level in ("node", "guest") and name in getattr(config, level):
+        # Settings may precede their node or guest, so a misspelled name is not an error.
+        if not (_is_member(name) if level == "node" else query.is_guest(name)):
+            warn(f"there is no {level} {name} yet, so its settings have no effect")
+        elif not config.enabled:
+            warn("the firewall is disabled; to enable it, run: slipway firewall enable")
+    return change
+
+
+def _is_member(name: str) -> bool:
+    conf = read_corosync_conf()
+    return name in ([node.name for node in conf.nodes] if conf else [local_node_name()])
+
+
+@operation("firewall.confirm", role=ADMINISTRATOR, changes=True)
+def confirm_firewall(_request: Request) -> None:
+    """Keep the change that would otherwise be reverted."""
+    if not confirm_section(SECTION):
+        raise SlipwayError(
+            "no change of the firewall awaits confirmation",
+            hint="If its minute has passed, it was reverted; see: slipway firewall show",
+            code=ErrorCode.NOT_FOUND,
+        )
+
+
+@operation("firewall.sync", role=Role.ROOT, changes=True)
+def sync_firewall(_request: Request) -> None:
+    """Load this node's tables again, for the current members and running guests."""
+    for problem in enforcement.sync_tables():
+        warn(problem)
+
+
+@operation("firewall.filter-vm", role=Role.ROOT, changes=True)
+def filter_vm(request: FilterVmRequest) -> None:
+    """Put a starting VM's rules in force. Raises SlipwayError if the VM must not start."""
+    found = query.Found()
+    found.add_vm(Vm(request.xml.get_secret_value()))
+    enforcement.filter_starting_guest(found, arriving=request.arriving)
+
+
+@operation("firewall.filter-container", role=Role.ROOT, changes=True)
+def filter_container(request: FilterContainerRequest) -> None:
+    """Put a starting container's rules in force. Raises SlipwayError if it must not start."""
+    found = query.Found()
+    found.add_container(request.name, request.pid, has_run=False)
+    enforcement.filter_starting_guest(found)

@@ -1,0 +1,88 @@
+"""Computes the firewall's settings after a command. Pure; the results are not validated yet."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Literal
+
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.firewall.model import (
+    AddressSet,
+    FirewallConfig,
+    GuestFirewall,
+    NodeFirewall,
+    Rule,
+    SecurityGroup,
+    Table,
+)
+
+# The cluster's own settings, or the field of FirewallConfig that holds an entry for each name.
+Level = Literal["cluster", "node", "guest", "group", "address_set"]
+_EMPTY: dict[Level, Table] = {
+    "node": NodeFirewall(),
+    "guest": GuestFirewall(),
+    "group": SecurityGroup(),
+    "address_set": AddressSet(),
+}
+
+
+def describe_entry(level: Level, name: str) -> str:
+    """Name an entry in a message."""
+    return "the cluster" if level == "cluster" else f"the {level.replace('_', ' ')} {name}"
+
+
+def update(
+    config: FirewallConfig, level: Level, name: str, values: Mapping[str, object]
+) -> FirewallConfig:
+    """Change the fields of an entry, which is created if necessary."""
+    entry = _find(config, level, name).model_copy(update=values)
+    if isinstance(entry, FirewallConfig):
+        return entry
+    return config.model_copy(update={level: {**getattr(config, level), name: entry}})
+
+
+def remove(config: FirewallConfig, level: Level, name: str) -> FirewallConfig:
+    """Remove an entry. Raises SlipwayError if there is none."""
+    entries = dict(getattr(config, level))
+    if entries.pop(name, None) is None:
+        raise _not_found_error(f"the firewall has no settings for {describe_entry(level, name)}")
+    return config.model_copy(update={level: entries})
+
+
+def insert_rule(
+    config: FirewallConfig, level: Level, name: str, rule: Rule, position: int | None
+) -> FirewallConfig:
+    """Add a rule at a position, which counts from 1, or at the end."""
+    rules = list(_find(config, level, name).rule)
+    rules.insert(len(rules) if position is None else min(position - 1, len(rules)), rule)
+    return update(config, level, name, {"rule": tuple(rules)})
+
+
+def remove_rule(config: FirewallConfig, level: Level, name: str, number: int) -> FirewallConfig:
+    """Remove the rule with this number. Raises SlipwayError if there is none."""
+    rules = list(_find(config, level, name).rule)
+    if not 1 <= number <= len(rules):
+        raise _not_found_error(f"{describe_entry(level, name)} has no rule {number}")
+    del rules[number - 1]
+    return update(config, level, name, {"rule": tuple(rules)})
+
+
+def copy_guest(config: FirewallConfig, old: str, new: str) -> FirewallConfig:
+    """Give `new` the firewall of `old`. Raises SlipwayError if it has a different one."""
+    entry = config.guest.get(old)
+    if entry and config.guest.get(new, entry) != entry:
+        raise SlipwayError(
+            f"the firewall already has other settings for a guest named {new}",
+            hint=f"To delete them, run: slipway firewall remove --guest {new}",
+            code=ErrorCode.CONFLICT,
+        )
+    return update(config, "guest", new, dict(entry)) if entry else config
+
+
+def _find(config: FirewallConfig, level: Level, name: str) -> Any:
+    return config if level == "cluster" else getattr(config, level).get(name, _EMPTY[level])
+
+
+def _not_found_error(message: str) -> SlipwayError:
+    hint = "To list all settings, run: slipway firewall show"
+    return SlipwayError(message, hint=hint, code=ErrorCode.NOT_FOUND)
