@@ -154,7 +154,7 @@ def decrypt(texts: Mapping[str, str], key: Fernet) -> AlertSettings | None:
 
 def publish(shared: RecordStore, settings: AlertSettings, key: Fernet) -> None:
     """Overwrite the cluster's settings. Raises SlipwayError."""
-    ALERT_SETTINGS.write(shared, _encrypt(settings, key))
+    ALERT_SETTINGS.write(shared, encrypt(settings, key))
 
 
 def update_cluster(
@@ -170,11 +170,12 @@ def update_cluster(
     while True:
         texts = shared.texts()
         changed = change(decrypt(texts, key) or load(path))
-        if ALERT_SETTINGS.compare_and_swap(shared, texts, _encrypt(changed, key)):
+        if ALERT_SETTINGS.compare_and_swap(shared, texts, encrypt(changed, key)):
             return changed
 
 
-def _encrypt(settings: AlertSettings, key: Fernet) -> str:
+def encrypt(settings: AlertSettings, key: Fernet) -> str:
+    """Return the text of the cluster's record for these settings."""
     return key.encrypt(settings.model_dump_json().encode()).decode()
 
 

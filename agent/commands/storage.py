@@ -51,14 +51,15 @@ def add_parser(commands: Subcommands) -> None:
         commands,
         "storage",
         "add and remove storage for guests",
-        "Manage this node's additional storage for guests and backups.",
+        "Manage the additional storage for guests and backups.",
         example,
     )
     parser = add_command(
         actions,
         "add",
         "add a storage",
-        "Register an existing storage on this node and connect to it.",
+        "Connect this node to an existing storage, and add the storage to all members, or to those "
+        "in --nodes. Without --nodes, the kinds lvm and lvm-thin are added only to this node.",
         example,
     )
     kinds = parser.add_subparsers(required=True, metavar="KIND", dest="kind")
@@ -80,11 +81,16 @@ def add_parser(commands: Subcommands) -> None:
         actions,
         "remove",
         "disconnect a storage, and keep its data",
-        "Disconnect a storage from this node, and delete its settings and stored password. The "
-        "data on the storage is kept.",
-        "slipway storage remove nas",
+        "Disconnect a storage from this node, from some members or from all, and delete its "
+        "settings and stored password there. The data on the storage is kept.",
+        "slipway storage remove nas --all-nodes",
     )
     parser.add_argument("name", metavar="NAME", help="name of the storage")
+    scope = parser.add_mutually_exclusive_group()
+    scope.add_argument(
+        "--nodes", metavar="NODE,...", help="remove it from these members; default: this node"
+    )
+    scope.add_argument("--all-nodes", action="store_true", help="remove it from all members")
     add_node_option(parser)
     add_dry_run_option(parser)
     set_handler(
@@ -133,6 +139,11 @@ def _add_kind(kinds: Subcommands, kind: str) -> None:
             type=Path,
             help='file with the password or key; "-" reads standard input',
         )
+    parser.add_argument(
+        "--nodes",
+        metavar="NODE,...",
+        help="limit the storage to these members; default: the member in --node, or else all",
+    )
     add_node_option(parser)
     add_dry_run_option(parser)
     parser.set_defaults(secret_file=None)
@@ -146,9 +157,14 @@ def add_storage(options: argparse.Namespace) -> int:
         name=options.name,
         storage=storage,
         secret=SecretStr(_read_secret(storage, options.secret_file)),
+        nodes=_parse_nodes(options.target_node if options.nodes is None else options.nodes),
         dry_run=options.explain,
     )
     return call_change(options, operations.register_storage, request)
+
+
+def _parse_nodes(text: str | None) -> tuple[str, ...]:
+    return () if text is None else tuple(sorted({word.strip() for word in text.split(",")}))
 
 
 def parse_storage_options(options: argparse.Namespace) -> Storage:
@@ -199,7 +215,12 @@ def show_storages(options: argparse.Namespace) -> int:
 
 def remove_storage(options: argparse.Namespace) -> int:
     """Disconnect and unregister a storage. Its data is kept."""
-    request = operations.RemoveStorageRequest(name=options.name, dry_run=options.explain)
+    request = operations.RemoveStorageRequest(
+        name=options.name,
+        nodes=_parse_nodes(options.nodes),
+        all_nodes=options.all_nodes,
+        dry_run=options.explain,
+    )
     return call_change(options, operations.unregister_storage, request)
 
 

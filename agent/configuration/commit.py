@@ -71,6 +71,8 @@ def commit_updates(snapshot: Snapshot, updates: Sequence[Update], summary: str) 
     for update in updates:
         if snapshot.cluster and update.section.records:
             update.section.records.write(transaction, snapshot.texts, update.new)
+        elif update.section.records and update.section.records.standalone:
+            update.section.records.standalone.write(update.new)
     _store_secrets(snapshot, new_secrets)
     return revision.number if transaction.commit(snapshot.store) else None
 

@@ -18,19 +18,28 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True)
+class NodeFiles(Generic[T]):
+    """Reads and writes a section's value in the files in which an earlier release keeps it."""
+
+    read: Callable[[], T]
+    write: Callable[[T], None]
+
+
+@dataclass(frozen=True)
 class ReleasedRecords(Generic[T]):
     """Keeps a section's value in records that an earlier release reads and writes too.
-
-    It is used only in a cluster. A standalone node stores the value like that of any section.
 
     Attributes:
         read: Returns the value from a snapshot of the CIB's records.
         write: Adds the records for a new value to the transaction, and requires that those which
             it replaces are as in the snapshot.
+        standalone: Holds the value on a standalone node. Without it, such a node stores the value
+            like that of any section.
     """
 
     read: Callable[[Mapping[str, str]], T]
     write: Callable[[Transaction, Mapping[str, str], T], None]
+    standalone: NodeFiles[T] | None = None
 
 
 @dataclass(frozen=True, eq=False)

@@ -102,6 +102,8 @@ class Snapshot:
         """Return a section's committed value. Raises SlipwayError."""
         if self.cluster and section.records:
             return section.records.read(self.texts)
+        if section.records and section.records.standalone:
+            return section.records.standalone.read()
         return decode_section(section, self.texts)
 
     def is_taken_over(self, section: Section[Any]) -> bool:

@@ -39,6 +39,14 @@ def _read(path: Path) -> Storage:
         raise SlipwayError(f"the storage is not valid: {error}", where=str(path)) from error
 
 
+def read_secret(name: str, folder: Path = FOLDER) -> str:
+    """Return the storage's password or key; empty if it has none. Raises OSError."""
+    try:
+        return secret_path(name, folder).read_text(errors="replace").rstrip("\r\n")
+    except FileNotFoundError:
+        return ""
+
+
 def parse_file(text: str, path: Path = FOLDER) -> Storage:
     """Parse the text of a storage's file. Raises SlipwayError."""
     try:

@@ -25,6 +25,7 @@ from agent.guests.definitions import query as definitions
 from agent.guests.definitions.model import definition_copy_path, format_guest_key, parse_guest_key
 from agent.node import hypervisor
 from agent.node.disk.block_stack import BlockStack, canonical_name
+from agent.storages.guest_disks import is_stored_on
 from agent.storages.model import Storage
 
 
@@ -78,6 +79,17 @@ class DiskUsers:
 def list_vm_sources() -> list[DeviceSource]:
     """Return the sources that the VMs of all members name, whether this node has them or not."""
     return [source for _, vm in _read_vms() for source in _list_sources(vm)]
+
+
+def list_vms_on_storage(name: str, storage: Storage) -> list[str]:
+    """Return the VMs of all members that have a disk on a configured storage."""
+    return sorted(
+        {
+            parse_guest_key(key)[1]
+            for key, vm in _read_vms()
+            if any(is_stored_on(name, storage, source) for source in _list_sources(vm))
+        }
+    )
 
 
 def _list_sources(vm: Vm) -> list[DeviceSource]:

@@ -10,6 +10,7 @@ from urllib.parse import unquote, urlsplit
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guests.images.formats import ImageError
 from agent.guests.images.store import add_image, make_file_name
+from agent.guests.templates.applied_sources import select_sources
 from agent.guests.templates.catalogue import (
     ARCHITECTURE,
     DIGEST_DIGITS,
@@ -24,7 +25,6 @@ from agent.guests.templates.fetch import copy_local_template
 from agent.guests.templates.node_fetcher import DownloadReporter
 from agent.guests.templates.sources import read_cloud_images
 from agent.node import config
-from agent.node.template_logins import apply_stored_credentials
 
 # Pairs of an algorithm and a hexadecimal digest.
 Digests = tuple[tuple[str, str], ...]
@@ -123,7 +123,7 @@ def verify_checksums(path: Path, origin: Origin) -> None:
 
 
 def _list_sources() -> tuple[config.TemplateSource, ...]:
-    return tuple(apply_stored_credentials(config.load().templates.sources))
+    return tuple(select_sources(config.load().templates.sources))
 
 
 def _read_offer(source: config.TemplateSource) -> tuple[Template, ...] | TemplateError:

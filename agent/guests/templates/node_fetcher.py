@@ -7,12 +7,12 @@ import time
 
 from agent.core.errors import ErrorCode
 from agent.core.progress import METER_SECONDS, report_output, report_progress
+from agent.guests.templates.applied_sources import select_sources
 from agent.guests.templates.catalogue import TemplateError
 from agent.guests.templates.fetch import TemplateFetcher
 from agent.guests.templates.peer_source import list_peer_sources
 from agent.guests.templates.store import TemplateStore
 from agent.node import config
-from agent.node.template_logins import apply_stored_credentials
 
 
 def make_fetcher(settings: config.TemplateConfig, only: str | None = None) -> TemplateFetcher:
@@ -20,7 +20,7 @@ def make_fetcher(settings: config.TemplateConfig, only: str | None = None) -> Te
 
     Raises TemplateError if there is no such source.
     """
-    known = (*list_peer_sources(), *apply_stored_credentials(settings.sources))
+    known = (*list_peer_sources(), *select_sources(settings.sources))
     sources = [source for source in known if only in (None, source.name)]
     if only and not sources:
         names = ", ".join(source.name for source in known)

@@ -4,25 +4,37 @@ from __future__ import annotations
 
 import re
 import time
+from collections.abc import Iterable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from pydantic import SecretStr
 
+from agent.cluster.names import local_node_name
+from agent.configuration import change_section, read_local_section
+from agent.configuration.members import list_member_names
+from agent.configuration.store import read_snapshot
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import PLAIN_NAME
 from agent.core.lock import file_lock
+from agent.core.node_entries import remove_nodes, select_by_name, select_for_node
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
-from agent.core.progress import report_note
-from agent.guests.definitions.disk_dependencies import (
-    check_unused_by_guests,
-    list_containers_on_storage,
-)
+from agent.core.progress import report_note, warn
 from agent.node import hypervisor
 from agent.node.systemd import Systemd
 from agent.storages import connection, registry, usage
+from agent.storages.entries import StorageEntries, make_entry
+from agent.storages.management import local
+from agent.storages.management.plan import (
+    name_conflict_error,
+    plan_add,
+    plan_add_to_nodes,
+    plan_remove_everywhere,
+)
+from agent.storages.management.section import SECTION
 from agent.storages.model import Storage, format_location, needs_secret
 from agent.storages.mounts import is_unmounted_share
 from agent.storages.states import read_storage_states
@@ -34,17 +46,20 @@ RETRY_SECONDS = 15.0
 
 
 class AddStorageRequest(ChangeRequest):
-    """A storage to register. `secret` is its password or key."""
+    """A storage to register. `secret` is its password or key. `nodes` limits it to those."""
 
     name: str
     storage: Storage
     secret: Secret = SecretStr("")
+    nodes: tuple[str, ...] = ()
 
 
 class RemoveStorageRequest(ChangeRequest):
-    """The storage to unregister."""
+    """The storage to unregister on `nodes` or on all nodes; by default, on this node."""
 
     name: str
+    nodes: tuple[str, ...] = ()
+    all_nodes: bool = False
 
 
 class WaitRequest(Request):
@@ -91,7 +106,7 @@ def list_storage_states(_request: Request) -> tuple[StorageState, ...]:
 
 @operation("storage.add", role=Role.ADMINISTRATOR, changes=True)
 def register_storage(request: AddStorageRequest) -> Plan:
-    """Register and connect a storage. The registration is undone if connecting fails."""
+    """Connect a storage, and add it to the configuration. Nothing changes if either fails."""
     name, storage, where = request.name, request.storage, f"storage {request.name}"
     if not re.fullmatch(PLAIN_NAME, name):
         raise SlipwayError(
@@ -100,21 +115,70 @@ def register_storage(request: AddStorageRequest) -> Plan:
             where=where,
             code=ErrorCode.INVALID,
         )
+    node, members = local_node_name(), _check_members(request.nodes)
     with _lock_storages(request):
-        if name in registry.load() or name in hypervisor.read_pool_states():
-            raise SlipwayError(
-                "a storage with this name already exists", where=where, code=ErrorCode.CONFLICT
-            )
-        secret = _check_secret(request)
+        new = local.LocalStorage(storage, _check_secret(request))
+        entry = make_entry(storage, new.secret)
+
+        def edit(entries: StorageEntries) -> StorageEntries:
+            if request.nodes:
+                return plan_add_to_nodes(entries, name, entry, request.nodes, members)
+            return plan_add(entries, name, entry, node, members)
+
+        commit = partial(change_section, SECTION, edit, summary=f"add the storage {name}")
+        if request.nodes and node not in request.nodes:
+            return Plan(commands=commit(dry_run=request.dry_run).commands)
+        if not request.dry_run:
+            read_snapshot(for_change=True)
+        with nullcontext() if request.dry_run else local.lock_files():
+            old = _read_replaceable(request, new)
+            preview = commit(dry_run=True)
+            plan = local.install_storage(name, old, new, dry_run=request.dry_run)
         if request.dry_run:
-            return connection.connect_storage(name, storage, dry_run=True)
-        registry.save(name, storage, secret)
+            return plan + preview if len(members) > 1 else plan
         try:
-            return connection.connect_storage(name, storage)
+            commit()
         except BaseException:
-            connection.force_disconnect(name, storage)
-            registry.delete_storage_config(name)
+            with local.lock_files():
+                local.restore_storage(name, old, new)
             raise
+        with local.lock_files():
+            local.record_applied(name, new)
+        _report_other_nodes(name, node, members)
+        return plan
+
+
+def _check_members(nodes: Iterable[str]) -> tuple[str, ...]:
+    """Return the names of all members. Raises SlipwayError if one of `nodes` is not among them."""
+    members = list_member_names()
+    if unknown := [node for node in nodes if node not in members]:
+        raise SlipwayError(
+            f"{unknown[0]!r} is not a member of the cluster",
+            hint=f"members: {', '.join(members)}",
+            code=ErrorCode.NOT_FOUND,
+        )
+    return members
+
+
+def _read_replaceable(
+    request: AddStorageRequest, new: local.LocalStorage
+) -> local.LocalStorage | None:
+    """Return this node's storage of that name, if any. Raises SlipwayError if it must stay."""
+    old, applied = local.read_storages().get(request.name), local.read_applied().get(request.name)
+    is_received = old and applied and applied.is_received and applied.digest == old.digest()
+    if old and not (old == new if request.nodes else is_received):
+        raise name_conflict_error(request.name)
+    return old
+
+
+def _report_other_nodes(name: str, node: str, members: Iterable[str]) -> None:
+    entries = read_local_section(SECTION)
+    for entry in select_by_name(entries, name).values():
+        others = ", ".join(x for x in members if x != node and entry.applies_to(x))
+        if others and entry.applies_to(node):
+            report_note(f"The storage {name} is also for {others}; see: slipway config status")
+        elif others:
+            warn(f"the storage {name} has different settings on {others}")
 
 
 def _check_secret(request: AddStorageRequest) -> str:
@@ -134,10 +198,23 @@ def _check_secret(request: AddStorageRequest) -> str:
 @operation("storage.remove", role=Role.ADMINISTRATOR, changes=True)
 def unregister_storage(request: RemoveStorageRequest) -> Plan:
     """Disconnect and unregister a storage. Its data is kept."""
-    name = request.name
+    name, node, members = request.name, local_node_name(), _check_members(request.nodes)
+    nodes = members if request.all_nodes else request.nodes or (node,)
+
+    def edit(entries: StorageEntries) -> StorageEntries:
+        if request.all_nodes:
+            return plan_remove_everywhere(entries, name)
+        return remove_nodes(entries, name, nodes, members)
+
+    commit = partial(change_section, SECTION, edit, summary=f"remove the storage {name}")
     with _lock_storages(request):
         registered = registry.load()
-        if name not in registered:
+        own = registered.get(name) if node in nodes else None
+        plan = local.delete_storage(name, own, dry_run=True) if own else Plan()
+        if not request.dry_run:
+            read_snapshot(for_change=True)
+        preview = commit(dry_run=True)
+        if own is None and not preview.difference:
             raise SlipwayError(
                 "no storage with this name is registered",
                 where=f"storage {name}",
@@ -145,19 +222,21 @@ def unregister_storage(request: RemoveStorageRequest) -> Plan:
                 + registry.OTHER_NODE_HINT,
                 code=ErrorCode.NOT_FOUND,
             )
-        for place in connection.list_backing_paths(name, registered[name]):
-            check_unused_by_guests(place)
-        if users := list_containers_on_storage(name, registered[name]):
-            raise SlipwayError(
-                f"these containers have disks on it: {', '.join(users)}",
-                where=f"storage {name}",
-                hint="move their disks, or delete the containers, first",
-                code=ErrorCode.CONFLICT,
-            )
-        plan = connection.disconnect_storage(name, registered[name], dry_run=request.dry_run)
-        if not request.dry_run:
-            registry.delete_storage_config(name)
-        return plan
+        if request.dry_run:
+            return plan + preview if len(members) > 1 else plan
+        commit()
+        with local.lock_files():
+            # The configuration removes only the storages that follow it.
+            if own and registry.load().get(name) == own:
+                local.delete_storage(name, own)
+                local.record_applied(name, None)
+    entries = read_local_section(SECTION)
+    if kept := [x for x in members if name in select_for_node(entries, x)]:
+        report_note(
+            f"The storage {name} stays on {', '.join(kept)}. To remove it everywhere, run: "
+            f"slipway storage remove {name} --all-nodes"
+        )
+    return Plan()
 
 
 def _lock_storages(request: ChangeRequest) -> AbstractContextManager[object]:
