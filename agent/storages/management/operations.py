@@ -23,7 +23,6 @@ from agent.core.lock import file_lock
 from agent.core.node_entries import remove_nodes, select_by_name, select_for_node
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
 from agent.core.progress import report_note, warn
-from agent.node import hypervisor
 from agent.node.systemd import Systemd
 from agent.storages import connection, registry, usage
 from agent.storages.entries import StorageEntries, make_entry
