@@ -22,6 +22,7 @@ from agent.guests.ha import query as ha
 from agent.guests.replication import jobs, plan
 from agent.guests.replication.align import find_common_snapshot
 from agent.guests.replication.diverged_disks import DatasetState
+from agent.guests.transfers.model import Route
 from agent.node.storage import Zfs
 from tests.places import DATA
 from tests.unit.agent.guests.replication.test_jobs import GUARD, HERE, MACHINE, THERE, cib
@@ -64,6 +65,18 @@ def list_snapshots(place):
 
 def replicate():
     jobs.replicate_guest("web")
+
+
+def test_only_the_final_run_has_no_bandwidth_limit(job, monkeypatch):
+    monkeypatch.setattr(jobs, "find_route", lambda *_: Route("2001:db8::2", 50))
+    calls = Path("/var/tmp/mbuffer")
+    stand_in("mbuffer", f'echo "$*" >>{calls}; exec /usr/bin/mbuffer "$@"')
+    replicate()
+    assert "-R 50M" in calls.read_text()
+    calls.unlink()
+    (HERE / "web/data").write_text("last")
+    jobs.run_final_replication("vm-web")
+    assert "-R" not in calls.read_text() and (THERE / "web/data").read_text() == "last"
 
 
 def test_both_disks_are_from_one_instant_also_after_a_failure_between_them(job, monkeypatch):
