@@ -50,10 +50,15 @@ def _explain_missing(
     return _missing(path, allowed)
 
 
+def _find_tag_key(error: ErrorDetails) -> str:
+    """Return the key that selects a union's member. Pydantic lists its alias after its name."""
+    return str(error["ctx"]["discriminator"]).rpartition(" | ")[2].strip("'")
+
+
 def _explain_missing_tag(
     error: ErrorDetails, data: object, allowed: SchemaIndex
 ) -> KeyValidationProblem:
-    tag = error["ctx"]["discriminator"].strip("'")
+    tag = _find_tag_key(error)
     return _missing((*find_key_path(data, error["loc"]), tag), allowed)
 
 
@@ -66,7 +71,7 @@ def _missing(path: KeyPath, allowed: SchemaIndex) -> KeyValidationProblem:
 def _explain_unknown_tag(
     error: ErrorDetails, data: object, allowed: SchemaIndex
 ) -> KeyValidationProblem:
-    tag = error["ctx"]["discriminator"].strip("'")
+    tag = _find_tag_key(error)
     path = (*find_key_path(data, error["loc"]), tag)
     return _invalid_value(path, error["ctx"]["tag"], allowed)
 

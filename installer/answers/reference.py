@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from agent.core.key_positions import KeyPath
 from installer.answers.schema import answer_json_schema
 from installer.answers.schema_index import SchemaIndex, SchemaNode, describe_allowed_values
+from installer.answers.sections import SECTION_MARK
 
 TABLE_HEADER = "| key | value | default | meaning |\n|---|---|---|---|"
 
@@ -34,6 +35,8 @@ def _sections(allowed: SchemaIndex, path: KeyPath, done: set[str]) -> Iterator[s
     yield "\n".join([f"### {_heading(path)}", "", TABLE_HEADER, *rows])
     for key in keys:
         child = (*path, key)
+        if any(table["properties"].get(key, {}).get(SECTION_MARK) for table in tables):
+            continue
         if any(node.get("type") == "array" for node in allowed.at(child)):
             child = (*child, 0)
         yield from _sections(allowed, child, done)

@@ -2,20 +2,27 @@
 
 from __future__ import annotations
 
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 
 from pydantic import Field, model_validator
 from pydantic.json_schema import GenerateJsonSchema
 
+from agent.firewall.model import FirewallConfig
+from agent.guests.backup.section import SECTION as BACKUP_JOBS
+from agent.guests.networks.model import GuestNetworks
+from agent.guests.templates.section import SECTION as TEMPLATE_SOURCES
+from agent.guests.transfers.model import TransfersConfig
+from agent.storages.entries import STORAGE_TABLES
 from installer.answers.alerts import Alerts
 from installer.answers.cluster import Cluster, Stack
 from installer.answers.disks import DiskSetup
 from installer.answers.hooks import FirstBoot, PostInstallationWebhook, Webhook
 from installer.answers.network import AnyNetworkTable
+from installer.answers.sections import SectionData, SectionTable, section_field
 from installer.answers.sign_in import SignIn
 from installer.answers.storages import AnyStorageTable
 from installer.answers.system import Global, System, User
-from installer.answers.table import AnswerTable, conflict_error
+from installer.answers.table import AnswerTable, conflict_error, to_kebab_case
 from installer.answers.templates import Templates
 
 
@@ -65,7 +72,31 @@ class Answer(AnswerTable):
     storage: tuple[AnyStorageTable, ...] = Field(
         (), description="Additional storage, such as NFS, iSCSI or Ceph RBD"
     )
+    storages: Annotated[SectionData, SectionTable(STORAGE_TABLES)] = section_field(
+        "[Storages](storage.md) of the whole cluster, by name"
+    )
+    guest_networks: Annotated[SectionData, SectionTable(GuestNetworks)] = section_field(
+        "[Guest networks](network.md) of the whole cluster, by name"
+    )
+    firewall: Annotated[SectionData, SectionTable(FirewallConfig)] = section_field(
+        "The [firewall](firewall.md) of nodes and guests"
+    )
+    transfers: Annotated[SectionData, SectionTable(TransfersConfig)] = section_field(
+        "The network and bandwidth limit for [migration and replication](ha.md)"
+    )
+    template_sources: Annotated[SectionData, SectionTable(TEMPLATE_SOURCES.type)] = section_field(
+        "[Template sources](guests.md#templates) of the whole cluster, by name"
+    )
+    backup_jobs: Annotated[SectionData, SectionTable(BACKUP_JOBS.type)] = section_field(
+        "[Backup schedules](backup.md), by name"
+    )
     schema_version: Literal[1] = Field(1, description="Version of the answer file format")
+
+    @property
+    def sections(self) -> dict[str, dict[str, Any]]:
+        """The given sections of the cluster's configuration, by their names."""
+        given = {to_kebab_case(name): getattr(self, name) for name in SECTION_FIELDS}
+        return {name: data for name, data in given.items() if data}
 
     @model_validator(mode="after")
     def _check_names(self) -> Answer:
@@ -91,6 +122,13 @@ class Answer(AnswerTable):
                 "root-ssh-keys, or a user in the group sudo"
             )
         return self
+
+
+SECTION_FIELDS = tuple(
+    name
+    for name, field in Answer.model_fields.items()
+    if any(isinstance(each, SectionTable) for each in field.metadata)
+)
 
 
 def answer_json_schema() -> dict[str, Any]:

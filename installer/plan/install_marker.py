@@ -12,20 +12,22 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from agent.core.errors import SlipwayError
 from agent.node.disk.install_marker import UNFINISHED
-from installer.answers.schema import Answer
+from installer.answers.schema import SECTION_FIELDS, Answer
 from installer.inventory.model import Disk, Inventory
 from installer.plan.model import PlannedDisk
 from installer.plan.storage_actions import SetPartitionName
 
 # After this many failures, another attempt is unlikely to succeed.
 MAX_ATTEMPTS = 5
-# The webhooks, the wipe policy and the error handling may change between attempts.
+# The webhooks, the wipe policy, the error handling and the cluster's configuration may change
+# between attempts.
 KEYS_EXCLUDED_FROM_ID: dict[str, bool | set[str]] = {
     "schema_version": True,
     "wipe": True,
     "webhook": True,
     "post_installation_webhook": True,
     "global_": {"reboot_on_error"},
+    **dict.fromkeys(SECTION_FIELDS, True),
 }
 # A partition's name has 36 characters at most.
 ID_DIGITS = 10

@@ -21,6 +21,7 @@ from installer.plan.cluster import (
     plan_cluster,
     plan_cluster_secret_files,
 )
+from installer.plan.configuration import check_sections, plan_configuration_file, serialize_sections
 from installer.plan.consoles import inherit_console_parameters
 from installer.plan.files import plan_hardware_independent_files, plan_node_files
 from installer.plan.install_marker import derive_installation_id, plan_marker_removal
@@ -158,6 +159,7 @@ def _secret_files(answer: Answer) -> Iterator[WriteSecret]:
     yield from plan_alerts_file(answer.alerts)
     yield from plan_sign_in_secret_files(answer.sign_in)
     yield from plan_template_secret_files(answer.templates)
+    yield from plan_configuration_file(answer)
 
 
 def collect_secrets(answer: Answer) -> Mapping[str, SecretStr]:
@@ -176,6 +178,7 @@ def collect_secrets(answer: Answer) -> Mapping[str, SecretStr]:
     secrets |= {
         **serialize_alert_settings(answer.alerts),
         **build_template_secrets(answer.templates),
+        **serialize_sections(answer),
     }
     return {name: value for name, value in secrets.items() if value}
 
@@ -208,7 +211,9 @@ def check_answer(answer: Answer) -> None:
     for pool in answer.disk_setup.data:
         check_pool_name(pool.name, pool.layout, f"disk-setup.data.{pool.name}")
     pools = {LIBVIRT_POOL, *(pool.name for pool in answer.disk_setup.data)}
-    check_storages(answer.storage, pools | {ZFS_POOL} if answer.disk_setup.zfs else pools)
+    pools |= {ZFS_POOL} if answer.disk_setup.zfs else set()
+    check_storages(answer.storage, pools)
+    check_sections(answer, pools)
     check_cluster(answer)
     for file in plan_hardware_independent_files(answer):
         check_agent_can_parse(file.path, file.content)

@@ -34,6 +34,8 @@ def _list_needed_roles(answer: Answer) -> Iterator[tuple[str, str]]:
         yield "storage", HYPERVISOR
     if any(bridge.kind == "openvswitch" for bridge in answer.network.bridges):
         yield "network.bridges", HYPERVISOR
+    # Only the firewall is of use without guests.
+    yield from ((name, HYPERVISOR) for name in answer.sections if name != "firewall")
     if answer.templates.fetch:
         yield "templates", HYPERVISOR
     if answer.sign_in.directory or answer.sign_in.second_factor == "totp":

@@ -8,10 +8,11 @@ from typing import Any
 
 import jsonschema
 import pytest
+from pydantic import TypeAdapter
 
 from installer.answers.load import load_answer
 from installer.answers.reference import render_reference_tables
-from installer.answers.schema import answer_json_schema
+from installer.answers.schema import SECTION_FIELDS, Answer, answer_json_schema
 from installer.answers.table import to_kebab_case
 from tests.places import TOP
 from tests.unit.installer.answers import test_keys, test_own_tables
@@ -71,12 +72,16 @@ def test_proposes_keys_in_kebab_case_only() -> None:
 
 
 def test_every_key_has_a_meaning() -> None:
+    """The sections of the cluster's configuration are described on their features' pages."""
     schema = validator().schema
+    tables = (x for name in SECTION_FIELDS for x in Answer.model_fields[name].metadata)
+    sections = [TypeAdapter(table.section_type).json_schema() for table in tables]
+    elsewhere = {x.get("title") for each in sections for x in (each, *each["$defs"].values())}
     silent = [
         f"{table['title']}.{key}"
         for table in (schema, *schema["$defs"].values())
         for key, value in table.get("properties", {}).items()
-        if not value.get("description") and "const" not in value
+        if not value.get("description") and "const" not in value and table["title"] not in elsewhere
     ]
     assert silent == []
 
