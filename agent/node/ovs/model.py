@@ -122,7 +122,7 @@ def parse_config(text: str, where: str = str(PATH)) -> OvsConfig:
 def format_config(config: OvsConfig) -> str:
     """Return the settings as TOML."""
     tables = config.model_dump(by_alias=True, exclude_defaults=True, exclude={"macs"})
-    return render("node/etc/slipway/ovs.toml", tables=tables, macs=config.macs)
+    return render("agent/etc/slipway/ovs.toml", tables=tables, macs=config.macs)
 
 
 @dataclass(frozen=True)

@@ -120,6 +120,7 @@ READ = {
     "agent/etc/lxc/lxc.conf": Read(trees.storages, LXC_DEFAULTS),
     "agent/etc/slipway/*.nft": Read(trees.members, NFT),
     "agent/etc/slipway/csync2.cfg": Read(trees.members, CSYNC2, "etc/slipway/csync2/*/*"),
+    "agent/etc/slipway/ovs.toml": Read(trees.nodes, TOML),
     "agent/etc/slipway/storages/storage.toml": Read(trees.storages, TOML, f"{STORAGES}/*"),
     "agent/etc/stunnel/*": Read(trees.members, STUNNEL),
     "agent/etc/systemd/system/images.mount": Read(trees.storages, SYSTEMD, f"{UNITS}/*"),
