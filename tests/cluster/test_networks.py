@@ -27,6 +27,9 @@ ASK = "import socket, sys; print(socket.create_connection(sys.argv[1:], 5).recv(
 def members(lab):
     made = [blank_host(lab, 1), lab.blank(2, guests=True), lab.blank(3, guests=True)]
     for node in made:
+        # dnsmasq rejects a link into the directory of NetworkManager, which does not run here.
+        (node.root / "etc/resolv.conf").unlink()
+        (node.root / "etc/resolv.conf").touch()
         node.boot()
     lab.form(made, lab.kit(lab.nodes, ha=True))
     start_hosts(made)
