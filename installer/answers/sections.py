@@ -21,7 +21,7 @@ from pydantic_core import (
 )
 
 from agent.configuration.document import NEW_SECRET, PLACEHOLDER, mask_secrets
-from installer.answers.positions import KeyPath
+from agent.core.key_positions import KeyPath
 from installer.answers.table import conflict_error
 
 # JSON's types, with a SecretStr for each secret. It is None if the answer file lacks the table.

@@ -47,4 +47,4 @@ def plan_configuration_file(answer: Answer) -> Iterator[WriteSecret]:
 
 
 def _format_sections(answer: Answer) -> str:
-    return tomlkit.dumps(map_secrets(answer.sections, SecretStr.get_secret_value))
+    return tomlkit.dumps(map_secrets(answer.sections, lambda secret: secret.get_secret_value()))
