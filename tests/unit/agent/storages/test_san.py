@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import io
 import shlex
+import sys
 from pathlib import Path
 
 import pytest
 from pydantic import ValidationError
 
+from agent.__main__ import main
 from agent.core.caller import Role
 from agent.core.command_plan import command, format_plan, run_plan
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.operation import Operation, Request
+from agent.core.process import run
+from agent.core.template import TEMPLATES
 from agent.guest_model.disks import list_disks, with_new_disk
 from agent.guest_model.vm import Vm
 from agent.node import hypervisor
@@ -124,14 +129,14 @@ def list_active(tmp_path, monkeypatch):
     devices = tmp_path / "dev"
     devices.mkdir()
 
-    def run(argv, check=True):
+    def run_tool(argv, check=True):
         if argv[0] == "dmsetup":
             Path(argv[-1]).unlink()
         elif "--activate" in argv:
             (devices / argv[-1].removeprefix("san/")).touch()
 
     monkeypatch.setattr(SharedLvm, "device_folder", lambda _self: str(devices))
-    monkeypatch.setattr(activation, "run", run)
+    monkeypatch.setattr(activation, "run", run_tool)
     monkeypatch.setattr(activation, "CLAIMS", tmp_path / "claims")
     monkeypatch.setattr(activation, "LOCK", tmp_path / "lock")
     return lambda: sorted(path.name for path in devices.iterdir())
@@ -153,6 +158,33 @@ def test_a_volume_is_active_only_while_a_vm_or_an_operation_needs_it(list_active
     assert list_active() == ["web-vda"]
     activation.deactivate_for_vm("web")
     assert list_active() == []
+
+
+def test_the_commands_of_the_hook_activate_and_deactivate(list_active, monkeypatch):
+    disk = f"<disk type='block'><source dev='{SAN.device_folder()}/web-vda'/></disk>"
+    xml = f"<domain><name>web</name><devices>{disk}</devices></domain>"
+    for verb, active in (("activate", ["web-vda"]), ("deactivate", [])):
+        monkeypatch.setattr(sys, "stdin", io.StringIO(xml))
+        assert main(["guest", f"{verb}-disks"]) == 0
+        assert list_active() == active
+
+
+@pytest.mark.parametrize(
+    ("stage", "source", "calls", "status"),
+    [
+        ("prepare", "/dev/san/web-vda", "guest activate-disks\n", 1),
+        ("release", "/dev/san/web-vda", "guest deactivate-disks\n", 0),
+        ("prepare", "/srv/web.qcow2", "", 0),
+    ],
+)
+def test_a_vm_does_not_start_if_its_activation_fails(tmp_path, stage, source, calls, status):
+    hook = (TEMPLATES / "package/etc/libvirt/hooks/qemu.d/slipway").read_text()
+    hook = hook.replace("/run/slipway/connected-storages", str(states.CONNECTED))
+    hook = hook.replace("/usr/bin/slipway", "fail").replace("/etc/", f"{tmp_path}/")
+    script = f'fail() {{ echo "$@"; return 1; }}\n{hook}'
+    argv = ["sh", "-c", script, "hook", "web", stage]
+    done = run(argv, input=f"<source dev='{source}'/>", check=False)
+    assert (done.stdout, done.status) == (calls, status)
 
 
 def test_the_claims_of_a_killed_process_do_not_count(list_active):
