@@ -25,6 +25,8 @@ SERVICES = (
     "slipway-enrolment.socket",
     "slipway-api.service",
     "slipway-template-server.socket",
+    "slipway-second-factors.path",
+    "slipway-second-factors.timer",
     "slipway-records.path",
     "slipway-certificates.path",
     "slipway-certificates.timer",

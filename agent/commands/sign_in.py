@@ -1,14 +1,17 @@
-"""`slipway sign-in`: two-factor authentication (TOTP) for this node's accounts."""
+"""`slipway sign-in`: two-factor authentication (TOTP) for the accounts of all members."""
 
 from __future__ import annotations
 
 import argparse
+import sys
 
 from agent.commands.calls import call_operation
-from agent.commands.parsers import Subcommands, add_command_group
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.node import operations
+from agent.core.operation import Request
+from agent.sign_in import operations
+from agent.sign_in.second_factors.operations import synchronize_secrets
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -17,7 +20,7 @@ def add_parser(commands: Subcommands) -> None:
         commands,
         "sign-in",
         "manage two-factor authentication (TOTP)",
-        "Manage two-factor authentication (TOTP) for the accounts that log in to this node.",
+        "Manage two-factor authentication (TOTP) for the accounts that log in to the nodes.",
         "slipway sign-in enrol anna",
     )
     parser = add_command(
@@ -25,8 +28,9 @@ def add_parser(commands: Subcommands) -> None:
         "enrol",
         "create an account's TOTP secret",
         "Create a TOTP secret for a local or directory account, and show it once: as a QR code "
-        "for an authenticator app, with single-use recovery codes. If two-factor authentication "
-        "is enabled on the node, the password alone is then no longer enough for SSH and Cockpit.",
+        "for an authenticator app, with single-use recovery codes. All members receive it. If "
+        "two-factor authentication is enabled, the password alone is then no longer enough for SSH "
+        "and Cockpit.",
         "slipway sign-in enrol anna",
     )
     parser.add_argument("user", metavar="USER", help="name of the account")
@@ -36,7 +40,7 @@ def add_parser(commands: Subcommands) -> None:
         actions,
         "remove",
         "delete an account's TOTP secret",
-        "Delete the TOTP secret and the recovery codes of an account on this node.",
+        "Delete the TOTP secret and the recovery codes of an account on all members.",
         "slipway sign-in remove anna",
     )
     parser.add_argument("user", metavar="USER", help="name of the account")
@@ -46,6 +50,37 @@ def add_parser(commands: Subcommands) -> None:
         question="Delete the TOTP secret and the recovery codes of {user}?",
         report="Deleted the TOTP secret of {user}.",
     )
+
+    parser = add_command(
+        actions,
+        "list",
+        "list the enrolled accounts",
+        "List the accounts that have a TOTP secret on each member, and count their unused "
+        "recovery codes.",
+        "slipway sign-in list",
+    )
+    add_json_option(parser)
+    set_handler(parser, show_accounts)
+
+    parser = add_command(
+        actions,
+        "share",
+        "give an account's TOTP secret to all members",
+        "Give a TOTP secret that only this node has, such as one from Slipway 0.2.0, to all "
+        "members that have no secret for the account.",
+        "slipway sign-in share anna",
+    )
+    parser.add_argument("user", metavar="USER", help="name of the account")
+    set_handler(parser, share_totp_secret, report="Shared the TOTP secret of {user}.")
+
+    parser = add_command(
+        actions,
+        "sync",
+        INTERNAL,
+        "Synchronize this node's TOTP secrets with the cluster. A service runs this.",
+        "slipway sign-in sync",
+    )
+    set_handler(parser, synchronize_totp_secrets)
 
 
 def enrol_totp(options: argparse.Namespace) -> int:
@@ -62,4 +97,31 @@ def delete_totp_secret(options: argparse.Namespace) -> int:
     """Delete an account's TOTP secret."""
     request = operations.AccountRequest(user=options.user)
     call_operation(options, operations.unenrol_account, request)
+    return 0
+
+
+def show_accounts(options: argparse.Namespace) -> int:
+    """Print a table of the second factors. The status is 1 if a member is missing from it."""
+    found = call_operation(options, operations.list_accounts, Request())
+    if options.json:
+        print(found.model_dump_json(indent=2))
+    else:
+        print(f"{'USER':20}  {'NODE':20}  {'SECRET':9}  RECOVERY CODES")
+        for row in found.second_factors:
+            scope = "shared" if row.shared else "separate"
+            print(f"{row.user:20}  {row.node:20}  {scope:9}  {row.recovery_codes}")
+        for node, reason in found.errors.items():
+            print(f"slipway: {node} is not listed: {reason}", file=sys.stderr)
+    return 1 if found.errors else 0
+
+
+def share_totp_secret(options: argparse.Namespace) -> int:
+    """Give an account's TOTP secret to all members."""
+    call_operation(options, operations.share_account, operations.AccountRequest(user=options.user))
+    return 0
+
+
+def synchronize_totp_secrets(options: argparse.Namespace) -> int:
+    """Synchronize this node's TOTP secrets with the cluster."""
+    call_operation(options, synchronize_secrets, Request())
     return 0

@@ -198,6 +198,7 @@ MODULES = {
     "installer.answers.plain_text": "agent.core.text_encoding",
     "installer.answers.positions": "agent.core.key_positions",
     "installer.answers.prepared": "installer.answers.prepared_iso",
+    "installer.answers.sign_in": "agent.sign_in.model",
     "installer.answers.sources": "installer.answers.search",
     "installer.answers.spelling": "installer.answers.normalize",
     "installer.attended": "installer.interactive",
@@ -1986,6 +1987,11 @@ NAMES = {
         "Server": "OverviewServer",
         "forget": "agent.overview.reports.delete_cached_report",
     },
+    "agent.sign_in.model": {
+        "Groups": "GroupNames",
+        "Servers": "LdapUris",
+        "UNUSABLE": "FORBIDDEN_GROUP_CHARACTERS",
+    },
     "agent.storages.data_pools": {
         "attach": "attach_pool",
         "is_attached": "is_imported_or_mounted",
@@ -2713,11 +2719,6 @@ NAMES = {
         "find_label": "find_device_by_label",
         "identify": "read_hardware_and_installed_nodes",
     },
-    "installer.answers.sign_in": {
-        "Groups": "GroupNames",
-        "Servers": "LdapUris",
-        "UNUSABLE": "FORBIDDEN_GROUP_CHARACTERS",
-    },
     "installer.answers.storages": {
         "AnyStorage": "AnyStorageTable",
         "Storage": "StorageTable",
@@ -3007,11 +3008,11 @@ NAMES = {
         "secrets_of": "collect_secrets",
     },
     "installer.plan.sign_in": {
-        "BIND": "BIND_CONF_PATH",
-        "CA": "CA_PATH",
-        "SSHD": "SSHD_CONF_PATH",
-        "SSSD": "SSSD_CONF_PATH",
-        "SUDOERS": "SUDOERS_PATH",
+        "BIND": "agent.sign_in.plan.BIND_CONF_PATH",
+        "CA": "agent.sign_in.plan.CA_PATH",
+        "SSHD": "agent.sign_in.plan.SSHD_CONF_PATH",
+        "SSSD": "agent.sign_in.plan.SSSD_CONF_PATH",
+        "SUDOERS": "agent.sign_in.plan.SUDOERS_PATH",
         "UNIT": "SSSD_UNIT_PATH",
         "UNIT_LINK": "SSSD_UNIT_LINK",
         "sign_in_commands": "plan_pam_commands",

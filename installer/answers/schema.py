@@ -12,6 +12,7 @@ from agent.guests.backup.section import SECTION as BACKUP_JOBS
 from agent.guests.networks.model import GuestNetworks
 from agent.guests.templates.section import SECTION as TEMPLATE_SOURCES
 from agent.guests.transfers.model import TransfersConfig
+from agent.sign_in.model import SignIn
 from agent.storages.entries import STORAGE_TABLES
 from installer.answers.alerts import Alerts
 from installer.answers.cluster import Cluster, Stack
@@ -19,7 +20,6 @@ from installer.answers.disks import DiskSetup
 from installer.answers.hooks import FirstBoot, PostInstallationWebhook, Webhook
 from installer.answers.network import AnyNetworkTable
 from installer.answers.sections import SectionData, SectionTable, section_field
-from installer.answers.sign_in import SignIn
 from installer.answers.storages import AnyStorageTable
 from installer.answers.system import Global, System, User
 from installer.answers.table import AnswerTable, conflict_error, to_kebab_case

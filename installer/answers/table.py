@@ -9,20 +9,14 @@ import re
 from typing import Annotated, Any
 from urllib.parse import urlsplit
 
-from pydantic import (
-    AfterValidator,
-    BaseModel,
-    ConfigDict,
-    Field,
-    GetCoreSchemaHandler,
-    GetJsonSchemaHandler,
-    PlainSerializer,
-)
-from pydantic.json_schema import JsonSchemaValue
-from pydantic_core import CoreSchema, PydanticCustomError, core_schema
+from pydantic import AfterValidator, Field, PlainSerializer
 
 from agent.core.field_types import invalid_value_error
+from agent.core.table import OneOrMany, SingleLine, Table, conflict_error, to_kebab_case
 from agent.core.urls import mask_credentials
+
+# These are shared with the tables of the cluster's configuration.
+__all__ = ["OneOrMany", "SingleLine", "conflict_error", "to_kebab_case"]
 
 # Marks a key that is parsed only to tell the user what replaces it. The reference omits such keys.
 RETIRED: dict[str, Any] = {"deprecated": True}
@@ -30,52 +24,8 @@ RETIRED: dict[str, Any] = {"deprecated": True}
 MAX_GIB = 2.0**33
 
 
-def to_kebab_case(name: str) -> str:
-    """Convert an attribute name to its key: disk_list -> disk-list, global_ -> global."""
-    return name.rstrip("_").replace("_", "-")
-
-
-class AnswerTable(BaseModel):
-    """A table of the answer file: immutable, unknown keys are errors, keys are in kebab-case.
-
-    The Python names are accepted as keys too: they are the older snake_case spellings, about
-    which the loader warns.
-    """
-
-    model_config = ConfigDict(
-        frozen=True,
-        extra="forbid",
-        alias_generator=to_kebab_case,
-        populate_by_name=True,
-        allow_inf_nan=False,
-        hide_input_in_errors=True,
-        defer_build=True,
-    )
-
-
-def conflict_error(message: str) -> PydanticCustomError:
-    """Return the error for values that are valid individually but conflict with each other."""
-    return PydanticCustomError("conflict", "{message}", {"message": message})
-
-
-class OneOrMany:
-    """Marks a tuple field whose only item may be given without the list around it."""
-
-    def __get_pydantic_core_schema__(
-        self, source: Any, handler: GetCoreSchemaHandler
-    ) -> CoreSchema:
-        return core_schema.no_info_before_validator_function(_listed, handler(source))
-
-    def __get_pydantic_json_schema__(
-        self, schema: CoreSchema, handler: GetJsonSchemaHandler
-    ) -> JsonSchemaValue:
-        many = handler(schema)
-        return {"anyOf": [many["items"], many]}
-
-
-def _listed(value: Any) -> Any:
-    # After a Python validator, strict validation accepts only a tuple, so lists are converted too.
-    return tuple(value) if isinstance(value, (list, tuple)) else (value,)
+class AnswerTable(Table):
+    """A table of the answer file."""
 
 
 def _fingerprint(value: str) -> str:
@@ -99,13 +49,6 @@ def _has_host(url: str) -> bool:
         return False
 
 
-def _line(value: str) -> str:
-    if not value.isprintable():
-        raise invalid_value_error("one line of printable text")
-    return value
-
-
-SingleLine = Annotated[str, Field(min_length=1), AfterValidator(_line)]
 SingleLines = Annotated[tuple[SingleLine, ...], Field(min_length=1), OneOrMany()]
 Gibibytes = Annotated[float, Field(gt=0, le=MAX_GIB)]
 GibibytesOrZero = Annotated[float, Field(ge=0, le=MAX_GIB)]

@@ -19,7 +19,7 @@ import requests
 
 from agent.core.process import run
 from agent.node.second_factor import FOLDER
-from installer.answers.sign_in import SignIn
+from agent.sign_in.model import SignIn
 from installer.execute.files import write_files, write_secret
 from installer.plan.sign_in import (
     build_sign_in_secrets,

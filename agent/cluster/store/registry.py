@@ -22,6 +22,7 @@ class Watcher(StrEnum):
     CERTIFICATES = "certificates"
     TOKENS = "tokens"
     GUESTS = "guests"
+    TOTP = "totp"
     CONFIGURATION = "configuration"
 
 
@@ -151,6 +152,9 @@ DRAIN_RULES = _declare_family("rule-", TEXT)
 # The plan of the last upgrade, and upgrade-NODE: each node's progress.
 UPGRADE_PLAN = _declare("upgrade", TEXT, Watcher.GUESTS)
 UPGRADE_PROGRESS = _declare_family("upgrade-", TEXT, Watcher.GUESTS)
+
+# totp-DIGEST: which TOTP secret and recovery codes of an account are valid, but not their values.
+SECOND_FACTORS = _declare_family("totp-", TEXT, Watcher.TOTP)
 
 # The encrypted alert settings, the alerts that were sent and are still active, and the silences.
 ALERT_SETTINGS = _declare("alerts-settings", TEXT)

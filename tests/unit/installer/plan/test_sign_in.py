@@ -8,18 +8,12 @@ from typing import Any
 import pytest
 
 from agent.core.template import TEMPLATES
+from agent.sign_in.plan import BIND_CONF_PATH, CA_PATH, SSHD_CONF_PATH, SSSD_CONF_PATH, SUDOERS_PATH
 from installer.answers.schema import Answer
 from installer.plan.formatting import format_action
 from installer.plan.model import InstallationPlan, PlannedFile, RunInTarget, WriteSecret
 from installer.plan.planner import collect_secrets, make_plan
-from installer.plan.sign_in import (
-    BIND_CONF_PATH,
-    CA_PATH,
-    SSHD_CONF_PATH,
-    SSSD_CONF_PATH,
-    SSSD_UNIT_LINK,
-    SUDOERS_PATH,
-)
+from installer.plan.sign_in import SSSD_UNIT_LINK
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.plan.network.machines import STATIC, nic
 from tests.unit.installer.plan.storage.machines import disk, machine

@@ -7,8 +7,8 @@ from typing import Annotated, Literal
 
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
-from agent.core.field_types import invalid_value_error
-from installer.answers.table import AnswerTable, OneOrMany, SingleLine, conflict_error
+from agent.core.field_types import NodeName, invalid_value_error
+from agent.core.table import OneOrMany, SingleLine, Table, conflict_error
 
 # In sssd.conf and sudoers, these characters separate or quote names, or mark a numeric ID.
 FORBIDDEN_GROUP_CHARACTERS = frozenset(',"\\@#%:=!+')
@@ -35,6 +35,9 @@ def _group(value: str) -> str:
 
 
 def _bind_password(value: SecretStr) -> SecretStr:
+    if type(value) is not SecretStr:
+        # The configuration validated this secret when it stored it, and loads it only on demand.
+        return value
     text = value.get_secret_value()
     if not text or not text.isprintable() or text != text.strip():
         raise invalid_value_error("one line of printable text, without leading or trailing spaces")
@@ -49,7 +52,7 @@ LdapUris = Annotated[
 GroupNames = Annotated[tuple[Annotated[str, AfterValidator(_group)], ...], OneOrMany()]
 
 
-class Directory(AnswerTable):
+class Directory(Table):
     """An LDAP directory or an Active Directory."""
 
     kind: Literal["ldap", "ldap-rfc2307bis", "ad"] = Field(
@@ -96,7 +99,7 @@ class Directory(AnswerTable):
         return self
 
 
-class SignIn(AnswerTable):
+class SignIn(Table):
     """Login for directory users, and two-factor authentication."""
 
     second_factor: Literal["none", "totp"] = Field(
@@ -107,3 +110,14 @@ class SignIn(AnswerTable):
     directory: Directory | None = Field(
         None, description="LDAP directory or Active Directory whose users may log in"
     )
+
+
+class ClusterSignIn(SignIn):
+    """The settings of all nodes. An entry of `nodes` replaces all of them on one node."""
+
+    nodes: dict[NodeName, SignIn] = {}
+
+    def for_node(self, node: str) -> SignIn:
+        """Return the settings that apply to a node."""
+        common = SignIn(second_factor=self.second_factor, directory=self.directory)
+        return self.nodes.get(node, common)
