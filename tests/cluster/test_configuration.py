@@ -155,10 +155,11 @@ def test_nothing_changes_without_quorum(lab, members):
 
 
 def test_a_joining_node_gets_everything_and_keeps_it_when_it_leaves(lab, members):
+    apply(members[0], probe("joined", "hunter3"))
     node = boot(lab, 4, probe("own", "hunter4"))
     done = lab.join(node, lab.token(members[0], "--node", node.name))
     assert done.status == 0, done
-    wait_for_probe([node], "majority:hunter3")
+    wait_for_probe([node], "joined:hunter3")
     wait_for_all_applied(node)
     node.run(["slipway", "cluster", "leave"], timeout=600)
     apply(node, probe("alone"))
