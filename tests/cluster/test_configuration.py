@@ -12,6 +12,7 @@ import pytest
 
 from image.tryout.wait import wait_until
 from tests.cluster.laboratory import record, wait_online, why_not_quorate
+from tests.cluster.members import start_hosts
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
@@ -74,6 +75,14 @@ def test_the_initial_file_of_all_nodes_is_committed_once(members):
     wait_for_probe(members, "initial:hunter1", 120)
     assert len([each for each in read_history(members[0]) if "probe" in each["sections"]]) == 1
     wait_for_all_applied(members[0])
+
+
+def test_a_storage_that_is_added_on_one_node_is_usable_on_all(members):
+    start_hosts(members)
+    members[0].run(["slipway", "storage", "add", "directory", "disks", "--path", "/srv/disks"])
+    wait_for_all_applied(members[0])
+    for node in members:
+        node.run(["virsh", "vol-create-as", "disks", "volume", "1M"])
 
 
 def test_a_secret_reaches_all_nodes_and_nothing_else(members):
