@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import hmac
+import re
 from typing import Annotated
 
 from pydantic import AfterValidator
@@ -16,7 +17,7 @@ from agent.core.model import LenientModel
 def is_account_file(name: str) -> bool:
     """Return whether a name is neither a path nor that of a temporary file of the agent or PAM."""
     is_plain = name.isprintable() and "/" not in name and 0 < len(name.encode()) < 255
-    return is_plain and not name.startswith(".") and not name.endswith("~")
+    return is_plain and not name.startswith(".") and not re.search(r"~([A-Za-z0-9]{6})?$", name)
 
 
 def _check_account(name: str) -> str:

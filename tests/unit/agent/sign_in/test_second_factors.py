@@ -11,7 +11,7 @@ from agent.core.files import write_atomically
 from agent.core.operation import Request
 from agent.sign_in import operations
 from agent.sign_in.second_factors import files
-from agent.sign_in.second_factors.model import take_fingerprints
+from agent.sign_in.second_factors.model import is_account_file, take_fingerprints
 from agent.sign_in.second_factors.operations import SecretRequest, send_secret, synchronize_secrets
 from tests.unit.agent.sign_in.conftest import NAMES
 
@@ -179,3 +179,7 @@ def test_invalid_accounts_change_nothing(nodes, user):
         with pytest.raises(SlipwayError):
             function(operations.AccountRequest(user=user))
     assert nodes.cib.texts() == {} and files.read_secrets() == {}
+
+
+def test_a_temporary_file_of_pam_is_no_account():
+    assert [x for x in ("ann", "ann~", "ann~aB3xYz") if is_account_file(x)] == ["ann"]
