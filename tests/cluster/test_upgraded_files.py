@@ -89,6 +89,8 @@ def test_an_upgraded_node_equals_a_fresh_one(old: str, built: Path) -> None:
         mount_overlay([built / "layer", packages], built / f"fresh-{old}") as (fresh, _),
     ):
         debs = [Path(shutil.copy(deb, upgraded / "tmp")).name for deb in built.glob("*.deb")]
+        # The old release lacks multipath-tools, but lies on today's packages, which enable it.
+        (upgraded / "etc/systemd/system/sysinit.target.wants/multipathd.service").unlink()
         with mount_system_filesystems(upgraded):
             # Without --force-confold: a question about a configuration file would fail.
             run_in_chroot(upgraded, ["dpkg", "--install", *(f"/tmp/{name}" for name in debs)])

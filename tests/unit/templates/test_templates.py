@@ -215,6 +215,7 @@ UNREAD = {
     "image/etc/iscsi/*": "one value",
     "initramfs/etc/udev/*": "links",
     "package/etc/systemd/journald.conf.d/*": "journald reads it when it takes over the log",
+    "package/usr/share/lintian/*": "lintian reads it in another test",
     "live/etc/hostname": "one name",
     "live/etc/issue": "people read it",
     "live/etc/mdadm/*": "one word; mdadm is on nodes",
