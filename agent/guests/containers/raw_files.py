@@ -33,7 +33,7 @@ exec 9>"$lock"
 flock 9
 """
 # The script thaws the file system itself, in case Slipway is killed. Without clear_mmp, the first
-# mount after a rollback would wait as it does after a crash.
+# mount after a rollback would wait as it does after a crash. It fails on an ext4 without MMP.
 SNAPSHOT_SCRIPT = f"""{_BEGIN}trap 'exit 1' HUP INT TERM
 if mountpoint --quiet "$mount"; then
     trap 'fsfreeze --unfreeze "$mount"' EXIT
@@ -41,7 +41,9 @@ if mountpoint --quiet "$mount"; then
     cp --reflink=auto "$source" "$partial"
     fsfreeze --unfreeze "$mount"
     trap - EXIT
-    tune2fs -f -E clear_mmp "$partial" >/dev/null
+    if dumpe2fs -h "$partial" 2>/dev/null | grep --quiet '^MMP block number'; then
+        tune2fs -f -E clear_mmp "$partial" >/dev/null
+    fi
 else
     cp --reflink=auto "$source" "$partial"
 fi

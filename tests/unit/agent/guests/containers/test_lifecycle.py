@@ -311,3 +311,16 @@ def test_only_shared_storage_is_used_with_direct_io():
     assert [run([*query, file]).stdout.strip() for file in files] == ["1", "0"]
     container(f"stop {WEB} --force")
     container(f"delete {WEB}")
+
+
+def test_a_snapshot_of_a_mounted_image_on_local_storage():
+    container(f"{CREATE} --volume /srv:64M:files --start")
+    inside(WEB, "echo saved >/srv/data")
+    container(f"snapshot {WEB} before")
+    inside(WEB, "echo broken >/srv/data")
+    container(f"stop {WEB} --force")
+    container(f"rollback {WEB} before")
+    container(f"start {WEB}")
+    assert inside(WEB, "cat /srv/data") == "saved"
+    container(f"stop {WEB} --force")
+    container(f"delete {WEB}")
