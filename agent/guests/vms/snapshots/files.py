@@ -83,7 +83,7 @@ def plan_store(path: Path, volume: Volume, size: int) -> tuple[Command, ...]:
     return volume.plan_fill(Image(str(path), RAW), size, f"Storing the snapshot's {path.name}")
 
 
-def plan_fetch(saved: SavedFile, volume: Volume, path: Path) -> Command:
+def plan_fetch(saved: SavedFile, volume: Volume, path: Path) -> tuple[Command, ...]:
     """Plan to copy a file from its volume, and to verify it."""
 
     def verify(call: Callable[[], object]) -> None:
@@ -99,4 +99,4 @@ def plan_fetch(saved: SavedFile, volume: Volume, path: Path) -> Command:
 
     options = (*volume.image.options, "-f", RAW, "-O", RAW)
     copy = command("qemu-img", "convert", *options, volume.image.location, path)
-    return replace(copy, guard=verify)
+    return *volume.plan_open(), replace(copy, guard=verify)

@@ -61,7 +61,7 @@ def roll_back(vm: VmState, request: RollbackRequest) -> Plan:
         return apply_plan((*plan, *start), dry_run=request.dry_run)
     with files.open_work_directory(vm.stored, memory.size, dry_run=request.dry_run) as folder:
         path = folder / MEMORY
-        steps = (_plan_fetch(memory, path, storages), *plan, power.plan_resume(vm, path))
+        steps = (*_plan_fetch(memory, path, storages), *plan, power.plan_resume(vm, path))
         return apply_plan(steps, dry_run=request.dry_run)
 
 
@@ -69,7 +69,7 @@ def _read_state(snapshot: Snapshot, storages: NodeStorages) -> tuple[Vm, dict[st
     """A dry run also reads it, so this does not use the work directory."""
     with TemporaryDirectory() as folder:
         path = Path(folder, STATE)
-        apply_plan((_plan_fetch(snapshot.state, path, storages),))
+        apply_plan(_plan_fetch(snapshot.state, path, storages))
         return files.unpack_state(path.read_bytes())
 
 
@@ -125,7 +125,7 @@ def _plan_replicate(vm: VmState) -> Command:
     return plan_call(replicate, "replicate", "run", vm.name)
 
 
-def _plan_fetch(saved: SavedFile, path: Path, storages: NodeStorages) -> Command:
+def _plan_fetch(saved: SavedFile, path: Path, storages: NodeStorages) -> tuple[Command, ...]:
     volume = storages.find_volume(saved.volume)
     if volume.inspect() is None:
         raise SlipwayError(
