@@ -10,6 +10,8 @@ from agent.cluster.pacemaker import corosync_conf, pcs
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust.records import TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.configuration import read_section
+from agent.configuration.members import list_member_names
 from agent.core.caller import Role
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Request, Secret, operation
@@ -21,6 +23,10 @@ from agent.guests.definitions.model import definition_copy_path
 from agent.guests.migration import cpu_model
 from agent.membership import joining
 from agent.node.config import FORMING_KIT
+from agent.storages import registry
+from agent.storages.management.section import SECTION as STORAGES
+from agent.storages.management.sharing import check_storages_can_leave
+from agent.storages.model import SharedLvm
 
 
 class ClusterStatus(status.ClusterState):
@@ -92,6 +98,7 @@ def leave_cluster(request: ChangeRequest) -> None:
         departure = guests.read_guest_state_before_leave()
         report_output(guests.format_leave_plan(departure))
         guests.check_guests_can_leave(departure)
+        _check_shared_storages(own)
         if request.dry_run:
             return
         guests.detach_guests(departure, shared)
@@ -104,6 +111,13 @@ def leave_cluster(request: ChangeRequest) -> None:
     guests.delete_cluster_guest_state()
     leave.become_standalone()
     report_output("this node is standalone now")
+
+
+def _check_shared_storages(node: str) -> None:
+    storages = registry.load()
+    if any(isinstance(each, SharedLvm) for each in storages.values()):
+        others = [name for name in list_member_names() if name != node]
+        check_storages_can_leave(storages, read_section(STORAGES), others)
 
 
 def _is_waiting_for_membership() -> bool:

@@ -10,11 +10,13 @@ libvirt's hook calls this module, so it must not call libvirt.
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
 from agent.core.command_plan import Command
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.lock import file_lock
 from agent.core.operation import call_after_operation
 from agent.core.process import run
@@ -27,12 +29,14 @@ from agent.storages.states import list_connected_without_pool
 CLAIMS = Path("/run/slipway/active-volumes")
 LOCK = Path("/run/slipway/active-volumes.lock")
 VM_PREFIX, PROCESS_PREFIX = "vm-", "process-"
+# During a resize, a volume has this tag, followed by the offset at which its new space begins.
+UNZEROED_TAG = "slipway-unzeroed-"
 
 
-def plan_activate(storage: SharedLvm, volume: str) -> Command:
+def plan_activate(storage: SharedLvm, volume: str, *, for_resize: bool = False) -> Command:
     """Plan to activate a volume with its current size, until the operation ends."""
     argv = _lvchange_argv(storage, volume, "--activate", "y")
-    return Command(argv, call=partial(_activate_for_operation, storage, volume))
+    return Command(argv, call=partial(_activate_for_operation, storage, volume, for_resize))
 
 
 def plan_activate_disks(vm: Vm) -> dict[str, Command]:
@@ -43,6 +47,7 @@ def plan_activate_disks(vm: Vm) -> dict[str, Command]:
 def activate_for_vm(vm: Vm) -> None:
     """Activate the volumes of a VM that starts or arrives. Raises SlipwayError."""
     for storage, volume in _list_volumes(vm):
+        _check_zeroed(storage, volume)
         _activate(storage, volume, VM_PREFIX + vm.name)
 
 
@@ -62,7 +67,27 @@ def deactivate_unused() -> None:
                     run(["dmsetup", "remove", path], check=False)
 
 
-def _activate_for_operation(storage: SharedLvm, volume: str) -> None:
+def read_unzeroed_offset(storage: SharedLvm, volume: str) -> int | None:
+    """Return the start of the space that a resize has not zeroed, if any. Raises SlipwayError."""
+    fields = ("--noheadings", "--units", "b", "--nosuffix", "--options", "lv_size,lv_tags")
+    said = run(storage.lvm_argv("lvs", *fields, f"{storage.volume_group}/{volume}")).stdout
+    offsets = [int(each) for each in re.findall(rf"{UNZEROED_TAG}(\d+)", said)]
+    return min((each for each in offsets if each < int(said.split()[0])), default=None)
+
+
+def _check_zeroed(storage: SharedLvm, volume: str) -> None:
+    if read_unzeroed_offset(storage, volume) is not None:
+        raise SlipwayError(
+            f"the resize of {_path(storage, volume)} has not finished, so its new space may hold "
+            "other guests' data",
+            hint="Repeat the command `slipway vm disk resize`.",
+            code=ErrorCode.CONFLICT,
+        )
+
+
+def _activate_for_operation(storage: SharedLvm, volume: str, for_resize: bool) -> None:
+    if not for_resize:
+        _check_zeroed(storage, volume)
     owner = f"{PROCESS_PREFIX}{os.getpid()}"
     call_after_operation(partial(_release, owner))
     _activate(storage, volume, owner)

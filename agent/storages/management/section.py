@@ -21,7 +21,8 @@ from agent.storages import registry
 from agent.storages.entries import STORAGE_TABLES, StorageEntries, StorageEntry, make_entry
 from agent.storages.management import local
 from agent.storages.management.local import AppliedStorage, LocalStorage
-from agent.storages.model import RemoteStorage, needs_secret
+from agent.storages.management.sharing import check_shared_groups
+from agent.storages.model import RemoteStorage, ZfsIscsi, needs_secret
 
 
 def take_over_storages(entries: StorageEntries, node: str) -> StorageEntries:
@@ -37,8 +38,9 @@ def take_over_storages(entries: StorageEntries, node: str) -> StorageEntries:
 
 
 def check_storages(old: StorageEntries, new: StorageEntries) -> list[str]:
-    """Refuse a missing secret, and the removal or relocation of a storage that a guest uses."""
-    return [*_check_secrets(old, new), *_check_guests(old, new)]
+    """Refuse a missing secret, conflicting storages, and changes that take a guest's disks away."""
+    conflicts = dict.fromkeys(check_shared_groups(old, new))
+    return [*_check_secrets(old, new), *conflicts, *_check_guests(old, new)]
 
 
 def _check_secrets(old: StorageEntries, new: StorageEntries) -> Iterator[str]:
@@ -51,6 +53,20 @@ def _check_secrets(old: StorageEntries, new: StorageEntries) -> Iterator[str]:
             yield f"the storage {key} needs both username and {storage.SECRET.key}, or neither"
         elif secret and not secret.get_secret_value().isprintable():
             yield f"the {storage.SECRET.key} of the storage {key} must be one line"
+        elif users := _list_locked_out_vms(old, parse_entry_name(key), entry):
+            yield (
+                f"the password of the storage {key} cannot change, because the targets of these "
+                f"VMs keep the old one: {', '.join(users)}"
+            )
+
+
+def _list_locked_out_vms(old: StorageEntries, name: str, entry: StorageEntry) -> list[str]:
+    storage = entry.to_storage()
+    if not isinstance(storage, ZfsIscsi):
+        return []
+    before = [x for x in select_by_name(old, name).values() if x.to_storage() == storage]
+    is_changed = before and not any(x.has_same_settings(entry) for x in before)
+    return list_vms_on_storage(name, storage) if is_changed else []
 
 
 def _check_guests(old: StorageEntries, new: StorageEntries) -> Iterator[str]:

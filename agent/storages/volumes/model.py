@@ -58,12 +58,14 @@ class VolumeInfo:
         identity: Distinguishes the volume from a later one with the same name.
         snapshots: The names of its snapshots, oldest first.
         clones: The linked clones that the storage itself knows.
+        unzeroed: The offset from which an interrupted resize has left other volumes' old data.
     """
 
     size: int
     identity: str
     snapshots: tuple[str, ...] = ()
     clones: tuple[str, ...] = ()
+    unzeroed: int | None = None
 
 
 @dataclass(frozen=True, kw_only=True)

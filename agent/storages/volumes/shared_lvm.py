@@ -34,7 +34,7 @@ class SharedLvmVolume(LvmVolume):
 
     def inspect(self) -> VolumeInfo | None:
         try:
-            return super().inspect()
+            seen = super().inspect()
         except CommandFailed as error:
             if f'Volume group "{self.group}" not found' not in error.output:
                 raise
@@ -45,6 +45,9 @@ class SharedLvmVolume(LvmVolume):
                 f"node: vgcreate --setautoactivation n {self.group} {devices}",
                 code=ErrorCode.UNAVAILABLE,
             ) from error
+        if seen is None:
+            return None
+        return replace(seen, unzeroed=activation.read_unzeroed_offset(self.luns, self.name))
 
     def plan_open(self) -> Commands:
         return (activation.plan_activate(self.luns, self.name),)
@@ -68,12 +71,27 @@ class SharedLvmVolume(LvmVolume):
         return (self._plan_locked(delete),)
 
     def plan_grow(self, seen: VolumeInfo, size: int) -> Commands:
-        extend, zero = super().plan_grow(seen, size)
-        return *self.plan_open(), self._plan_locked(extend), zero
+        """A tag marks the new space until it is zeroed, so that a later resize can finish that."""
+        offset = seen.size if seen.unzeroed is None else seen.unzeroed
+        tag = (f"{activation.UNZEROED_TAG}{offset}", self._full_name)
+        untag = Command(self._lvm_argv("lvchange", "--deltag", *tag))
+        sizes = (*self._report_argv("lv_size"), "--units", "b", "--nosuffix", "--nameprefixes")
+        same = require_output(*sizes, says=f"'{seen.size}'")
+        extend, _ = super().plan_grow(seen, size)
+        changes = [extend] if size > seen.size else []
+        if seen.unzeroed is None:
+            mark = Command(self._lvm_argv("lvchange", "--addtag", *tag), proofs=(same,))
+            changes = [mark, replace(extend, undo=untag.argv, mine=same)]
+        return (
+            activation.plan_activate(self.luns, self.name, for_resize=True),
+            *map(self._plan_locked, changes),
+            self._plan_zero(offset, self._prove(seen)),
+            self._plan_locked(untag),
+        )
 
     def _plan_locked(self, step: Command) -> Command:
-        """Check the step's preconditions again under the lock."""
-        return replace(step, call=partial(self._call_locked, partial(run_plan, [step])))
+        """Check the step's preconditions again under the lock, and undo its failure there."""
+        return replace(step, undo=(), call=partial(self._call_locked, partial(run_plan, [step])))
 
     def _call_locked(self, call: Callable[[], object]) -> object:
         with lock_volume_group(self.group):

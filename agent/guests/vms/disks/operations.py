@@ -99,7 +99,8 @@ def resize_disk(request: model.ResizeRequest) -> Plan:
         checks.check_plain(disk)
         volume = read_storages().find_volume(disk.source)
         seen = inspect_existing(volume)
-        size = volume.round_size(request.size_bytes + (seen.size if request.relative else 0))
+        usable = seen.unzeroed or seen.size
+        size = volume.round_size(request.size_bytes + (usable if request.relative else 0))
         if size < seen.size:
             raise SlipwayError(
                 f"{disk.target} has {seen.size} bytes, and shrinking it would erase data",
@@ -107,7 +108,7 @@ def resize_disk(request: model.ResizeRequest) -> Plan:
                 code=ErrorCode.INVALID,
             )
         check_exclusive(vm, [volume])
-        grow = volume.plan_grow(seen, size) if size > seen.size else volume.plan_open()
+        grow = volume.plan_grow(seen, size) if size > usable else volume.plan_open()
         if query.is_open(vm, disk):
             # QEMU enlarges an image itself. For a device, this tells the guest.
             notify = virsh_argv("blockresize", vm.name, "--path", disk.target, "--size", f"{size}B")

@@ -126,6 +126,27 @@ def test_only_the_planned_volume_is_deleted(on_host):
         assert list_volumes() == ["web-vda"]
 
 
+def test_a_repeated_resize_zeroes_what_an_interrupted_one_has_left(on_host):
+    volume = make_volume("web-vda")
+    with on_host("node1"):
+        create_group()
+        run_plan(volume.plan_allocate(MIB)[:1])
+        seen = volume.inspect()
+        with pytest.raises(CommandFailed, match="Insufficient free space"):
+            run_plan(volume.plan_grow(seen, 1024 * MIB)[1:3], undo=False)
+        assert "unzeroed" not in run(STORAGE.lvm_argv("lvs", "-o", "lv_tags", "san")).stdout
+        _, tag, extend, _, _ = volume.plan_grow(seen, 8 * MIB)
+        run_plan([tag])
+        assert volume.inspect() == seen
+        run_plan([extend])
+        with pytest.raises(SlipwayError, match="has not finished"):
+            run_plan(volume.plan_open())
+        _, zero, untag = volume.plan_grow(volume.inspect(), 8 * MIB)
+        assert zero.argv[-2] == str(4 * MIB)
+        run_plan([untag])
+        assert volume.inspect() == replace(seen, size=8 * MIB)
+
+
 def test_a_lock_does_not_expire(store, monkeypatch):
     monkeypatch.setattr(cluster, "WAIT_SECONDS", 0.05)
     RECORD.write(store, replace(HOLDER, since=0))

@@ -6,6 +6,7 @@ import io
 import shlex
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from pydantic import ValidationError
@@ -19,6 +20,8 @@ from agent.core.process import run
 from agent.core.template import TEMPLATES
 from agent.guest_model.disks import list_disks, with_new_disk
 from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import SavedFile
+from agent.guests.vms.snapshots.files import plan_fetch
 from agent.node import hypervisor
 from agent.storages import activation, connection, luns, registry, states, zfs_server
 from agent.storages.disks import is_shared
@@ -116,11 +119,25 @@ def test_the_sessions_of_another_storage_are_kept(shared):
 
 def test_new_extents_are_zeroed():
     volume = read_storages().get_volume("san", "web-vda")
-    for plan, offset in (
-        (volume.plan_allocate(MIB), 0),
-        (volume.plan_grow(VolumeInfo(4 * MIB, "uuid"), 8 * MIB), 4 * MIB),
+    for step, offset in (
+        (volume.plan_allocate(MIB)[-1], 0),
+        (volume.plan_grow(VolumeInfo(4 * MIB, "uuid"), 8 * MIB)[-2], 4 * MIB),
     ):
-        assert plan[-1].argv[-4:] == ("--zeroout", "--offset", str(offset), "/dev/san/web-vda")
+        assert step.argv[-4:] == ("--zeroout", "--offset", str(offset), "/dev/san/web-vda")
+
+
+def test_a_volume_is_activated_before_a_snapshot_is_read_from_it(tmp_path):
+    volume = read_storages().get_volume("san", "web-state")
+    saved = SavedFile(volume=volume.source, size=1, sha256="0" * 64)
+    assert [x.argv[0] for x in plan_fetch(saved, volume, tmp_path)] == ["lvchange", "qemu-img"]
+
+
+def test_a_vm_does_not_get_a_volume_with_unzeroed_space(monkeypatch):
+    said = SimpleNamespace(stdout="  8388608 slipway-1a,slipway-unzeroed-4194304\n")
+    monkeypatch.setattr(activation, "run", lambda _argv: said)
+    vm = with_new_disk(EMPTY_VM, read_storages().get_volume("san", "web-vda").source)
+    with pytest.raises(SlipwayError, match="has not finished"):
+        activation.activate_for_vm(vm)
 
 
 @pytest.fixture
@@ -134,6 +151,7 @@ def list_active(tmp_path, monkeypatch):
             Path(argv[-1]).unlink()
         elif "--activate" in argv:
             (devices / argv[-1].removeprefix("san/")).touch()
+        return SimpleNamespace(stdout="  4194304\n")
 
     monkeypatch.setattr(SharedLvm, "device_folder", lambda _self: str(devices))
     monkeypatch.setattr(activation, "run", run_tool)
