@@ -86,7 +86,9 @@ def _add_change_parsers(actions: Subcommands) -> None:
 
 
 def _add_replace_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--dry-run", action="store_true", help="only show the difference")
+    parser.add_argument(
+        "--dry-run", "--explain", action="store_true", help="only show the difference"
+    )
     parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
     parser.add_argument(
         "--if-revision", type=int, metavar="N", help="fail unless N is the current revision"

@@ -27,7 +27,7 @@ def add_parser(commands: Subcommands) -> None:
         "show",
         "print the node's settings",
         "Print the node's Open vSwitch settings as TOML, in the form that `apply` reads.",
-        "slipway ovs show > ovs.toml",
+        "slipway ovs show --node node2",
     )
     add_node_option(parser)
     set_handler(parser, show_settings)
