@@ -175,7 +175,7 @@ def _try_to_publish(cluster: store.Cluster, user: str) -> bool:
 
 
 def _notify_members() -> None:
-    """Wait until the other members have the change. Those that are off catch up by themselves."""
+    """Wait until the other members have the change. Offline members catch up later."""
     with acting_as(members.THIS_MEMBER):
         nodes = members.list_other_members()
         calls = router.call_in_parallel(members.synchronize_secrets, Request(), nodes)

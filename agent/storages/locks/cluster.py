@@ -28,7 +28,7 @@ from agent.dispatch import router
 from agent.storages.locks import local
 from agent.storages.locks.operations import GroupRequest, is_group_changing
 
-# A caller gives up when the same holder has had the lock for this long. Fencing takes less.
+# A caller times out when the same holder has had the lock for this long. Fencing takes less.
 WAIT_SECONDS = 180.0
 # A change takes less than this, so only then is the holder examined.
 CHECK_SECONDS = 5.0
