@@ -1,0 +1,1 @@
+"""The REST API, which translates the protocol of Proxmox VE onto operations."""

@@ -1,0 +1,135 @@
+"""Converts between volume IDs and Slipway's disks, images, templates and backups.
+
+* `local:100/web-vda.qcow2` and `tank:web-vda` name a volume of the storage.
+* `local:iso/NAME` names an ISO, and `local:import/NAME` a cloud image.
+* `local:vztmpl/NAME.tar.zst` names the node's container template NAME.
+* `nas:backup/vzdump-qemu-100-TIME` names a backup.
+
+Invalid text raises ValueError, which a route reports as an invalid parameter.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import Literal
+
+from agent.core.operation import Request
+from agent.dispatch.router import call
+from agent.guests.images.store import FILE_NAME, StoredImage, classify_name
+from agent.guests.templates.catalogue import ARCHIVE_SUFFIXES, find_archive_suffix, is_template_name
+from agent.storages.management.operations import list_storage_states
+from agent.storages.volumes.query import DEFAULT_STORAGE
+
+# The default storage of several clients. It is a second name for Slipway's default storage.
+LVM_ALIAS = "local-lvm"
+STORAGE_NAME = r"[A-Za-z0-9][A-Za-z0-9_.+-]{0,99}"
+DISK_FILE_SUFFIXES = (".qcow2", ".raw", ".img", ".vmdk")
+
+# "images" stands for the disks of both VMs and containers.
+Content = Literal["images", "iso", "import", "vztmpl", "backup"]
+_FOLDERS: dict[str, Content] = {
+    "iso": "iso",
+    "import": "import",
+    "vztmpl": "vztmpl",
+    "backup": "backup",
+}
+
+
+@dataclass(frozen=True)
+class VolumeId:
+    """A parsed volume ID.
+
+    Attributes:
+        storage: The storage as the client has named it; see `resolve_storage`.
+        name: The name of the volume, file or backup, without its folder.
+        vmid: The folder of a disk file. It is only a label, and proves no ownership.
+    """
+
+    storage: str
+    content: Content
+    name: str
+    vmid: int | None = None
+
+    def __str__(self) -> str:
+        folder = self.vmid if self.content == "images" else self.content
+        return f"{self.storage}:{folder}/{self.name}" if folder else f"{self.storage}:{self.name}"
+
+
+def parse_volume_id(text: str) -> VolumeId:
+    """Parse a volume ID. A path of the node is never one. Raises ValueError."""
+    storage, colon, rest = text.partition(":")
+    if not colon or not re.fullmatch(STORAGE_NAME, storage):
+        raise ValueError("use a volume ID such as local:iso/NAME.iso; paths are not supported")
+    folder, slash, name = rest.partition("/")
+    if not slash:
+        volume = VolumeId(storage, "images", rest)
+    elif re.fullmatch("[1-9][0-9]{0,8}", folder):
+        volume = VolumeId(storage, "images", name, int(folder))
+    elif folder in _FOLDERS:
+        volume = VolumeId(storage, _FOLDERS[folder], name)
+    else:
+        raise ValueError(f"the content must be a guest's disk or one of: {', '.join(_FOLDERS)}")
+    check_volume_name(volume.content, volume.name)
+    return volume
+
+
+def check_volume_name(content: Content, name: str) -> None:
+    """Raise ValueError unless this content can have the name."""
+    if content == "vztmpl":
+        if not find_archive_suffix(name) or not is_template_name(name):
+            raise ValueError(
+                "a container template's name has letters, digits and ._+~-, and ends in one of: "
+                + ", ".join(ARCHIVE_SUFFIXES)
+            )
+    elif content == "images":
+        if not name.isprintable() or not re.fullmatch(r"[^/.-][^/]{0,254}", name):
+            raise ValueError("the volume's name is invalid")
+    elif not re.fullmatch(FILE_NAME, name):
+        raise ValueError("a name has at most 200 letters, digits and the characters ._+~-")
+    elif content == "iso" and classify_name(name) != "iso":
+        raise ValueError("an ISO's name must end in .iso; a disk image has the content import")
+    elif content == "import" and classify_name(name) == "iso":
+        raise ValueError("a file whose name ends in .iso has the content iso")
+
+
+def resolve_storage(name: str, node: str = "") -> str:
+    """Return Slipway's name of a storage on a node. Raises SlipwayError.
+
+    `local-lvm` is the default storage, unless the node has a storage of that name.
+    """
+    if name != LVM_ALIAS or any(x.name == name for x in call(list_storage_states, Request(), node)):
+        return name
+    return DEFAULT_STORAGE
+
+
+def format_disk_id(storage: str, name: str, vmid: int | None) -> str:
+    """Return the ID of a guest's volume. As clients expect, only a file has a folder."""
+    has_folder = name.endswith(DISK_FILE_SUFFIXES) and storage != LVM_ALIAS
+    return str(VolumeId(storage, "images", name, vmid if has_folder else None))
+
+
+def format_image_id(image: StoredImage) -> str:
+    """Return the ID of an ISO or cloud image."""
+    return str(VolumeId(image.storage, "iso" if image.kind == "iso" else "import", image.name))
+
+
+def to_image_reference(text: str, content: Literal["iso", "import"], node: str = "") -> str:
+    """Return STORAGE:NAME, as operations name an ISO or cloud image. Raises ValueError."""
+    volume = _parse_content(text, content)
+    return f"{resolve_storage(volume.storage, node)}:{volume.name}"
+
+
+def to_template_name(text: str) -> str:
+    """Return Slipway's name of the container template with this ID. Raises ValueError."""
+    volume = _parse_content(text, "vztmpl")
+    if volume.storage != DEFAULT_STORAGE:
+        raise ValueError(f"container templates are kept only in the storage {DEFAULT_STORAGE}")
+    return volume.name.removesuffix(find_archive_suffix(volume.name))
+
+
+def _parse_content(text: str, content: Content) -> VolumeId:
+    volume = parse_volume_id(text)
+    if volume.content != content:
+        raise ValueError(f"use a volume ID of the form STORAGE:{content}/NAME")
+    return volume
