@@ -157,6 +157,18 @@ class EccErrors(LenientModel):
     lost: DailyCounter = DailyCounter()
 
 
+class LunPaths(LenientModel):
+    """The number of paths to a multipath LUN.
+
+    Attributes:
+        expected: The most paths seen so far, because the kernel removes a lost Fibre Channel path.
+    """
+
+    wwid: str
+    active: int
+    expected: int
+
+
 class Uplink(LenientModel):
     """A bridge or bond and its NICs.
 
@@ -266,6 +278,7 @@ class HealthReport(LenientModel):
     memory: MemoryHealth = MemoryHealth()
     ecc: EccErrors = EccErrors()
     uplinks: tuple[Uplink, ...] = ()
+    luns: tuple[LunPaths, ...] = ()
     clock: ClockHealth | None = None
     certificates: tuple[CertificateExpiry, ...] = ()
     updates: PendingUpdates = PendingUpdates()

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from image.tryout.wait import wait_until
 from tests.lab import storage_servers as servers
 from tests.lab.conftest import empty_folder
 from tests.lab.host import Host, InstalledHost
@@ -136,6 +137,11 @@ def test_a_dataset(host: Host, disk: str) -> None:
 def test_shared_lvm_with_one_path_lost(host: Host) -> None:
     # The second path is an address that the node translates to the server's.
     other, wwid = "10.0.2.200", "360000000000000000e00000000010001"
+
+    def has_alert() -> bool:
+        problems = host.ssh.run(["slipway", "problems"], check=False, limit=300).stdout
+        return f"the LUN {wwid} has 1 of 2 paths" in problems
+
     output = "add chain ip san {} {{ type {} hook output priority {}; }}"
     host.run("nft", f"add table ip san; {output.format('alias', 'nat', -100)}")
     host.run("nft", f"add rule ip san alias ip daddr {other} dnat to {servers.ADDRESS}")
@@ -155,6 +161,7 @@ def test_shared_lvm_with_one_path_lost(host: Host) -> None:
         host.guests.start("on-san")
         assert host.guests.read("on-san") == "far"
         assert host.run("multipath", "-ll").count("active ready") == 1
+        wait_until(lambda: has_alert() or None, 300, "the alert", where="the node", interval=10)
         host.guests.virsh("destroy", "on-san")
         host.run("slipway", "vm", "delete", "on-san", limit=300)
         host.run("slipway", "storage", "remove", "san", limit=300)

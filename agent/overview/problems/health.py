@@ -139,6 +139,14 @@ def _evaluate_space(health: HealthReport) -> Findings:
             yield f"space{space.path}", level, what, f"du -xh {space.path} | sort -h | tail"
 
 
+def _evaluate_luns(health: HealthReport) -> Findings:
+    for lun in health.luns:
+        if lun.active < max(lun.expected, 1):
+            what = f"the LUN {lun.wwid} has {lun.active} of {lun.expected} paths"
+            todo = "multipath -ll; check the storage server and its network"
+            yield f"lun/{lun.wwid}", "warning" if lun.active else "danger", what, todo
+
+
 def _evaluate_uplinks(health: HealthReport) -> Findings:
     for uplink in health.uplinks:
         if uplink.down:
@@ -250,6 +258,7 @@ EVALUATORS = (
     _evaluate_pools,
     _evaluate_memory,
     _evaluate_space,
+    _evaluate_luns,
     _evaluate_uplinks,
     _evaluate_traffic,
     _evaluate_sensors,
