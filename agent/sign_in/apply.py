@@ -15,7 +15,7 @@ from agent.sign_in import owned_files, plan, query
 from agent.sign_in.model import SignIn
 from agent.sign_in.plan import DIRECTORY, TOTP, Feature
 
-SSSD_CACHE_PATH = "/var/lib/sss/db"
+SSSD_STATE_PATH = "/var/lib/sss"
 SECONDS = 120
 
 
@@ -49,8 +49,10 @@ def _apply_directory(settings: SignIn) -> None:
     def change_files(wanted: Mapping[str, str]) -> None:
         owned_files.replace_files(DIRECTORY, wanted)
         run(["systemctl", "stop", "sssd.service"], timeout=SECONDS)
-        # The cache holds the previous directory's accounts, and cannot change its ID mapping.
-        for cache in query.locate(SSSD_CACHE_PATH).glob("*_directory.ldb"):
+        # The caches hold the previous directory's accounts. The database cannot change its ID
+        # mapping, and programs read the files in mc for five minutes even if sssd is stopped.
+        state = query.locate(SSSD_STATE_PATH)
+        for cache in (*state.glob("db/*_directory.ldb"), *state.glob("mc/*")):
             cache.unlink()
         run(["systemctl", "reset-failed", "sssd.service"], check=False, timeout=SECONDS)
         action = "enable" if wanted else "disable"

@@ -112,6 +112,15 @@ def test_codes_are_required_before_and_until_the_directory_is_used(nodes):
     assert [x for x in kept if "geheim" in x.read_text()] == []
 
 
+def test_the_accounts_of_the_previous_directory_are_forgotten(nodes):
+    configure(settings())
+    caches = [query.locate(f"/var/lib/sss/{x}") for x in ("db/cache_directory.ldb", "mc/passwd")]
+    for cache in caches:
+        write_atomically(cache, "anna")
+    configure(settings(base="dc=example,dc=net"))
+    assert not any(cache.exists() for cache in caches)
+
+
 def test_manual_pam_changes_keep_the_directory_disabled(nodes):
     nodes.pam_is_edited = True
     (problem,) = configure(settings())
