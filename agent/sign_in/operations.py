@@ -17,6 +17,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.progress import warn
 from agent.dispatch import router
+from agent.dispatch.member_calls import THIS_MEMBER
 from agent.node import config, second_factor
 from agent.sign_in.second_factors import files
 from agent.sign_in.second_factors import operations as members
@@ -176,7 +177,7 @@ def _try_to_publish(cluster: store.Cluster, user: str) -> bool:
 
 def _notify_members() -> None:
     """Wait until the other members have the change. Offline members catch up later."""
-    with acting_as(members.THIS_MEMBER):
+    with acting_as(THIS_MEMBER):
         nodes = members.list_other_members()
         calls = router.call_in_parallel(members.synchronize_secrets, Request(), nodes)
     if late := [node for node, each in calls.items() if each.exception()]:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from agent.cluster.pacemaker import corosync_conf
 from agent.configuration import Section
+from agent.configuration.members import list_member_names
 from agent.core.errors import SlipwayError
 from agent.sign_in.apply import apply_settings
 from agent.sign_in.model import ClusterSignIn
@@ -18,15 +18,13 @@ def _apply(value: ClusterSignIn, node: str) -> list[str]:
 
 
 def _take_over(value: ClusterSignIn, node: str) -> ClusterSignIn:
-    conf = corosync_conf.read_corosync_conf()
-    members = [each.name for each in conf.nodes] if conf else [node]
     own = read_own_settings()
     for each in (value, *value.nodes.values()) if own.directory else ():
         if each.directory and each.directory.bind_password:
             # A stored secret equals no other until this node has fetched it.
             with suppress(SlipwayError):
                 each.directory.bind_password.get_secret_value()
-    return merge_settings(value, node, own, members)
+    return merge_settings(value, node, own, list_member_names())
 
 
 SECTION = Section(

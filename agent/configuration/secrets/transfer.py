@@ -8,12 +8,11 @@ from contextlib import suppress
 from agent.cluster.names import local_node_name
 from agent.cluster.view import read_members
 from agent.configuration.secrets import files, operations
-from agent.core.caller import Caller, Role, acting_as
+from agent.core.caller import acting_as
 from agent.core.errors import SlipwayError
 from agent.core.progress import warn
+from agent.dispatch.member_calls import THIS_MEMBER
 from agent.dispatch.router import call, call_in_parallel
-
-THIS_MEMBER = Caller("", Role.ROOT)
 
 
 def distribute_secrets(values: Mapping[str, str]) -> None:

@@ -5,14 +5,15 @@ from __future__ import annotations
 from contextlib import suppress
 
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.cluster.store.backend import RecordStore
 from agent.configuration import store
-from agent.core.caller import Caller, Role, acting_as, current_caller
+from agent.configuration.members import list_member_names
+from agent.core.caller import Role, acting_as
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import Request, operation
 from agent.dispatch import router
+from agent.dispatch.member_calls import THIS_MEMBER, require_member
 from agent.sign_in.second_factors import files
 from agent.sign_in.second_factors.model import (
     Account,
@@ -22,8 +23,6 @@ from agent.sign_in.second_factors.model import (
     take_fingerprints,
 )
 from agent.sign_in.second_factors.sync import synchronize
-
-THIS_MEMBER = Caller("", Role.ROOT)
 
 
 class SecretRequest(Request):
@@ -41,12 +40,8 @@ def list_fingerprints(_request: Request) -> dict[str, Fingerprints]:
 
 @operation("second-factor.read", role=Role.ADMINISTRATOR, changes=False)
 def send_secret(request: SecretRequest) -> str:
-    """Return an account's file to another member. A user's call always has a name."""
-    caller = current_caller()
-    if caller.name or not caller.origin:
-        raise SlipwayError(
-            "only the members of the cluster may exchange secrets", code=ErrorCode.FORBIDDEN
-        )
+    """Return an account's file to another member."""
+    require_member()
     text = files.read_secrets().get(request.user)
     if text is None or take_fingerprints(text).secret != request.secret:
         raise SlipwayError("this node does not have that secret", code=ErrorCode.NOT_FOUND)
@@ -77,8 +72,7 @@ def synchronize_secrets(_request: Request) -> None:
 
 def list_other_members() -> list[str]:
     """Return the names of the other members, whether or not they are online."""
-    conf, own = corosync_conf.read_corosync_conf(), local_node_name()
-    return [each.name for each in conf.nodes if each.name != own] if conf else []
+    return [name for name in list_member_names() if name != local_node_name()]
 
 
 def fetch_secret(user: str, secret: str) -> str:

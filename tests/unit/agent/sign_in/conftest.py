@@ -12,6 +12,7 @@ from types import SimpleNamespace
 import pytest
 
 from agent.cluster.pacemaker import corosync_conf
+from agent.configuration import members as member_names
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.process import ProcessResult
 from agent.dispatch import router
@@ -78,6 +79,6 @@ def nodes(members, monkeypatch):
     monkeypatch.setattr(corosync_conf, "read_corosync_conf", read_conf)
     monkeypatch.setattr(router, "call", partial(call, members))
     monkeypatch.setattr(router, "call_in_parallel", partial(call_all, members))
-    for module in (operations, member_operations):
+    for module in (operations, member_operations, member_names):
         monkeypatch.setattr(module, "local_node_name", lambda: members.name)
     return members
