@@ -25,6 +25,7 @@ from agent.core.operation import Request
 from agent.guests import operations
 from agent.guests.definitions.model import GuestKind
 from agent.guests.model import GuestOwner
+from agent.guests.numbers.operations import list_guest_numbers
 from agent.reconcile.operations import reconcile_node
 from agent.storages.volumes import operations as volumes
 
@@ -52,6 +53,16 @@ def add_parser(commands: Subcommands) -> None:
     add_json_option(parser)
     add_node_option(parser)
     set_handler(parser, show_guests)
+    parser = add_command(
+        actions,
+        "numbers",
+        "list the guests' numbers (VMIDs)",
+        "List the guests of all nodes with their numbers, which the REST API calls VMIDs. Guests "
+        "that have no number yet are given one.",
+        "slipway guest numbers",
+    )
+    add_json_option(parser)
+    set_handler(parser, show_numbers)
 
     _add_power(actions)
     add_import_parser(actions)
@@ -285,6 +296,18 @@ def show_guests(options: argparse.Namespace) -> int:
             row.node if isinstance(row, GuestOwner) else f"{row.state:8} {' '.join(row.addresses)}"
         )
         print(f"{row.kind:10} {row.name:24} {tail}".rstrip())
+    return 0
+
+
+def show_numbers(options: argparse.Namespace) -> int:
+    """Print the number of each guest."""
+    guests = call_operation(options, list_guest_numbers, Request())
+    rows = [{"number": x.number, "kind": x.kind, "name": x.name, "node": x.node} for x in guests]
+    if options.json:
+        print(json.dumps({"guests": rows}, indent=2))
+        return 0
+    for guest in guests:
+        print(f"{guest.number:<9} {guest.kind:10} {guest.name:24} {guest.node}")
     return 0
 
 

@@ -46,6 +46,13 @@ def add_metadata_options(parser: argparse.ArgumentParser) -> None:
     )
 
 
+def add_number_option(parser: argparse.ArgumentParser) -> None:
+    """Add the option for a new guest's number."""
+    parser.add_argument(
+        "--number", type=int, help="the new guest's number (its VMID); default: a free one"
+    )
+
+
 def select_metadata(options: argparse.Namespace) -> dict[str, Any]:
     """Return the values of those options, as arguments of a request."""
     names = ("tags", "description", "start_order", "start_delay", "protected")

@@ -116,6 +116,8 @@ COPY_REQUESTS = _declare_family("copies-", FLAG, Watcher.GUESTS)
 FIRMWARE_VERSIONS = _declare_family("firmware-", TEXT)
 # behind-NODE: the guests whose firmware state the node requests.
 FIRMWARE_REQUESTS = _declare_family("behind-", WORDS, Watcher.GUESTS)
+# The number of each guest, from the first time that one is read or chosen.
+GUEST_NUMBERS = _declare("numbers", TEXT)
 
 # replica-KEY: a replication job.
 REPLICATION_JOBS = _declare_family("replica-", TEXT, Watcher.GUESTS)

@@ -14,6 +14,7 @@ from agent.commands.container.common import (
 )
 from agent.commands.guest_options import (
     add_metadata_options,
+    add_number_option,
     read_password,
     read_ssh_keys,
     select_metadata,
@@ -33,6 +34,7 @@ CREATE_DEFAULTS: dict[str, Any] = {
     "password_file": None,
     "start": False,
     "any_node": False,
+    "number": None,
 } | dict.fromkeys(("tags", "description", "start_order", "start_delay", "protected"))
 
 
@@ -54,6 +56,7 @@ def add_parsers(actions: Subcommands) -> None:
         "--storage", metavar="STORAGE", help="storage for its disks; default: those of the source"
     )
     add_nic_options(parser, "that of the source container")
+    add_number_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, clone_container, report="Cloned container {name} to {new}.")
 
@@ -145,6 +148,7 @@ def _add_create(actions: Subcommands) -> None:
     )
     add_nic_options(parser, DEFAULT_BRIDGE)
     add_metadata_options(parser)
+    add_number_option(parser)
     add_node_option(parser)
     parser.add_argument(
         "--any-node",
@@ -179,6 +183,7 @@ def create_container(options: argparse.Namespace) -> int:
         start_at_boot=options.start_at_boot,
         start=options.start,
         any_node=options.any_node,
+        number=options.number,
     )
     return call_change(options, operations.create_from_template, request)
 
@@ -215,6 +220,7 @@ def clone_container(options: argparse.Namespace) -> int:
         new=options.new,
         linked=options.linked,
         storage=getattr(options, "storage", None),
+        number=getattr(options, "number", None),
     )
     return call_change(options, operations.create_clone, request)
 

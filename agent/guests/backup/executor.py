@@ -38,6 +38,7 @@ from agent.guests.containers.volumes import make_volume_backend
 from agent.guests.definitions.ha_containers import read_owned_container
 from agent.guests.definitions.limits import check_guest_limit
 from agent.guests.definitions.model import check_name, make_guest_key
+from agent.guests.numbers.holding import reserving_number
 from agent.node import config, hypervisor
 from agent.node.guest_lock import lock_guest
 from agent.node.storage import Directory
@@ -184,6 +185,7 @@ def restore_guest(
     storage: str | None = None,
     *,
     dry_run: bool = False,
+    number: int | None = None,
 ) -> Plan:
     """Restore `guest` as `name`. Raises SlipwayError if that name is in use.
 
@@ -194,7 +196,10 @@ def restore_guest(
     files.check_regular_files(backup.path, place)
     if (version := backup.path / schema_version.KEY).exists():
         schema_version.check_schema_version(files.read_text(version), backup.path)
-    with lock_guest(check_name(name), "restore", skip=dry_run):
+    with (
+        lock_guest(check_name(name), "restore", skip=dry_run),
+        reserving_number(number, backup.kind, name, dry_run=dry_run),
+    ):
         return _restore(backup, name, storage, dry_run=dry_run)
 
 

@@ -22,6 +22,7 @@ from agent.dispatch import router
 from agent.guests.backup import disaster_recovery, executor, failures, schedule, status
 from agent.guests.backup.model import DEFAULT_RETENTION, BackupKind, list_all_backups
 from agent.guests.definitions.owner import locate_guest
+from agent.guests.numbers.model import GuestNumber
 
 
 class BackupRequest(ChangeRequest):
@@ -52,6 +53,7 @@ class RestoreRequest(ChangeRequest):
     time: str | None = None
     name: str | None = None
     storage: str | None = None
+    number: GuestNumber | None = None
 
 
 class TargetRequest(Request):
@@ -183,7 +185,13 @@ def restore_backup(request: RestoreRequest) -> Plan:
     """Restore a guest; it is not started."""
     place, name = executor.resolve_backup_target(request.target), request.name or request.guest
     return executor.restore_guest(
-        request.guest, place, request.time, name, request.storage, dry_run=request.dry_run
+        request.guest,
+        place,
+        request.time,
+        name,
+        request.storage,
+        dry_run=request.dry_run,
+        number=request.number,
     )
 
 

@@ -29,6 +29,7 @@ from agent.guests.definitions.limits import check_guest_limit
 from agent.guests.definitions.model import make_guest_key
 from agent.guests.definitions.query import list_ha_markers
 from agent.guests.networking import DEFAULT_BRIDGE
+from agent.guests.numbers.holding import reserving_number
 from agent.guests.placement.choice import choose_node
 from agent.guests.placement.operations import GuestNeeds
 from agent.guests.templates.store import TemplateStore
@@ -79,7 +80,10 @@ def create_container(request: CreateRequest) -> Plan:
     )
     for volume in request.volumes:
         record = record.with_disks((*record.disks, make_volume(record, volume)))
-    with lock_guest(container.name, "container create", skip=request.dry_run):
+    with (
+        lock_guest(container.name, "container create", skip=request.dry_run),
+        reserving_number(request.number, "container", container.name, dry_run=request.dry_run),
+    ):
         check_can_add(container.name)
         archive = TemplateStore().get(request.template).path
         volumes = query.read_volume_backend(record.storage)
@@ -127,7 +131,10 @@ def _hash_password(request: CreateRequest) -> str:
 def clone_container(request: CloneRequest) -> Plan:
     """Clone a container, and warn about the parts that are not copied."""
     new = model.check_name(request.new)
-    with lock_guests((request.name, new), "container clone", skip=request.dry_run):
+    with (
+        lock_guests((request.name, new), "container clone", skip=request.dry_run),
+        reserving_number(request.number, "container", new, dry_run=request.dry_run),
+    ):
         source = read_container(request.name)
         own = {n: networks.renew_nic(nic) for n, nic in nics.parse_nics(source.config).items()}
         first = own.pop(0, ContainerNetwork("", query.generate_mac()))

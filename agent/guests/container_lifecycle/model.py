@@ -13,6 +13,7 @@ from agent.guests.containers.model import MAX_NICS, MAX_VOLUMES, MountPath
 from agent.guests.metadata import MetadataRequest
 from agent.guests.model import GuestName
 from agent.guests.networking import DEFAULT_BRIDGE, SshKeys
+from agent.guests.numbers.model import GuestNumber
 
 
 class ContainerQuery(Request):
@@ -69,6 +70,7 @@ class CreateRequest(MetadataRequest, NicSettings):
     Attributes:
         nics: The NICs after the first, whose settings are the request's own.
         any_node: Choose the member with the most room, even if the storage is not shared.
+        number: The new guest's number. By default, it gets a free one when one is needed.
     """
 
     name: str
@@ -85,6 +87,7 @@ class CreateRequest(MetadataRequest, NicSettings):
     ssh_keys: SshKeys = ()
     start: bool = False
     any_node: bool = False
+    number: GuestNumber | None = None
 
 
 class CloneRequest(ChangeRequest, NicSettings):
@@ -94,6 +97,7 @@ class CloneRequest(ChangeRequest, NicSettings):
     new: str
     linked: bool = False
     storage: str | None = None
+    number: GuestNumber | None = None
 
 
 class SetRequest(ContainerRequest, MetadataRequest):

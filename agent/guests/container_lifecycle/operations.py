@@ -53,6 +53,7 @@ from agent.guests.ha.operations import (
 )
 from agent.guests.ha.query import require_quorate_cluster
 from agent.guests.metadata import check_unprotected
+from agent.guests.numbers.holding import carrying_number
 from agent.guests.power import choose_power_node, plan_container_start
 from agent.guests.vms.definition import plan_publish
 from agent.node.guest_lock import lock_guest, lock_guests
@@ -156,7 +157,10 @@ def rename_container(request: RenameRequest) -> Plan:
         _check_not_replicated(container)
         container = prepare_offline_change(container, dry_run=dry_run)
         resource, commands = container.read_ha_resource(), renaming.plan_rename(container, new)
-        with carrying_rules(name, new, skip=dry_run):
+        with (
+            carrying_rules(name, new, skip=dry_run),
+            carrying_number("container", name, new, skip=dry_run),
+        ):
             if resource is None:
                 return _apply(request, commands)
             removed = _remove_from_ha(request)

@@ -35,7 +35,7 @@ def locate_guest(name: str, kind: GuestKind | None = None) -> str:
         return ""
     own, keys = local_node_name(), {make_guest_key(x, name) for x in SUFFIXES if kind in (None, x)}
     try:
-        members = _list_members()
+        members = list_members()
         owners = _read_owners(keys, members)
     except SlipwayError:
         return ""
@@ -55,9 +55,7 @@ def check_name_unused_elsewhere(name: str) -> None:
     """Raise SlipwayError if another member has a guest of this name, as far as that is known."""
     if not local_daemons.is_cluster_configured():
         return
-    keys, others = {make_guest_key(x, name) for x in SUFFIXES}, _list_members() - {
-        local_node_name()
-    }
+    keys, others = {make_guest_key(x, name) for x in SUFFIXES}, list_members() - {local_node_name()}
     nodes: Collection[str] = ()
     with suppress(CommandFailed, CommandTimeout):
         nodes = others.intersection(_read_owners(keys, others).values())
@@ -78,7 +76,8 @@ def is_member_responding(node: str) -> bool:
     return True
 
 
-def _list_members() -> set[str]:
+def list_members() -> set[str]:
+    """Return the names in corosync.conf."""
     conf = corosync_conf.read_corosync_conf()
     return {node.name for node in conf.nodes} if conf else set()
 
@@ -88,11 +87,11 @@ def _read_owners(keys: Collection[str], members: Collection[str]) -> dict[str, s
     claims = parse_claims(Cib().texts())
     owners = {key: claims[key].node for key in keys if key in claims}
     # A claim follows only some seconds after Pacemaker has moved its guest.
-    owners |= _read_active_nodes(owners) if owners else {}
+    owners |= read_active_nodes(owners) if owners else {}
     return {key: node for key, node in owners.items() if node in members}
 
 
-def _read_active_nodes(keys: Collection[str]) -> Mapping[str, str]:
+def read_active_nodes(keys: Collection[str]) -> Mapping[str, str]:
     """Return the nodes on which Pacemaker runs those guests that are HA-managed."""
     copies = {str(definition_copy_path(key)): key for key in keys}
     resources = {

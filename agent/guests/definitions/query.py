@@ -85,6 +85,20 @@ def read_local_definition(key: str) -> str | None:
         return None
 
 
+def read_known_definition(
+    key: str, claim: OwnershipClaim | None, cipher: DefinitionCipher
+) -> str | None:
+    """Return the definition of any member's guest: from its claim, or else this node's copy.
+
+    A guest without a claim is one of this node.
+    """
+    if claim is None:
+        return read_local_definition(key)
+    with suppress(FileNotFoundError):
+        return cipher.open(key, claim) or definition_copy_path(key).read_text()
+    return None
+
+
 def _keeping_tpm(xml: str) -> str:
     """Pacemaker starts a copy as a transient domain, whose TPM state libvirt would delete."""
     with suppress(InvalidDefinitionError):

@@ -15,6 +15,7 @@ from agent.guests.definitions.owner import locate_guest
 from agent.guests.metadata import MetadataRequest
 from agent.guests.model import GuestName
 from agent.guests.networking import SshKeys
+from agent.guests.numbers.model import GuestNumber
 
 STOP_SECONDS = 180
 MAX_DISK_BYTES = 1 << 50
@@ -116,6 +117,7 @@ class CreateRequest(SetRequest):
         os: libosinfo's short ID of its operating system, such as "win11".
         kvm: False emulates the CPU, which is slow.
         start: Whether to start it. By default it starts if it has an image or an ISO.
+        number: The new guest's number. By default, it gets a free one when one is needed.
     """
 
     name: NewName
@@ -135,6 +137,7 @@ class CreateRequest(SetRequest):
     tpm: bool | None = None
     kvm: bool = True
     start: bool | None = None
+    number: GuestNumber | None = None
 
 
 class LeftoversRequest(Request):

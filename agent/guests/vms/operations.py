@@ -11,6 +11,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import Plan, apply_plan, operation
 from agent.firewall.renaming import carrying_rules
 from agent.guest_model.vm import Vm
+from agent.guests.numbers.holding import carrying_number, reserving_number
 from agent.guests.power import VIRSH, choose_power_node
 from agent.guests.vms import creation, details, model, power, removal, renaming, settings
 from agent.guests.vms.definition import lock_vm, read_vm
@@ -37,7 +38,10 @@ def _locate_power(request: VmRequest) -> str:
 @operation("vm.create", role=ADMINISTRATOR, changes=True, task=True, locate=creation.choose_vm_node)
 def create_new_vm(request: model.CreateRequest) -> Plan:
     """Create a VM, and start it if it has something to boot."""
-    with lock_guest(request.name, "vm create", skip=request.dry_run):
+    with (
+        lock_guest(request.name, "vm create", skip=request.dry_run),
+        reserving_number(request.number, "vm", request.name, dry_run=request.dry_run),
+    ):
         return creation.create_vm(request)
 
 
@@ -83,7 +87,10 @@ def rename_stopped_vm(request: model.RenameRequest) -> Plan:
         lock_vm(request.name, "vm rename", skip=request.dry_run) as vm,
     ):
         commands = renaming.plan_rename(vm, request.new)
-        with carrying_rules(request.name, request.new, skip=request.dry_run):
+        with (
+            carrying_rules(request.name, request.new, skip=request.dry_run),
+            carrying_number("vm", request.name, request.new, skip=request.dry_run),
+        ):
             plan = apply_plan(commands, dry_run=request.dry_run, undo=True)
     warn_of_backup_schedules(request.name)
     return plan

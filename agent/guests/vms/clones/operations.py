@@ -9,6 +9,8 @@ from agent.core.operation import Plan, apply_plan, operation
 from agent.guest_model.metadata import read_metadata, with_metadata
 from agent.guest_model.vm import Vm
 from agent.guest_model.volume_record import read_volume_record
+from agent.guests.numbers.holding import reserving_number
+from agent.guests.numbers.model import GuestNumber
 from agent.guests.vms.clones import plan
 from agent.guests.vms.definition import VmState, check_name_unused, lock_vm, plan_definition_change
 from agent.guests.vms.disks import checks
@@ -27,11 +29,13 @@ class CloneRequest(VmRequest):
     Attributes:
         linked: The clone of a template stores only its own changes.
         storage: The storage of a full clone's disks; by default, that of each original disk.
+        number: The new guest's number. By default, it gets a free one when one is needed.
     """
 
     new_name: NewName
     linked: bool = False
     storage: StorageName | None = None
+    number: GuestNumber | None = None
 
 
 class TemplateRequest(VmRequest):
@@ -47,6 +51,7 @@ def clone_vm(request: CloneRequest) -> Plan:
     with (
         lock_guests((request.name, name), "vm clone", skip=dry_run),
         lock_vm(request.name, "vm clone", skip=dry_run) as vm,
+        reserving_number(request.number, "vm", name, dry_run=dry_run),
     ):
         check_name_unused(name)
         _check_original(vm, request)

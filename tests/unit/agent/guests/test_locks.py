@@ -90,6 +90,7 @@ UNLOCKED = {
         "backup key",
         "backup recover",
         "backup schedule",
+        "guest numbers",
         "guest sync",
         "ha enable",
         "ha group add",

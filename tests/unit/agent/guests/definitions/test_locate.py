@@ -31,7 +31,7 @@ def cluster(monkeypatch):
 
     monkeypatch.setattr(owner.local_daemons, "is_cluster_configured", lambda: True)
     monkeypatch.setattr(owner, "local_node_name", lambda: "node1")
-    monkeypatch.setattr(owner, "_list_members", lambda: {"node1", "node2", "node3"})
+    monkeypatch.setattr(owner, "list_members", lambda: {"node1", "node2", "node3"})
     monkeypatch.setattr(owner.Cib, "texts", read_texts)
     monkeypatch.setattr(owner, "read_section", lambda _: ElementTree.fromstring(RESOURCES))
     monkeypatch.setattr(owner.crm_mon, "read_resources", lambda: state.resources)

@@ -396,3 +396,15 @@ def test_guests_start_at_boot_in_their_order(vm, tmp_path):
     shutdown.start_previously_running_guests(tmp_path)
     ids = {name: int(run(["virsh", "domid", name]).stdout) for name in "abc"}
     assert sorted(ids, key=ids.get) == ["c", "b", "a"] and not hypervisor.ORDERED_START.exists()
+
+
+def test_numbers_are_chosen_kept_and_freed(vm, capsys):
+    vm("create", "web", *SMALL, "--number", 205)
+    assert "already exists" in vm("clone", "web", "copy", "--number", 205, status=1)
+    vm("clone", "web", "copy", "--number", 206)
+    vm("rename", "web", "shop")
+    run(["virsh", "domrename", "copy", "spare"])
+    vm("delete", "shop")
+    vm("clone", "spare", "web", "--number", 205)
+    assert main(["guest", "numbers"]) == 0
+    assert capsys.readouterr().out.split() == "205 vm web node1 206 vm spare node1".split()

@@ -1,0 +1,85 @@
+"""Holds a number while an operation creates or renames its guest."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.core.cancellation import uninterruptible
+from agent.core.errors import SlipwayError
+from agent.core.progress import warn
+from agent.guests.definitions.model import GuestKind, make_guest_key
+from agent.guests.definitions.sync import sync_definitions
+from agent.guests.numbers import local, plan, table
+from agent.guests.numbers.model import Entry
+
+
+@contextmanager
+def reserving_number(
+    number: int | None, kind: GuestKind, name: str, *, dry_run: bool = False
+) -> Iterator[None]:
+    """Give a number to the guest that the block creates. The caller holds the name's lock.
+
+    Of several callers with one number, in the whole cluster, all but one get SlipwayError. The
+    number is free again if the guest does not exist afterwards. With None, nothing is stored.
+    """
+    if number is None:
+        yield
+        return
+    entry = Entry(number, make_guest_key(kind, name), holder=local_node_name())
+    if dry_run:
+        seen = table.read_snapshot()
+        plan.plan_reservation(table.plan_entries(seen), seen.owners, entry)
+        yield
+        return
+    with _holding(entry.key, lambda entries, keys: plan.plan_reservation(entries, keys, entry)):
+        yield
+
+
+@contextmanager
+def carrying_number(kind: GuestKind, old: str, new: str, *, skip: bool = False) -> Iterator[None]:
+    """Let a guest keep its number while the block renames it. Raises SlipwayError."""
+    old_key, new_key, own = make_guest_key(kind, old), make_guest_key(kind, new), local_node_name()
+    if skip or not table.read_snapshot().table.entries:
+        yield
+        return
+    with _holding(new_key, lambda x, keys: plan.plan_renaming(x, keys, old_key, new_key, own)):
+        yield
+
+
+@contextmanager
+def _holding(key: str, change: table.Change) -> Iterator[None]:
+    """Store a change that marks the entry of `key`, and record the block's outcome afterwards."""
+    is_stored = False
+    try:
+        with ExitStack() as locks:
+
+            def change_and_lock(entries: Sequence[Entry], keys: Collection[str]) -> Sequence[Entry]:
+                # An earlier lock would make an abandoned reservation of the number look current.
+                locks.close()
+                changed = change(entries, keys)
+                for entry in changed:
+                    if entry.holder and key in (entry.key, entry.new_key):
+                        locks.enter_context(local.hold_number(entry.number))
+                return changed
+
+            table.update_table(change_and_lock)
+            is_stored = True
+            yield
+    finally:
+        if is_stored:
+            with uninterruptible():
+                _record_outcome(key)
+
+
+def _record_outcome(key: str) -> None:
+    """After a failure, the next change of the table records it."""
+    try:
+        if local_daemons.is_cluster_configured() and key in local.read_node_numbers().keys:
+            if key not in table.read_snapshot().owners:
+                sync_definitions()
+        table.update_table()
+    except (SlipwayError, OSError) as error:
+        warn(f"the guest's number is not confirmed yet: {error}")

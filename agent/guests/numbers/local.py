@@ -1,0 +1,59 @@
+"""This node's own part of the numbers: its table while it is standalone, and its locks."""
+
+from __future__ import annotations
+
+import fcntl
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from agent.cluster.local_store import LocalRecordStore
+from agent.core.operation import Request
+from agent.guests.definitions.operations import list_local_keys
+from agent.guests.definitions.query import list_ha_markers
+from agent.guests.numbers.model import TABLE, NodeNumbers, NumberTable
+
+STORE = LocalRecordStore(Path("/var/lib/slipway/numbers"))
+LOCKS = Path("/run/slipway/numbers")
+
+
+def read_node_numbers() -> NodeNumbers:
+    """Read what other members need to know. Raises OSError."""
+    # The locks come first: a creation defines its guest before it releases its lock.
+    held = frozenset(int(path.stem) for path in LOCKS.glob("*.held") if _is_locked(path))
+    keys = list_ha_markers().union(list_local_keys(Request()))
+    entries = (TABLE.read(STORE.texts()) or NumberTable()).entries
+    return NodeNumbers(keys=keys, held=held, former={x.key: x.number for x in entries})
+
+
+@contextmanager
+def lock_table() -> Iterator[None]:
+    """Let one process of this node change the table, so that only members compete for the store."""
+    with _lock("table"):
+        yield
+
+
+@contextmanager
+def hold_number(number: int) -> Iterator[None]:
+    """Show that this node is working on the guest with this number, until the process ends."""
+    with _lock(f"{number}.held"):
+        yield
+
+
+@contextmanager
+def _lock(name: str) -> Iterator[None]:
+    LOCKS.parent.mkdir(parents=True, exist_ok=True)
+    # A user who could open a lock could block every creation.
+    LOCKS.mkdir(mode=0o700, exist_ok=True)
+    with (LOCKS / name).open("w") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
+def _is_locked(path: Path) -> bool:
+    with path.open() as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return True
+    return False

@@ -1,0 +1,1 @@
+"""What members ask each other before they change the table of numbers."""
