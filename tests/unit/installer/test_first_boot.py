@@ -156,6 +156,8 @@ def test_the_node_knows_when_it_runs(ordering: str) -> None:
     files = {file.path: file for file in plan(source="from-iso", ordering=ordering).files}
     assert tomllib.loads(files["/etc/slipway/node.toml"].content)["first_boot"] == ordering
     assert f"\nExecStart={FIRST_BOOT} {ordering}\n" in files[UNIT].content
+    is_ordered = "\nAfter=slipway-configuration.service\n" in files[UNIT].content
+    assert is_ordered == (ordering == "fully-up")
     # The agent starts the one that needs the agent's steps.
     assert (LINK in files) == (ordering != "fully-up")
     if LINK in files:
