@@ -96,7 +96,8 @@ def test_a_vm_moves_only_to_nodes_with_its_network(members):
     slipway(first, "ha group add pair node1=1 node2=1 --restricted")
     slipway(first, "ha add web --group pair")
     wait_for_ha(first, "web", "node1")
-    assert "node3 lacks the network lab" in refusal(first, "ha group add pair node1=1 node2=1")
+    wider = "ha group add pair node1=1 node2=1 node3=1 --restricted"
+    assert "node3 lacks the network lab" in refusal(first, wider)
     assert "moves under HA" in slipway(first, "maintenance on node1 --dry-run").stdout
     slipway(first, "ha remove web")
     slipway(first, "ha add web --ignore-networks")

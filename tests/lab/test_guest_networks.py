@@ -44,14 +44,18 @@ def test_a_container_behind_nat_gets_out(host: Host) -> None:
     try:
         containers.slipway("start", "inside")
         assert containers.wait_for_address("inside").startswith("192.168.122.")
-        with serving() as server:
-            server.content["word"] = b"outside"
-            port = server.address.rpartition(":")[2]
-            asks = f"exec 3<>/dev/tcp/{OUTSIDE}/{port}; printf 'GET /word HTTP/1.0\\n\\n' >&3"
-            said = containers.inside("inside", "bash", "-c", f"{asks}; cat <&3").stdout
-        assert said.endswith("outside")
+        assert fetch_from_outside(containers, "inside").endswith("outside")
     finally:
         containers.discard("inside")
+
+
+def fetch_from_outside(containers: Containers, name: str) -> str:
+    """Return the response that a container gets from a web server on this host."""
+    with serving() as server:
+        server.content["word"] = b"outside"
+        port = server.address.rpartition(":")[2]
+        asks = f"exec 3<>/dev/tcp/{OUTSIDE}/{port}; printf 'GET /word HTTP/1.0\\n\\n' >&3"
+        return containers.inside(name, "bash", "-c", f"{asks}; cat <&3").stdout
 
 
 def test_a_bridge_that_knows_vlans(host: Host, other: list[str]) -> None:
@@ -127,6 +131,36 @@ def test_stateful_firewall_rules(host: Host) -> None:
     accidents.copy_to(host.ssh)
     host.ssh.copy(TOP / "tests/firewall_wire.py", "/root/tests/firewall_wire.py")
     host.ssh.run([*accidents.PYTHON, "tests.firewall_wire"], limit=900)
+
+
+def test_slipways_firewall_with_real_guests(host: Host, other: list[str]) -> None:
+    """The start hooks work under AppArmor, and NAT works while the node's firewall drops."""
+    containers = Containers(host.ssh)
+
+    def slipway(line: str) -> None:
+        host.run("slipway", *line.split(), limit=600)
+
+    slipway("network add lab --nat 10.25.0.1/24")
+    other.append("walled")
+    host.guests.create("walled", "size=0.25", network="bridge=lab")
+    containers.create("inside", *LIMITS, "--bridge", "lab")
+    slipway("firewall guest walled")
+    slipway("firewall guest inside")
+    host.run("sh", "-c", "slipway firewall enable && slipway firewall confirm", limit=600)
+    try:
+        host.guests.virsh("destroy", "walled")
+        host.guests.start("walled")
+        set_address(host, "walled", "10.25.0.2")
+        assert not reaches(host, "10.25.0.2")
+        slipway("firewall rule add accept --guest walled --protocol icmp")
+        assert reaches(host, "10.25.0.2")
+        containers.slipway("start", "inside")
+        assert not reaches(host, containers.wait_for_address("inside"))
+        # The reply passes only because the connection is tracked.
+        assert fetch_from_outside(containers, "inside").endswith("outside")
+    finally:
+        slipway("firewall disable")
+        containers.discard("inside")
 
 
 BOND = ("type", "bond", "ifname", "bond9", "con-name", "bond9")
