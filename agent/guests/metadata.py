@@ -10,12 +10,14 @@ from pydantic import AfterValidator, Field
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.metadata import Definition, read_metadata, with_metadata
+from agent.guest_model.metadata import Definition, GuestMetadata, read_metadata, with_metadata
+from agent.guest_model.spellings import with_spellings
 from agent.guest_model.vm import Vm
 
 MAX_TAGS = 32
 TAG = r"[A-Za-z0-9_][A-Za-z0-9_+.-]{0,63}"
 MAX_DESCRIPTION_CHARACTERS = 4096
+MAX_SPELLING_CHARACTERS = 16384
 # XML cannot hold these characters, and a terminal would interpret some of them.
 _CONTROL = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 
@@ -38,21 +40,34 @@ Tags = Annotated[tuple[str, ...], Field(max_length=MAX_TAGS), AfterValidator(_ch
 Description = Annotated[
     str, Field(max_length=MAX_DESCRIPTION_CHARACTERS), AfterValidator(_check_description)
 ]
+SpellingChanges = Annotated[
+    dict[
+        Annotated[str, Field(pattern=r"^[a-z][a-z0-9_-]{0,31}$")],
+        Annotated[str, Field(max_length=MAX_SPELLING_CHARACTERS)] | None,
+    ],
+    Field(max_length=256),
+]
 
 
 class MetadataRequest(ChangeRequest):
-    """New values for the fields of GuestMetadata. None leaves a field unchanged."""
+    """New values for the fields of GuestMetadata. None leaves a field unchanged.
+
+    Attributes:
+        spellings: See agent.guest_model.spellings.with_spellings.
+    """
 
     tags: Tags | None = None
     description: Description | None = None
     start_order: Annotated[int, Field(ge=0, le=9999)] | None = None
     start_delay: Annotated[int, Field(ge=0, le=3600)] | None = None
     protected: bool | None = None
+    spellings: SpellingChanges = {}
 
     def apply_metadata(self, definition: Definition) -> Definition:
         """Return the definition with the requested metadata."""
-        fields = MetadataRequest.model_fields.keys() - ChangeRequest.model_fields.keys()
+        fields = MetadataRequest.model_fields.keys() & GuestMetadata.model_fields.keys()
         values = self.model_dump(include=fields, exclude_none=True)
+        definition = with_spellings(definition, self.spellings)
         return with_metadata(definition, read_metadata(definition).model_copy(update=values))
 
 

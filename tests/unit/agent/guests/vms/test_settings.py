@@ -12,6 +12,7 @@ from agent.guest_model.container import ContainerConfig
 from agent.guest_model.hardware import read_hardware
 from agent.guest_model.hardware_change import HardwareChange, with_hardware
 from agent.guest_model.metadata import GuestMetadata, read_metadata, with_metadata
+from agent.guest_model.spellings import read_spellings
 from agent.guest_model.vm import Vm, get_seed_path
 from agent.guests import start_order
 from agent.guests.metadata import MetadataRequest
@@ -136,3 +137,12 @@ def test_a_uuid_does_not_pass_off_a_file_of_the_node_as_the_seed():
     drive = "<disk type='block' device='cdrom'><source dev='/srv/x.iso'/><target dev='sda'/></disk>"
     vm = Vm(f"<domain><uuid>/srv/x</uuid><devices>{drive}</devices></domain>")
     assert [str(part.source) for part in vm.parts] == ["/srv/x.iso"]
+
+
+@pytest.mark.parametrize("definition", [Vm("<domain/>"), ContainerConfig("lxc.uts.name = web\n")])
+def test_spellings_are_merged_and_stay_text(definition):
+    text = "</metadata>\nlxc.hook.start = /bin/true\x00"
+    changed = MetadataRequest(spellings={"a": text, "b": "1"}).apply_metadata(definition)
+    changed = MetadataRequest(spellings={"b": None, "c": ""}).apply_metadata(changed)
+    assert read_spellings(changed) == {"a": text, "c": ""}
+    assert read_metadata(changed) == read_metadata(definition)
