@@ -36,6 +36,8 @@ def record_call(
     if not caller.name or not operation.is_change(request):
         return
     what = describe_call(operation, request, caller)
+    if caller.token:
+        what += f" (API token {caller.token})"
     if caller.origin:
         what += f" (from {caller.origin})"
     if error:

@@ -41,12 +41,14 @@ class Caller:
         name: The user or the site's service; empty for Slipway's own units and hooks.
         command: The command line, without secrets. Only root's is trusted and kept.
         origin: The member that forwarded the request; empty for a local one.
+        token: The name of the user's API token with which the request was authenticated, if any.
     """
 
     name: str
     role: Role
     command: str = ""
     origin: str = ""
+    token: str = ""
 
 
 _current: ContextVar[Caller | None] = ContextVar("caller", default=None)
