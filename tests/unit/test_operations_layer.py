@@ -171,4 +171,5 @@ def test_operators_can_only_start_stop_and_migrate():
     power = {
         f"{kind}.{verb}" for kind in ("guest", "vm", "container") for verb in ("start", "stop")
     }
+    power |= {f"{x}.{y}" for x in ("vm", "container") for y in ("reboot", "suspend", "resume")}
     assert allowed == {*power, "migrate", "container.migrate", "task.cancel"}

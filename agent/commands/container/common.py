@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from typing import Any
 
+from agent.commands.guest_options import split_list
 from agent.commands.parsers import Subcommands, add_dry_run_option
 from agent.core.cli_help import add_command
 
@@ -25,6 +26,19 @@ def select_container(options: argparse.Namespace) -> dict[str, Any]:
     return {"name": options.name, "dry_run": options.explain}
 
 
+def add_dns_options(parser: argparse.ArgumentParser) -> None:
+    """Add the options for the fields of DnsRequest."""
+    add = parser.add_argument_group("DNS").add_argument
+    text = "DNS servers; an empty value selects those of DHCP or of the node"
+    add("--nameservers", type=split_list, metavar="ADDRESS,...", help=text)
+    add("--search-domains", type=split_list, metavar="DOMAIN,...", help="DNS search domains")
+
+
+def select_dns(options: argparse.Namespace) -> dict[str, Any]:
+    """Return the values of those options, for a request."""
+    return {name: getattr(options, name, None) for name in ("nameservers", "search_domains")}
+
+
 def add_nic_options(parser: argparse.ArgumentParser, default: str) -> None:
     """Add the settings of a NIC. `default` describes the bridge that it has without --bridge."""
     group = parser.add_argument_group("network")
@@ -34,6 +48,8 @@ def add_nic_options(parser: argparse.ArgumentParser, default: str) -> None:
         "--rate", type=int, metavar="MBIT", help="limit in Mbit/s for each direction; 0 means none"
     )
     group.add_argument("--mac", metavar="ADDRESS", help="MAC address")
+    group.add_argument("--mtu", type=int, metavar="BYTES", help="MTU; 0 means that of the bridge")
+    group.add_argument("--interface", metavar="NAME", help="the NIC's name in the container")
     group.add_argument(
         "--ip",
         action="append",
@@ -54,7 +70,7 @@ def add_nic_options(parser: argparse.ArgumentParser, default: str) -> None:
 def select_nic(options: argparse.Namespace) -> dict[str, Any]:
     """Return the values of those options, for a request."""
     names = {"addresses": "ip", "gateways": "gateway"} | {
-        x: x for x in ("bridge", "vlan", "rate", "mac")
+        x: x for x in ("bridge", "vlan", "rate", "mac", "mtu", "interface")
     }
     return {
         field: value

@@ -8,8 +8,10 @@ from typing import Any
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change
 from agent.commands.container.common import (
     add_container_command,
+    add_dns_options,
     add_nic_options,
     select_container,
+    select_dns,
     select_nic,
 )
 from agent.commands.guest_options import (
@@ -25,6 +27,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.guests.container_lifecycle import model, operations
 from agent.guests.networking import DEFAULT_BRIDGE
 
+NIC_VALUES = ("bridge", "vlan", "rate", "mac", "mtu", "interface", "index")
 NIC_KEYS = {"ip": "addresses", "gateway": "gateways"}
 # Handlers of released versions may be called with only the options that those had.
 CREATE_DEFAULTS: dict[str, Any] = {
@@ -33,6 +36,8 @@ CREATE_DEFAULTS: dict[str, Any] = {
     "ssh_key": [],
     "password_file": None,
     "start": False,
+    "swap": "0",
+    "no_default_nic": False,
     "any_node": False,
     "number": None,
 } | dict.fromkeys(("tags", "description", "start_order", "start_delay", "protected"))
@@ -55,6 +60,7 @@ def add_parsers(actions: Subcommands) -> None:
     parser.add_argument(
         "--storage", metavar="STORAGE", help="storage for its disks; default: those of the source"
     )
+    parser.add_argument("--description", metavar="TEXT", help="default: that of the source")
     add_nic_options(parser, "that of the source container")
     add_number_option(parser)
     add_no_wait_option(parser)
@@ -108,11 +114,12 @@ def _add_create(actions: Subcommands) -> None:
     parser.add_argument(
         "--memory", default="512M", metavar="SIZE", help="RAM limit; default: %(default)s"
     )
+    parser.add_argument("--swap", default="0", metavar="SIZE", help="swap limit; default: none")
     parser.add_argument(
         "--cores",
         default="1",
         metavar="NUMBER",
-        help="CPU time quota, such as 0.5; default: %(default)s",
+        help="CPU time quota, such as 0.5, or all; default: %(default)s",
     )
     parser.add_argument(
         "--disk", default="4G", metavar="SIZE", help="disk size; default: %(default)s"
@@ -144,8 +151,10 @@ def _add_create(actions: Subcommands) -> None:
         action="append",
         default=[],
         metavar="KEY=VALUE,...",
-        help="a further NIC; the keys are bridge, vlan, rate, mac, ip and gateway; can be repeated",
+        help="a further NIC; the keys are index and the network options below; can be repeated",
     )
+    parser.add_argument("--no-default-nic", action="store_true", help="add only the NICs of --nic")
+    add_dns_options(parser)
     add_nic_options(parser, DEFAULT_BRIDGE)
     add_metadata_options(parser)
     add_number_option(parser)
@@ -174,7 +183,10 @@ def create_container(options: argparse.Namespace) -> int:
         **select_container(options),
         **select_nic(options),
         **select_metadata(options),
+        **select_dns(options),
         **values,
+        swap=options.swap,
+        no_default_nic=options.no_default_nic,
         template=options.template,
         memory=options.memory,
         cores=options.cores,
@@ -191,7 +203,7 @@ def create_container(options: argparse.Namespace) -> int:
 def _parse_nic(text: str) -> dict[str, Any]:
     values: dict[str, Any] = {}
     for key, _, value in (pair.partition("=") for pair in text.split(",")):
-        if not value or key not in ("bridge", "vlan", "rate", "mac", *NIC_KEYS):
+        if not value or key not in (*NIC_VALUES, *NIC_KEYS):
             raise SlipwayError(
                 f"invalid NIC: {text!r}",
                 hint="write it like bridge=vmbr1,vlan=20,ip=192.0.2.10/24",
@@ -219,6 +231,7 @@ def clone_container(options: argparse.Namespace) -> int:
         **select_nic(options),
         new=options.new,
         linked=options.linked,
+        description=getattr(options, "description", None),
         storage=getattr(options, "storage", None),
         number=getattr(options, "number", None),
     )

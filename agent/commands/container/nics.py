@@ -32,6 +32,7 @@ def add_parsers(container_actions: Subcommands) -> None:
         actions, "add", "add a NIC", description, "nic add web --vlan 20"
     )
     add_nic_options(parser, DEFAULT_BRIDGE)
+    parser.add_argument("--index", type=int, metavar="N", help="call it netN; default: the lowest")
     set_handler(parser, add_nic, report="Added a NIC to container {name}.")
 
     description = (
@@ -53,7 +54,9 @@ def add_parsers(container_actions: Subcommands) -> None:
 
 def add_nic(options: argparse.Namespace) -> int:
     """Add a NIC."""
-    request = operations.AddNicRequest(**select_container(options), **select_nic(options))
+    request = operations.AddNicRequest(
+        **select_container(options), **select_nic(options), index=options.index
+    )
     return call_change(options, operations.add_nic, request)
 
 

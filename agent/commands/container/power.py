@@ -27,12 +27,17 @@ def add_parsers(actions: Subcommands) -> None:
         actions, "stop", "shut down a container", description, "stop web"
     )
     parser.add_argument("--force", action="store_true", help="kill its processes immediately")
+    _add_timeout_option(parser)
+    parser.add_argument(
+        "--no-kill", action="store_true", help="fail after the timeout, and leave it running"
+    )
     set_handler(parser, stop_container, report="Stopped container {name}.")
 
     description = "Shut down a container and start it. This applies all pending changes."
     parser = add_container_command(
         actions, "reboot", "restart a container", description, "reboot web"
     )
+    _add_timeout_option(parser)
     set_handler(parser, reboot_container, report="Rebooted container {name}.")
 
     description = "Freeze the processes of a container. They keep their memory."
@@ -63,6 +68,11 @@ def add_parsers(actions: Subcommands) -> None:
     add_no_wait_option(parser)
     set_handler(parser, migrate_container, report="Migrated container {name} to {node}.")
     _add_hooks(actions)
+
+
+def _add_timeout_option(parser: argparse.ArgumentParser) -> None:
+    text = "kill it if it has not shut down after this time; default: 60"
+    parser.add_argument("--timeout", type=int, metavar="SECONDS", help=text)
 
 
 def _add_hooks(actions: Subcommands) -> None:
@@ -97,13 +107,18 @@ def start_container(options: argparse.Namespace) -> int:
 
 def stop_container(options: argparse.Namespace) -> int:
     """Shut down a container."""
-    request = model.StopRequest(**select_container(options), force=options.force)
+    request = model.StopRequest(
+        **select_container(options),
+        force=options.force,
+        timeout=getattr(options, "timeout", None),
+        no_kill=getattr(options, "no_kill", False),
+    )
     return call_change(options, operations.shut_down_container, request)
 
 
 def reboot_container(options: argparse.Namespace) -> int:
     """Reboot a container."""
-    request = model.ContainerRequest(**select_container(options))
+    request = model.RebootRequest(**select_container(options), timeout=options.timeout)
     return call_change(options, operations.reboot_container, request)
 
 

@@ -6,7 +6,12 @@ import argparse
 import json
 
 from agent.commands.calls import add_node_option, call_change, call_operation
-from agent.commands.container.common import add_container_command, select_container
+from agent.commands.container.common import (
+    add_container_command,
+    add_dns_options,
+    select_container,
+    select_dns,
+)
 from agent.commands.guest_options import add_metadata_options, describe_metadata, select_metadata
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
@@ -48,12 +53,14 @@ def add_parsers(actions: Subcommands) -> None:
         "set web --memory 2G --cores 2",
     )
     parser.add_argument("--memory", metavar="SIZE", help="RAM limit")
-    parser.add_argument("--cores", metavar="NUMBER", help="CPU time quota, such as 0.5")
+    parser.add_argument("--cores", metavar="NUMBER", help="CPU time quota, such as 0.5, or all")
+    parser.add_argument("--swap", metavar="SIZE", help="swap limit, or 0")
     parser.add_argument(
         "--start-at-boot",
         action=argparse.BooleanOptionalAction,
         help="start it when the node boots",
     )
+    add_dns_options(parser)
     add_metadata_options(parser)
     set_handler(parser, change_container, report="Changed container {name}.")
 
@@ -95,11 +102,13 @@ def show_container(options: argparse.Namespace) -> int:
         "Name": found.name,
         "State": f"{found.state.lower()} on {found.node}{', HA-managed' if found.ha else ''}",
         "Memory": f"{found.memory_bytes >> 20} MiB" if found.memory_bytes else "all",
+        "Swap": f"{found.swap_bytes >> 20} MiB" if found.swap_bytes else "",
         "Cores": f"{found.cores:g}" if found.cores else "all",
         "Start at boot": "yes" if found.start_at_boot else "no",
         **describe_metadata(found.metadata),
         **{f"Disk {disk.id}": _format_disk(disk) for disk in found.disks},
         **{f"NIC {nic.id}": _format_nic(nic) for nic in found.nics},
+        "DNS": ", ".join((*found.dns.nameservers, *found.dns.search_domains)),
         "Snapshots": ", ".join(found.snapshots),
         "After a restart": ", ".join(found.pending),
     }
@@ -125,7 +134,9 @@ def change_container(options: argparse.Namespace) -> int:
     request = model.SetRequest(
         **select_container(options),
         **select_metadata(options),
+        **select_dns(options),
         memory=options.memory,
+        swap=options.swap,
         cores=options.cores,
         start_at_boot=options.start_at_boot,
     )

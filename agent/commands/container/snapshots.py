@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import argparse
+import json
 
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
 from agent.commands.container.common import add_container_command, select_container
-from agent.commands.parsers import Subcommands
+from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_terminal import set_handler
 from agent.guests.container_lifecycle import model, operations
 
@@ -23,6 +24,8 @@ def add_parsers(actions: Subcommands) -> None:
     )
     parser.add_argument("snapshot", nargs="?", metavar="SNAPSHOT", help="name of the snapshot")
     parser.add_argument("--remove", action="store_true", help="delete the snapshot")
+    parser.add_argument("--description", default="", metavar="TEXT", help="notes about it")
+    add_json_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, manage_snapshots, question=_snapshot_question, report=_snapshot_report)
 
@@ -35,6 +38,7 @@ def add_parsers(actions: Subcommands) -> None:
         "rollback web before-upgrade",
     )
     parser.add_argument("snapshot", metavar="SNAPSHOT", help="name of the snapshot")
+    parser.add_argument("--force", action="store_true", help="kill a running container first")
     add_no_wait_option(parser)
     set_handler(
         parser,
@@ -59,14 +63,23 @@ def manage_snapshots(options: argparse.Namespace) -> int:
     if options.snapshot is None:
         query = model.ContainerQuery(name=options.name)
         snapshots = call_operation(options, operations.list_container_snapshots, query)
-        print("\n".join(snapshots) or "no snapshots")
+        if getattr(options, "json", False):
+            print(json.dumps([each.model_dump(mode="json") for each in snapshots], indent=2))
+        else:
+            print("\n".join(each.name for each in snapshots) or "no snapshots")
         return 0
-    request = model.SnapshotRequest(**select_container(options), snapshot=options.snapshot)
-    change = operations.delete_snapshot if options.remove else operations.create_snapshot
-    return call_change(options, change, request)
+    named = {**select_container(options), "snapshot": options.snapshot}
+    if options.remove:
+        return call_change(options, operations.delete_snapshot, model.SnapshotRequest(**named))
+    request = model.CreateSnapshotRequest(**named, description=getattr(options, "description", ""))
+    return call_change(options, operations.create_snapshot, request)
 
 
 def roll_back_container(options: argparse.Namespace) -> int:
     """Roll a container's disk back to a snapshot."""
-    request = model.SnapshotRequest(**select_container(options), snapshot=options.snapshot)
+    request = model.RollbackRequest(
+        **select_container(options),
+        snapshot=options.snapshot,
+        force=getattr(options, "force", False),
+    )
     return call_change(options, operations.roll_back_to_snapshot, request)

@@ -30,12 +30,9 @@ def add_parsers(actions: Subcommands) -> None:
         "not shut down after 5 minutes.",
     )
     parser.add_argument("--force", action="store_true", help="power it off immediately")
+    _add_timeout_option(parser)
     parser.add_argument(
-        "--timeout",
-        type=int,
-        default=model.STOP_SECONDS,
-        metavar="SECONDS",
-        help="fail if it still runs after this time; default: %(default)s",
+        "--force-after-timeout", action="store_true", help="power it off instead of failing"
     )
     add_no_wait_option(parser)
     set_handler(parser, stop_vm, report="Stopped VM {name}.")
@@ -46,6 +43,8 @@ def add_parsers(actions: Subcommands) -> None:
         "reboot a VM",
         "Ask a VM to reboot. If changes wait for a restart, shut it down and start it instead.",
     )
+    parser.add_argument("--force", action="store_true", help="reset it immediately")
+    _add_timeout_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, reboot_vm, report="VM {name} is rebooting.")
 
@@ -73,6 +72,16 @@ def _add(actions: Subcommands, verb: str, summary: str, text: str) -> argparse.A
     return parser
 
 
+def _add_timeout_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--timeout",
+        type=int,
+        default=model.STOP_SECONDS,
+        metavar="SECONDS",
+        help="fail if it has not shut down after this time; default: %(default)s",
+    )
+
+
 def start_vm(options: argparse.Namespace) -> int:
     """Start a VM."""
     return call_change(options, operations.boot_vm, model.VmRequest(**select_vm(options)))
@@ -80,13 +89,21 @@ def start_vm(options: argparse.Namespace) -> int:
 
 def stop_vm(options: argparse.Namespace) -> int:
     """Stop a VM."""
-    request = model.StopRequest(**select_vm(options), force=options.force, timeout=options.timeout)
+    request = model.StopRequest(
+        **select_vm(options),
+        force=options.force,
+        timeout=options.timeout,
+        force_after_timeout=options.force_after_timeout,
+    )
     return call_change(options, operations.shut_down_vm, request)
 
 
 def reboot_vm(options: argparse.Namespace) -> int:
     """Reboot a VM."""
-    return call_change(options, operations.reboot_running_vm, model.VmRequest(**select_vm(options)))
+    request = model.RebootRequest(
+        **select_vm(options), force=options.force, timeout=options.timeout
+    )
+    return call_change(options, operations.reboot_running_vm, request)
 
 
 def suspend_vm(options: argparse.Namespace) -> int:

@@ -23,6 +23,7 @@ from agent.guests.backup.meters import meter_archiving
 from agent.guests.backup.model import Backup
 from agent.guests.containers import lxc, nics
 from agent.guests.containers.copying import DiskCopy, plan_copies
+from agent.guests.containers.dns import read_dns, with_dns
 from agent.guests.containers.images import ImageVolumes
 from agent.guests.containers.model import (
     CONFIG_FILE,
@@ -126,6 +127,7 @@ def restore_config(text: str, name: str, record: ContainerMetadata) -> tuple[str
     saved = ContainerConfig(text)
     safe, left = lxc.make_restored_config(text, name, "")
     config = with_metadata(ContainerConfig(safe), read_metadata(saved))
+    config = with_dns(config, read_dns(saved))
     restored = nics.parse_nics(config)
     for index, nic in nics.parse_nics(saved).items():
         if index in restored:

@@ -161,7 +161,8 @@ def _plan(name: str, kind: BackupKind, place: Path) -> tuple[Command, ...]:
         ContainerConfig(seen.configuration).parts, GuestOperation.BACKUP
     ).omitted:
         warn(f"{name}: not in the backup: {part}")
-    own, clone = config.load().storage, containers.temporary_clone_name(name)
+    own = containers_query.choose_storage(config.load(), None)
+    clone = containers.temporary_clone_name(name)
     leftovers: list[Command] = []
     for disk in seen.record.disks:
         if not disk.path:

@@ -17,6 +17,7 @@ from agent.guests.container_lifecycle import networks
 from agent.guests.container_lifecycle.definition import Container, read_container
 from agent.guests.container_lifecycle.model import CloneRequest, CreateRequest, VolumeSettings
 from agent.guests.containers import attachment, model, nics, plan, query, rootfs
+from agent.guests.containers.dns import DnsSettings, read_dns, with_dns
 from agent.guests.containers.model import (
     ContainerDisk,
     ContainerError,
@@ -28,6 +29,7 @@ from agent.guests.definitions import owner
 from agent.guests.definitions.limits import check_guest_limit
 from agent.guests.definitions.model import make_guest_key
 from agent.guests.definitions.query import list_ha_markers
+from agent.guests.metadata import MetadataRequest
 from agent.guests.networking import DEFAULT_BRIDGE
 from agent.guests.numbers.holding import reserving_number
 from agent.guests.placement.choice import choose_node
@@ -64,14 +66,20 @@ def choose_node_for(request: CreateRequest) -> str:
 
 def create_container(request: CreateRequest) -> Plan:
     """Create a stopped container from a template. After a failure, nothing is left behind."""
-    first, *more = (networks.make_nic(x, n) for n, x in enumerate((request, *request.nics)))
+    dns = request.apply_dns(DnsSettings())
+    made = {} if request.no_default_nic else {0: networks.make_nic(request, {})}
+    for settings in request.nics:
+        nic = networks.make_nic(settings, made, settings.index)
+        made[nic.index] = nic
+    made = {index: networks.with_name_servers(nic, dns) for index, nic in made.items()}
     container = ContainerSpec(
         name=model.check_name(request.name),
-        network=first,
+        network=made.pop(0, model.NO_NIC),
         memory_bytes=model.parse_size(request.memory, model.MIN_MEMORY_BYTES),
-        cores=model.parse_cores(request.cores),
+        cores=parse_quota(request.cores),
         start_at_boot=request.start_at_boot,
-        more_networks=tuple(more),
+        more_networks=tuple(made.values()),
+        swap_bytes=parse_swap(request.swap),
     )
     record = ContainerMetadata(
         storage=query.choose_storage(config.load(), request.storage),
@@ -92,11 +100,26 @@ def create_container(request: CreateRequest) -> Plan:
         if (password := _hash_password(request)) or request.ssh_keys:
             customize.append(rootfs.plan_set_login(root, password, request.ssh_keys))
         commands = plan.plan_create(
-            container, record, volumes, archive, customize=customize, edit=request.apply_metadata
+            container,
+            record,
+            volumes,
+            archive,
+            customize=customize,
+            edit=lambda made: with_dns(request.apply_metadata(made), dns),
         )
         return apply_plan(
             recheck_name(container.name, commands), dry_run=request.dry_run, undo=True
         )
+
+
+def parse_quota(text: str) -> float:
+    """Parse a number of cores, or "all", which gives 0. Raises ContainerError."""
+    return 0 if text == "all" else model.parse_cores(text)
+
+
+def parse_swap(text: str) -> int:
+    """Parse a size, or "0". Raises ContainerError."""
+    return 0 if text == "0" else model.parse_size(text, 0)
 
 
 def make_volume(record: ContainerMetadata, volume: VolumeSettings) -> ContainerDisk:
@@ -138,12 +161,18 @@ def clone_container(request: CloneRequest) -> Plan:
         source = read_container(request.name)
         own = {n: networks.renew_nic(nic) for n, nic in nics.parse_nics(source.config).items()}
         first = own.pop(0, ContainerNetwork("", query.generate_mac()))
-        more = tuple(nic for nic in own.values() if nic.bridge)
-        container = ContainerSpec(new, networks.change_nic(first, request), 0, 0, False, more)
+        dns = read_dns(source.config)
+        more = tuple(networks.with_name_servers(nic, dns) for nic in own.values() if nic.bridge)
+        first = networks.with_name_servers(networks.change_nic(first, request), dns)
+        if request.interface:
+            networks.check_interface_unused(first, own)
+        container = ContainerSpec(new, first, 0, 0, False, more)
         check_can_add(new)
         storage = query.choose_storage(config.load(), request.storage) if request.storage else None
         target = (storage, query.read_volume_backend(storage)) if storage else None
         seen, release = attachment.plan_release(source.seen)
+        described = MetadataRequest(description=request.description).apply_metadata(source.config)
+        seen = replace(seen, configuration=described.text)
         commands = release + plan.plan_clone(
             seen, container, source.volumes, linked=request.linked, target=target
         )

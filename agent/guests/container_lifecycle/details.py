@@ -3,32 +3,52 @@
 from __future__ import annotations
 
 from agent.cluster.names import local_node_name
+from agent.guest_model.container import ContainerConfig
 from agent.guest_model.metadata import read_metadata
 from agent.guests.container_lifecycle.definition import Container
-from agent.guests.container_lifecycle.model import ContainerDetails, DiskDetails, NicDetails
-from agent.guests.containers import lxc, nics, running
+from agent.guests.container_lifecycle.model import (
+    ContainerDetails,
+    DiskDetails,
+    NicDetails,
+    RunningSettings,
+)
+from agent.guests.containers import lxc, nics, query, running
+from agent.guests.containers.dns import read_dns
+from agent.guests.containers.interfaces import list_interfaces
 from agent.guests.containers.model import ContainerNetwork
 from agent.guests.containers.state import DiskState
+from agent.node import config as node_config
 
 
 def describe_container(container: Container) -> ContainerDetails:
     """Return the container's stored settings, and compare them with those in effect."""
     seen, config = container.seen, container.config
-    settings = lxc.parse_settings(config.values)
+    current = running.read_running_config(seen)
     return ContainerDetails(
+        **dict(_describe_settings(config)),
         name=seen.name,
         node=local_node_name(),
         state=seen.state,
         ha=bool(container.resource),
-        memory_bytes=settings.memory_bytes,
-        cores=settings.cores,
-        start_at_boot=settings.start_at_boot,
+        start_at_boot=lxc.parse_settings(config.values).start_at_boot,
         template=seen.record.template,
         metadata=read_metadata(config),
         disks=tuple(map(_describe_disk, container.disks)),
-        nics=tuple(map(_describe_nic, nics.parse_nics(config).values())),
+        dns=read_dns(config),
         snapshots=seen.snapshots,
-        pending=running.list_pending(running.read_running_config(seen), config),
+        pending=running.list_pending(current, config),
+        current=_describe_settings(current),
+        interfaces=list_interfaces(seen.name) if seen.is_active else (),
+    )
+
+
+def _describe_settings(config: ContainerConfig) -> RunningSettings:
+    settings = lxc.parse_settings(config.values)
+    return RunningSettings(
+        memory_bytes=settings.memory_bytes,
+        swap_bytes=settings.swap_bytes,
+        cores=settings.cores,
+        nics=tuple(map(_describe_nic, nics.parse_nics(config).values())),
     )
 
 
@@ -37,6 +57,7 @@ def _describe_disk(state: DiskState) -> DiskDetails:
         id=str(state.disk),
         path=state.disk.path,
         storage=str(state.disk.storage),
+        storage_name=query.find_storage_name(node_config.load(), state.disk.storage),
         location=state.volumes.disk(state.name),
         size_bytes=state.disk.size_bytes,
         shared=state.disk.is_shared,
@@ -53,4 +74,5 @@ def _describe_nic(nic: ContainerNetwork) -> NicDetails:
         rate=nic.rate,
         addresses=tuple(map(str, nic.addresses)),
         gateways=nic.gateways,
+        mtu=nic.mtu,
     )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from functools import cache, partial
 
 from agent.cluster import local_daemons
@@ -15,7 +16,7 @@ from agent.core.operation import Plan, Request, apply_plan, operation
 from agent.core.progress import warn
 from agent.firewall.renaming import carrying_rules
 from agent.guest_model.metadata import read_metadata, with_metadata
-from agent.guests.container_lifecycle import creation, power, renaming
+from agent.guests.container_lifecycle import creation, power, renaming, snapshots
 from agent.guests.container_lifecycle.definition import (
     Container,
     locate_container,
@@ -34,15 +35,21 @@ from agent.guests.container_lifecycle.model import (
     ContainerRequest,
     ContainerSummary,
     CreateRequest,
+    CreateSnapshotRequest,
+    RebootRequest,
     RenameRequest,
+    RollbackRequest,
     SetRequest,
+    SnapshotDetails,
     SnapshotRequest,
     StopRequest,
     TemplateRequest,
 )
+from agent.guests.container_lifecycle.networks import plan_change_with_network_files
 from agent.guests.containers import lxc, model, plan, query, running
+from agent.guests.containers.dns import read_dns, with_dns
 from agent.guests.containers.model import ContainerError
-from agent.guests.containers.state import FROZEN, RUNNING
+from agent.guests.containers.state import FROZEN, RUNNING, STOPPED
 from agent.guests.definitions.ha_containers import list_containers_with_state
 from agent.guests.definitions.replication_records import parse_replication_jobs
 from agent.guests.ha.operations import (
@@ -113,18 +120,24 @@ def create_clone(request: CloneRequest) -> Plan:
 
 @operation("container.set", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
 def change_settings(request: SetRequest) -> Plan:
-    """Change a container's limits and metadata. A running container gets its limits at once."""
+    """Change a container's limits, DNS settings and metadata. Limits apply at once."""
     values = {}
     if request.memory is not None:
         values[running.MEMORY_KEY] = str(model.parse_size(request.memory, model.MIN_MEMORY_BYTES))
     if request.cores is not None:
-        time = round(model.parse_cores(request.cores) * lxc.CPU_PERIOD)
-        values[running.CPU_KEY] = f"{time} {lxc.CPU_PERIOD}"
+        time = round(creation.parse_quota(request.cores) * lxc.CPU_PERIOD)
+        values[running.CPU_KEY] = f"{time or 'max'} {lxc.CPU_PERIOD}"
+    if request.swap is not None:
+        values[running.SWAP_KEY] = str(creation.parse_swap(request.swap))
     if request.start_at_boot is not None:
         values[lxc.AUTOSTART_KEY] = str(int(request.start_at_boot))
     with lock_container(request.name, "set", skip=request.dry_run) as container:
         config = container.config.with_values({key: (value,) for key, value in values.items()})
-        return _apply(request, plan_change(container, request.apply_metadata(config)))
+        config = with_dns(request.apply_metadata(config), request.apply_dns(read_dns(config)))
+        if read_dns(config) == read_dns(container.config):
+            return _apply(request, plan_change(container, config))
+        commands = plan_change_with_network_files(container, config, dry_run=request.dry_run)
+        return _apply(request, commands)
 
 
 @operation("container.template", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
@@ -214,20 +227,23 @@ def shut_down_container(request: StopRequest) -> Plan:
     """Shut down a container, and wait until it has stopped."""
     # A forced stop is for emergencies, so it does not wait for a backup.
     with lock_guest(request.name, "container stop", skip=request.dry_run or request.force):
-        return _apply(request, power.plan_stop(request.name, force=request.force))
+        commands = power.plan_stop(
+            request.name, force=request.force, timeout=request.timeout, kill=not request.no_kill
+        )
+        return _apply(request, commands)
 
 
-@operation("container.reboot", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
-def reboot_container(request: ContainerRequest) -> Plan:
+@operation("container.reboot", role=Role.OPERATOR, changes=True, locate=locate_container)
+def reboot_container(request: RebootRequest) -> Plan:
     """Shut down a container and start it, which applies its pending changes."""
     with lock_container(request.name, "reboot", skip=request.dry_run) as container:
         if local_daemons.is_cluster_configured():
             # Without quorum, the container would stay stopped.
             require_quorate_cluster(local_node_name())
-        return _apply(request, power.plan_reboot(container))
+        return _apply(request, power.plan_reboot(container, request.timeout))
 
 
-@operation("container.suspend", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation("container.suspend", role=Role.OPERATOR, changes=True, locate=locate_container)
 def suspend_container(request: ContainerRequest) -> Plan:
     """Freeze a container's processes. They keep their memory."""
     with lock_guest(request.name, "container suspend", skip=request.dry_run):
@@ -235,7 +251,7 @@ def suspend_container(request: ContainerRequest) -> Plan:
         return _apply(request, (lxc.plan_lxc_freeze(request.name),))
 
 
-@operation("container.resume", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation("container.resume", role=Role.OPERATOR, changes=True, locate=locate_container)
 def resume_container(request: ContainerRequest) -> Plan:
     """Let a suspended container continue."""
     with lock_guest(request.name, "container resume", skip=request.dry_run):
@@ -265,9 +281,9 @@ def remove_container(request: ContainerRequest) -> Plan:
 
 
 @operation("container.snapshot.list", role=Role.VIEWER, changes=False, locate=locate_container)
-def list_container_snapshots(request: ContainerQuery) -> tuple[str, ...]:
+def list_container_snapshots(request: ContainerQuery) -> tuple[SnapshotDetails, ...]:
     """List a container's snapshots, oldest first."""
-    return read_container(request.name).seen.snapshots
+    return snapshots.describe_snapshots(read_container(request.name))
 
 
 @operation(
@@ -277,14 +293,17 @@ def list_container_snapshots(request: ContainerQuery) -> tuple[str, ...]:
     task=True,
     locate=locate_container,
 )
-def create_snapshot(request: SnapshotRequest) -> Plan:
+def create_snapshot(request: CreateSnapshotRequest) -> Plan:
     """Take a snapshot of a container's attached disks."""
     with lock_guest(request.name, "container snapshot", skip=request.dry_run):
         container, label = read_container(request.name), model.check_snapshot_name(request.snapshot)
         if not container.seen.is_active and any(x.disk.is_shared for x in container.disks):
             # Pacemaker must not start it on another node while its disks are copied.
             container = prepare_offline_change(container, dry_run=request.dry_run)
-        return _apply(request, plan.plan_snapshot(container.seen, label, container.volumes))
+        taken = _apply(request, plan.plan_snapshot(container.seen, label, container.volumes))
+        if not request.dry_run:
+            snapshots.record_snapshot(request)
+        return taken
 
 
 @operation(
@@ -305,9 +324,17 @@ def delete_snapshot(request: SnapshotRequest) -> Plan:
     task=True,
     locate=locate_unless_replica,
 )
-def roll_back_to_snapshot(request: SnapshotRequest) -> Plan:
-    """Roll a stopped container's disks back to a snapshot. Its settings stay as they are."""
+def roll_back_to_snapshot(request: RollbackRequest) -> Plan:
+    """Roll a container's disks back to a snapshot. Its settings stay as they are."""
     with lock_container(request.name, "rollback", skip=request.dry_run) as container:
+        if request.force and container.seen.is_active:
+            # The rollback is planned first, so that an impossible one does not stop the container.
+            stopped = replace(container.seen, state=STOPPED)
+            later = plan.plan_rollback(stopped, request.snapshot, container.volumes)
+            killed = _apply(request, power.plan_stop(request.name, force=True))
+            if request.dry_run:
+                return killed + _apply(request, later)
+            container = read_container(request.name)
         container = prepare_offline_change(container, dry_run=request.dry_run)
         commands = plan.plan_rollback(container.seen, request.snapshot, container.volumes)
         for disk in container.disks:

@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
 from agent.cluster.pacemaker.guard import plan_pcs_cib_write
 from agent.core.command_plan import Command
-from agent.core.errors import ErrorCode
+from agent.core.errors import CommandFailed, ErrorCode
 from agent.core.wait import wait_until
 from agent.guest_model.metadata import read_metadata
 from agent.guests import power
 from agent.guests.container_lifecycle.definition import Container
 from agent.guests.containers import lxc, plan, query
 from agent.guests.containers.model import ContainerError
-from agent.guests.containers.state import FROZEN
+from agent.guests.containers.state import FROZEN, RUNNING
 from agent.guests.definitions.model import make_guest_key
 from agent.guests.ha.query import read_placement
 
@@ -37,23 +38,44 @@ def plan_start(container: Container) -> list[Command]:
     return [*repair, *power.plan_container_start(name)]
 
 
-def plan_stop(name: str, *, force: bool = False) -> list[Command]:
+def plan_stop(
+    name: str, *, force: bool = False, timeout: int | None = None, kill: bool = True
+) -> list[Command]:
     """Plan to stop a container. Its storage is not read, because that may be the reason."""
     resource = power.find_resource("container", name)
-    stop = lxc.plan_lxc_stop(name, force=force)
+    seconds = timeout or lxc.STOP_TIMEOUT_SECONDS
+    shutdown = lxc.plan_lxc_shutdown(name, seconds, kill=kill)
+    stop = lxc.plan_lxc_stop(name, force=True) if force else shutdown
     if resource:
         disable, wait = plan_ha_state(name, resource, "stopped")
-        return [disable, *([replace(stop, may_fail=True)] if force else []), wait]
+        kills = force or (kill and timeout)
+        return [disable, *([replace(stop, may_fail=True)] if kills else []), wait]
     query.find_metadata(name, query.read_configuration(name))
+    if not kill and not force:
+        stop = replace(stop, guard=partial(_explain_timeout, name, seconds))
     # A frozen container would ignore the request until the timeout.
     is_frozen = not force and query.read_configuration(name) and query.read_state(name) == FROZEN
     return [*([lxc.plan_lxc_unfreeze(name)] if is_frozen else []), stop]
 
 
-def plan_reboot(container: Container) -> list[Command]:
+def _explain_timeout(name: str, seconds: int, stop: Callable[[], object]) -> None:
+    """lxc-stop fails without a message."""
+    try:
+        stop()
+    except CommandFailed as error:
+        if query.read_state(name) != RUNNING:
+            raise
+        raise ContainerError(
+            f"the container {name} has not shut down within {seconds} seconds, and keeps running",
+            hint=f"To kill it, run: slipway container stop {name} --force",
+            code=ErrorCode.FAILED,
+        ) from error
+
+
+def plan_reboot(container: Container, timeout: int | None = None) -> list[Command]:
     """Plan to stop and start a running container, which applies all pending changes."""
     check_state(container, "RUNNING")
-    first, *stop = plan_stop(container.name)
+    first, *stop = plan_stop(container.name, timeout=timeout)
     if container.resource:
         first = replace(first, undo=("pcs", "resource", "enable", container.resource))
     return [first, *stop, *plan_start(container)]

@@ -54,6 +54,8 @@ class LxcSettings:
     cores: float
     memory_bytes: int
     start_at_boot: bool
+    # 0 means no swap, and None unlimited.
+    swap_bytes: int | None = 0
 
 
 def parse_settings(found: Mapping[str, tuple[str, ...]]) -> LxcSettings:
@@ -66,12 +68,16 @@ def parse_settings(found: Mapping[str, tuple[str, ...]]) -> LxcSettings:
         # An empty value clears the earlier values.
         return found.get(key, ("",))[-1] or default
 
+    def parse_bytes(key: str) -> int | None:
+        text = last(key, "max").upper()
+        unit = SIZE_UNITS.get(text[-1], 1)
+        return None if text == "MAX" else int(text.rstrip("".join(SIZE_UNITS))) * unit
+
     time, *period = last("lxc.cgroup2.cpu.max", "max").split()
-    memory = last("lxc.cgroup2.memory.max", "max").upper()
-    unit = SIZE_UNITS.get(memory[-1], 1)
     return LxcSettings(
         cores=0 if time == "max" else int(time) / int(period[0] if period else CPU_PERIOD),
-        memory_bytes=0 if memory == "MAX" else int(memory.rstrip("".join(SIZE_UNITS))) * unit,
+        memory_bytes=parse_bytes("lxc.cgroup2.memory.max") or 0,
+        swap_bytes=parse_bytes("lxc.cgroup2.memory.swap.max"),
         start_at_boot=last(AUTOSTART_KEY, "0") == "1",
     )
 
@@ -137,6 +143,12 @@ def plan_lxc_stop(name: str, *, force: bool) -> Command:
     """Plan to shut down the container. It is killed after a timeout, or at once with `force`."""
     how = ("--kill",) if force else ("--timeout", str(STOP_TIMEOUT_SECONDS))
     return command("lxc-stop", "--name", name, *how)
+
+
+def plan_lxc_shutdown(name: str, timeout: int, *, kill: bool) -> Command:
+    """Plan to shut down the container. After the timeout it is killed, or the command fails."""
+    keep = () if kill else ("--nokill",)
+    return command("lxc-stop", "--name", name, "--timeout", str(timeout), *keep)
 
 
 def plan_lxc_freeze(name: str) -> Command:

@@ -54,6 +54,7 @@ class ContainerNetwork:
         index: The N of lxc.net.N. Users call the NIC netN.
         name: Its name inside the container.
         vlan, rate: The VLAN tag, and the limit in Mbit/s for each direction. 0 means none.
+        mtu: 0 means that of the bridge.
     """
 
     bridge: str
@@ -65,11 +66,17 @@ class ContainerNetwork:
     name: str = "eth0"
     vlan: int = 0
     rate: int = 0
+    mtu: int = 0
+    search_domains: tuple[str, ...] = ()
+
+
+# Takes the place of net0 in a new container that has none.
+NO_NIC = ContainerNetwork("", "")
 
 
 @dataclass(frozen=True)
 class ContainerSpec:
-    """The settings of a new container. `cores` is a CPU time quota, such as 1.5."""
+    """The settings of a new container. `cores` is a CPU time quota, such as 1.5; 0 means all."""
 
     name: str
     network: ContainerNetwork
@@ -77,11 +84,12 @@ class ContainerSpec:
     cores: float
     start_at_boot: bool = False
     more_networks: tuple[ContainerNetwork, ...] = ()
+    swap_bytes: int = 0
 
     @property
     def networks(self) -> tuple[ContainerNetwork, ...]:
         """All NICs."""
-        return self.network, *self.more_networks
+        return tuple(nic for nic in (self.network, *self.more_networks) if nic != NO_NIC)
 
 
 class ImageStorage(Model):

@@ -41,6 +41,7 @@ def _parse_nic(config: ContainerConfig, index: int) -> ContainerNetwork:
         name=get("name") or f"eth{index}",
         vlan=int(get("veth.vlan.id")) if re.fullmatch("[0-9]{1,4}", get("veth.vlan.id")) else 0,
         rate=int(rate[1]) if rate else 0,
+        mtu=int(get("mtu")) if re.fullmatch("[0-9]{1,5}", get("mtu")) else 0,
     )
 
 
@@ -70,10 +71,12 @@ def without_nic(config: ContainerConfig, index: int) -> ContainerConfig:
 
 def _list_values(nic: ContainerNetwork) -> dict[str, tuple[str, ...]]:
     values: dict[str, tuple[str, ...]] = {
+        "name": (nic.name,),
         "link": (nic.bridge,) if nic.bridge else (),
         "hwaddr": (nic.mac,) if nic.mac else (),
         "veth.vlan.id": (str(nic.vlan),) if nic.vlan else (),
         "script.up": (f"{RATE_SCRIPT} {nic.rate}",) if nic.rate else (),
+        "mtu": (str(nic.mtu),) if nic.mtu else (),
     }
     for version in (4, 6):
         values[f"ipv{version}.address"] = tuple(

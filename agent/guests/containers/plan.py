@@ -26,6 +26,7 @@ from agent.guests.containers import lxc, nics, rootfs
 from agent.guests.containers.copying import DiskCopy, plan_copies, plan_while_frozen
 from agent.guests.containers.model import (
     CONFIG_FILE,
+    NO_NIC,
     ContainerError,
     ContainerMetadata,
     ContainerSpec,
@@ -69,6 +70,8 @@ def plan_create(
     """
     root, *extras = disks = list_new_disks(container.name, record, volumes)
     config = ContainerConfig(lxc.render_config(container, volumes.rootfs(root.name)))
+    if container.network == NO_NIC:
+        config = nics.without_nic(config, 0)
     for nic in container.networks:
         config = nics.with_nic(config, nic)
     if customize is None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import secrets
 from collections.abc import Sequence
@@ -45,6 +46,8 @@ from agent.storages.mounts import is_mounted
 
 SYSFS_NET_DIR = Path("/sys/class/net")
 RESOLV_CONF = Path("/etc/resolv.conf")
+MOUNT_TABLE = Path("/proc/thread-self/mountinfo")
+LOCAL_STORAGE = "local"
 MAX_RECORD_BYTES = 1 << 20
 _OBJECT = TypeAdapter(dict[str, object])
 # LXC's own tools use this prefix for MAC addresses.
@@ -197,8 +200,8 @@ def choose_storage(config: NodeConfig, pool: str | None) -> ContainerStorage:
     if pool in config.data_pools:
         return config.data_pools[pool]
     configured = registry.load() if pool else {}
-    if pool is None or (pool not in configured and pool in ("local", ZFS_POOL)):
-        return config.storage
+    if pool is None or (pool not in configured and pool in (LOCAL_STORAGE, ZFS_POOL)):
+        return _describe_own_storage(config.storage)
     if pool not in configured:
         raise ContainerError(
             f"there is no pool {pool}",
@@ -230,6 +233,27 @@ def describe_storage(name: str, storage: Storage) -> ContainerStorage | None:
     if (folder := storage.folder(name)) is None:
         return None
     return ImageStorage(name=name, path=folder, shared=isinstance(storage, RemoteStorage))
+
+
+def find_storage_name(config: NodeConfig, storage: ContainerStorage) -> str:
+    """Return the name by which `choose_storage` knows a disk's storage, or "" if it has none."""
+    if isinstance(storage, ImageStorage | RbdStorage):
+        return storage.name
+    if storage == config.storage:
+        return ZFS_POOL if isinstance(storage, Zfs) else LOCAL_STORAGE
+    configured = {name: describe_storage(name, each) for name, each in registry.load().items()}
+    named = (*config.data_pools.items(), *configured.items())
+    return next((name for name, each in named if each == storage), "")
+
+
+def _describe_own_storage(storage: LvmThin | Zfs | Directory) -> ContainerStorage:
+    """An adopted node may keep its guests on a file system that has no subvolumes."""
+    if isinstance(storage, Directory) and storage.path.is_dir():
+        device = storage.path.stat().st_dev
+        pattern = rf"^\d+ \d+ {os.major(device)}:{os.minor(device)} .* - (ext4|xfs) "
+        if re.search(pattern, MOUNT_TABLE.read_text(errors="replace"), re.MULTILINE):
+            return ImageStorage(name=LOCAL_STORAGE, path=storage.path, shared=False)
+    return storage
 
 
 def is_configured(config: NodeConfig, storage: ContainerStorage) -> bool:

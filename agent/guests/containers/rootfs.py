@@ -198,7 +198,7 @@ def render_network_files(networks: Sequence[ContainerNetwork]) -> dict[str, str]
     for nic in networks:
         own = NETWORK_FILE.replace(".", f"-net{nic.index}.") if nic.index else NETWORK_FILE
         files[own] = render(f"agent/container/{NETWORK_FILE}", network=nic)
-        if nic.name_servers:
+        if nic.name_servers or nic.search_domains:
             files["etc/resolv.conf"] = render("agent/container/etc/resolv.conf", network=nic)
     return files
 

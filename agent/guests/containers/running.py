@@ -22,6 +22,7 @@ from agent.guests.containers.record import parse_metadata
 from agent.guests.containers.state import ContainerState
 
 MEMORY_KEY, CPU_KEY = "lxc.cgroup2.memory.max", "lxc.cgroup2.cpu.max"
+SWAP_KEY = "lxc.cgroup2.memory.swap.max"
 
 
 class _Run(Model):
@@ -76,6 +77,7 @@ def _summarize(config: ContainerConfig) -> dict[str, object]:
     settings, record = lxc.parse_settings(config.values), parse_metadata(config.text)
     return {
         "memory": settings.memory_bytes,
+        "swap": settings.swap_bytes,
         "cores": settings.cores,
         **{f"net{index}": nic for index, nic in nics.parse_nics(config).items()},
         **{f"disk {x}": x.id for x in (record.volumes if record else ()) if x.path},
@@ -87,10 +89,12 @@ def plan_live_change(
 ) -> tuple[list[Command], ContainerConfig]:
     """Plan to apply what a running container allows. Also return what is then in effect."""
     commands = []
-    for key in (MEMORY_KEY, CPU_KEY):
+    for key in (MEMORY_KEY, SWAP_KEY, CPU_KEY):
         old, value = current.get_value(key), new.get_value(key)
-        if value and value != old and (key != MEMORY_KEY or _fits(name, new)):
-            setting = ("lxc-cgroup", "--name", name, key.removeprefix("lxc.cgroup2."))
+        setting = ("lxc-cgroup", "--name", name, key.removeprefix("lxc.cgroup2."))
+        # The running container's cgroup may lack the controller.
+        can_change = value and value != old and run(setting, check=False).status == 0
+        if can_change and (key != MEMORY_KEY or _fits(name, new)):
             commands.append(command(*setting, value, undo=(*setting, old or "max")))
             current = current.with_values({key: (value,)})
     wanted = nics.parse_nics(new)

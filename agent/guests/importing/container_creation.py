@@ -19,10 +19,9 @@ from agent.node.guest_lock import lock_guest
 def create_container(source: ContainerSource, storage: str | None, *, dry_run: bool) -> Plan:
     """Create a stopped container with its own files, unchanged. Raises SlipwayError or OSError."""
     foreign = source.container
-    # The configuration's template has one NIC, which `_configure` replaces.
     container = ContainerSpec(
         name=model.check_name(foreign.name),
-        network=ContainerNetwork("", ""),
+        network=model.NO_NIC,
         memory_bytes=foreign.memory_mib << 20,
         cores=foreign.cpu_limit,
         start_at_boot=foreign.start_at_boot,
@@ -51,7 +50,6 @@ def create_container(source: ContainerSource, storage: str | None, *, dry_run: b
 
 
 def _configure(text: ContainerConfig, foreign: ForeignContainer) -> ContainerConfig:
-    text = nics.without_nic(text, 0)
     for index, nic in enumerate(foreign.nics):
         name, mac = nic.interface or f"eth{index}", nic.mac or query.generate_mac()
         network = ContainerNetwork(

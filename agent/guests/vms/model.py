@@ -39,7 +39,18 @@ class VmRequest(ChangeRequest):
 
 
 class StopRequest(VmRequest):
-    """Names a VM to shut down within `timeout` seconds, or with `force` to power off."""
+    """Names a VM to shut down within `timeout` seconds, or with `force` to power off.
+
+    With `force_after_timeout`, a VM that does not shut down is powered off.
+    """
+
+    force: bool = False
+    force_after_timeout: bool = False
+    timeout: Annotated[int, Field(ge=1, le=86400)] = STOP_SECONDS
+
+
+class RebootRequest(VmRequest):
+    """Names a VM to reboot, or with `force` to reset. `timeout` applies if it must shut down."""
 
     force: bool = False
     timeout: Annotated[int, Field(ge=1, le=86400)] = STOP_SECONDS

@@ -123,24 +123,31 @@ def boot_vm(request: VmRequest) -> Plan:
 def shut_down_vm(request: model.StopRequest) -> Plan:
     """Stop a VM, and wait until it is off. Like `guest.stop`, a forced stop takes no lock."""
     with lock_guest(request.name, "vm stop", skip=request.dry_run or request.force):
-        commands = power.plan_stop(request.name, force=request.force, timeout=request.timeout)
+        commands = power.plan_stop(
+            request.name,
+            force=request.force,
+            timeout=request.timeout,
+            force_after_timeout=request.force_after_timeout,
+        )
         return apply_plan(commands, dry_run=request.dry_run)
 
 
-@operation("vm.reboot", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
-def reboot_running_vm(request: VmRequest) -> Plan:
-    """Reboot a VM, and apply the changes that wait for a restart."""
-    with lock_guest(request.name, "vm reboot", skip=request.dry_run):
-        return apply_plan(power.plan_reboot(read_vm(request.name)), dry_run=request.dry_run)
+@operation("vm.reboot", role=Role.OPERATOR, changes=True, task=True, locate=locate_vm)
+def reboot_running_vm(request: model.RebootRequest) -> Plan:
+    """Reboot a VM, and apply its pending changes. Like a forced stop, a reset takes no lock."""
+    with lock_guest(request.name, "vm reboot", skip=request.dry_run or request.force):
+        vm = read_vm(request.name)
+        commands = power.plan_reboot(vm, force=request.force, timeout=request.timeout)
+        return apply_plan(commands, dry_run=request.dry_run)
 
 
-@operation("vm.suspend", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+@operation("vm.suspend", role=Role.OPERATOR, changes=True, locate=locate_vm)
 def pause_vm(request: VmRequest) -> Plan:
     """Pause a VM's vCPUs. It keeps its RAM."""
     return _run_virsh("suspend", request)
 
 
-@operation("vm.resume", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+@operation("vm.resume", role=Role.OPERATOR, changes=True, locate=locate_vm)
 def continue_vm(request: VmRequest) -> Plan:
     """Let a suspended VM continue."""
     return _run_virsh("resume", request)

@@ -5,7 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from agent.core.command_plan import Command, command
-from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
+from agent.core.process import run
+from agent.core.progress import report_note
 from agent.core.wait import poll_until
 from agent.guests import power, shutdown
 from agent.guests.definitions.model import make_guest_key
@@ -30,16 +32,26 @@ def plan_start(name: str) -> tuple[Command, ...]:
 
 
 def plan_stop(
-    name: str, *, force: bool = False, timeout: int = STOP_SECONDS
+    name: str,
+    *,
+    force: bool = False,
+    timeout: int = STOP_SECONDS,
+    force_after_timeout: bool = False,
 ) -> tuple[Command, ...]:
     """Plan to stop a VM, unless it is stopped. Pacemaker has its own timeout."""
     is_running = hypervisor.list_active_vms().get(name)
+    # A suspended VM would ignore the request to shut down.
+    force = force or (force_after_timeout and not is_running)
     destroy = command(*VIRSH, "destroy", "--domain", name)
+    wait = _plan_shutdown_wait(name, timeout, force=force_after_timeout)
     if power.find_resource("vm", name):
-        # The guest may have shut down already, at Pacemaker's request.
-        forced = (replace(destroy, may_fail=True),) if force and is_running is not None else ()
         stop = power.prepare_power_plan("stop", name, "vm")
-        return (*stop, *forced, _plan_ha_wait(name, "stopped"))
+        if force and is_running is not None:
+            # The guest may have shut down already, at Pacemaker's request.
+            stop += (replace(destroy, may_fail=True),)
+        elif force_after_timeout and is_running:
+            stop += (wait,)
+        return (*stop, _plan_ha_wait(name, "stopped"))
     if read_vm(name).running is None:
         return ()
     if force:
@@ -50,26 +62,40 @@ def plan_stop(
             hint=f"Run `slipway vm resume {name}` first, or add --force.",
             code=ErrorCode.CONFLICT,
         )
+    return command(*VIRSH, "shutdown", "--domain", name), wait
 
+
+def _plan_shutdown_wait(name: str, timeout: int, *, force: bool) -> Command:
     def wait() -> None:
-        if shutdown.wait_for_shutdown(frozenset([make_guest_key("vm", name)]), timeout):
+        if not shutdown.wait_for_shutdown(frozenset([make_guest_key("vm", name)]), timeout):
+            return
+        late = f"the VM {name} has not shut down within {timeout} seconds"
+        if not force:
             raise SlipwayError(
-                f"the VM {name} has not shut down within {timeout} seconds, and keeps running",
+                f"{late}, and keeps running",
                 hint=f"To power it off, run: slipway vm stop {name} --force",
             )
+        report_note(f"slipway: {late}; powering it off")
+        try:
+            run([*VIRSH, "destroy", "--domain", name])
+        except CommandFailed:
+            # The VM may have shut down at the last moment.
+            if name in hypervisor.list_active_vms():
+                raise
 
-    ask = command(*VIRSH, "shutdown", "--domain", name)
-    return ask, Command((*VIRSH, "domstate", "--domain", name), call=wait)
+    return Command((*VIRSH, "domstate", "--domain", name), call=wait)
 
 
-def plan_reboot(vm: VmState) -> tuple[Command, ...]:
-    """Plan a reboot. Only a new QEMU process applies pending changes."""
+def plan_reboot(
+    vm: VmState, *, force: bool = False, timeout: int = STOP_SECONDS
+) -> tuple[Command, ...]:
+    """Plan a reboot, or with `force` a reset. Only a new QEMU process applies pending changes."""
     require_running(vm)
-    if not list_pending_changes(vm):
-        return (command(*VIRSH, "reboot", "--domain", vm.name),)
+    if force or not list_pending_changes(vm):
+        return (command(*VIRSH, "reset" if force else "reboot", "--domain", vm.name),)
     start = power.prepare_power_plan("start", vm.name, "vm")
     wait = (_plan_ha_wait(vm.name, "started"),) if vm.resource else ()
-    return (*plan_stop(vm.name), *start, *wait)
+    return (*plan_stop(vm.name, timeout=timeout), *start, *wait)
 
 
 def require_running(vm: VmState) -> None:

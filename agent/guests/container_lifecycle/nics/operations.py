@@ -7,7 +7,6 @@ from typing import Annotated
 from pydantic import Field
 
 from agent.core.caller import Role
-from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode
 from agent.core.operation import Plan, apply_plan, operation
 from agent.guest_model.container import ContainerConfig
@@ -17,14 +16,13 @@ from agent.guests.container_lifecycle.definition import (
     locate_container,
     lock_container,
     plan_change,
-    prepare_offline_change,
 )
-from agent.guests.container_lifecycle.model import ContainerRequest, NicSettings
-from agent.guests.containers import nics, rootfs
-from agent.guests.containers.model import MAX_NICS, ContainerError, ContainerNetwork
+from agent.guests.container_lifecycle.model import ContainerRequest, NewNic, NicSettings
+from agent.guests.containers import nics
+from agent.guests.containers.model import ContainerError, ContainerNetwork
 
 
-class AddNicRequest(ContainerRequest, NicSettings):
+class AddNicRequest(ContainerRequest, NewNic):
     """A new NIC."""
 
 
@@ -42,12 +40,8 @@ class SetNicRequest(NicRequest, NicSettings):
 def add_nic(request: AddNicRequest) -> Plan:
     """Add a NIC. A running container gets it at its next start."""
     with lock_container(request.name, "nic add", skip=request.dry_run) as container:
-        used = nics.parse_nics(container.config)
-        names = {nic.name for nic in used.values()}
-        free = [n for n in range(MAX_NICS) if n not in used and f"eth{n}" not in names]
-        if not free:
-            raise ContainerError(f"a container can have at most {MAX_NICS} NICs")
-        config = nics.with_nic(container.config, networks.make_nic(request, free[0]))
+        new = networks.make_nic(request, nics.parse_nics(container.config), request.index)
+        config = nics.with_nic(container.config, new)
         return _apply(request, container, config, is_visible_inside=True)
 
 
@@ -61,8 +55,10 @@ def change_nic(request: SetNicRequest) -> Plan:
                 f"{request.nic} is not connected to a bridge, so Slipway cannot change it",
                 hint="Edit the container's configuration.",
             )
-        config = nics.with_nic(container.config, networks.change_nic(nic, request))
-        is_visible = bool(request.addresses or request.gateways)
+        changed = networks.change_nic(nic, request)
+        networks.check_interface_unused(changed, nics.parse_nics(container.config))
+        config = nics.with_nic(container.config, changed)
+        is_visible = bool(request.addresses or request.gateways) or changed.name != nic.name
         return _apply(request, container, config, is_visible_inside=is_visible)
 
 
@@ -92,15 +88,8 @@ def _apply(
     *,
     is_visible_inside: bool,
 ) -> Plan:
-    inside: list[Command] = []
     if is_visible_inside:
-        if not container.seen.is_active:
-            container = prepare_offline_change(container, dry_run=request.dry_run)
-        bridged = [
-            networks.with_name_servers(x) for x in nics.parse_nics(config).values() if x.bridge
-        ]
-        root = container.disks[0]
-        write = rootfs.plan_write_files(rootfs.render_network_files(bridged), root.path)
-        inside += (*root.plan_open(), write, *root.plan_close())
-    *change, announce = plan_change(container, config)
-    return apply_plan((*change, *inside, announce), dry_run=request.dry_run, undo=True)
+        plan = networks.plan_change_with_network_files(container, config, dry_run=request.dry_run)
+    else:
+        plan = plan_change(container, config)
+    return apply_plan(plan, dry_run=request.dry_run, undo=True)

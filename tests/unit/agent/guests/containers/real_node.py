@@ -85,7 +85,10 @@ def install_hooks(memory):
     Path("/usr/bin/slipway").write_text(SLIPWAY)
     Path("/usr/bin/slipway").chmod(0o755)
     # Process 1 is not this node's.
-    stand_in("nsenter", 'shift 3; exec "$@"')
+    stand_in(
+        "nsenter",
+        f'case $1 in --net=*) exec {shutil.which("nsenter")} "$@" ;; esac\nshift 3; exec "$@"',
+    )
     stand_in("systemctl", "true")
 
 

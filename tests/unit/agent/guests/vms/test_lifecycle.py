@@ -257,7 +257,8 @@ def test_a_running_vm_of_virsh_changes_live_and_keeps_foreign_xml(vm, isos):
     assert vm.show("old")["state"] == "paused" and "suspended" in vm("stop", "old", status=1)
     vm("resume", "old")
     assert "keeps running" in vm("stop", "old", "--timeout", "1", status=1)
-    vm("stop", "old", "--force")
+    assert "reset --domain old" in vm("reboot", "old", "--force", "--dry-run")
+    assert "powering it off" in vm("stop", "old", "--timeout", "1", "--force-after-timeout")
     vm("nic", "remove", "old", "net0")
     assert [nic["name"] for nic in vm.show("old")["nics"]] == ["net1"]
     stored = definition.read_vm("old").stored.xml
