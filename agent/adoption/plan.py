@@ -8,8 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
-from functools import partial
 from ipaddress import IPv4Interface, ip_address
 from pathlib import Path
 
@@ -24,10 +22,9 @@ from agent.adoption.host import (
 )
 from agent.cluster.network import hosts
 from agent.cluster.pacemaker import corosync_conf
-from agent.core.command_plan import Command, command, plan_write_file
+from agent.core.command_plan import Command, command, plan_replace_file
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import NODE_NAME
-from agent.core.files import write_atomically
 from agent.core.template import render
 from agent.first_boot.steps.storage import LOCAL_POOL
 from agent.guests.containers.rootfs import FIRST_ID, ID_COUNT
@@ -81,8 +78,8 @@ def plan_adoption(
         *_plan_services(host, stack),
         command("usermod", "--add-subuids", ids, "--add-subgids", ids, "root"),
         *([command("mkdir", "--parents", storage.path)] if isinstance(storage, Directory) else []),
-        _plan_file(APT_PINS, render("agent/adoption/apt-pins")),
-        _plan_file(config.PATH, settings),
+        plan_replace_file(APT_PINS, render("agent/adoption/apt-pins"), 0o644),
+        plan_replace_file(config.PATH, settings, 0o644),
     )
 
 
@@ -214,21 +211,15 @@ def _check_storage(host: Host, stack: SoftwareStack, storage: GuestStorage) -> N
         raise _refuse("guests on ZFS need further packages", hint)
 
 
-def _plan_file(path: Path, text: str, mode: int = 0o644) -> Command:
-    """Plan an atomic write, because a power loss must not leave half a file on the host."""
-    write = partial(write_atomically, path, text, mode=mode)
-    return replace(plan_write_file(path, text, f"{mode:04o}"), call=write)
-
-
 def _plan_name(host: Host, fqdn: str) -> Iterator[Command]:
     name = fqdn.partition(".")[0]
     text = point_names_to_address(
         host.hosts, list(dict.fromkeys((fqdn, name))), host.network.address
     )
     if text != host.hosts:
-        yield _plan_file(hosts.PATH, text)
+        yield plan_replace_file(hosts.PATH, text, 0o644)
     if host.hostname != name:
-        yield _plan_file(Path("/etc/hostname"), f"{name}\n")
+        yield plan_replace_file(Path("/etc/hostname"), f"{name}\n", 0o644)
         yield command("hostname", name)
 
 
@@ -260,10 +251,10 @@ def _is_loopback(text: str) -> bool:
 def _plan_network(host: Host, nat: IPv4Interface | None, *, bridge: bool) -> Iterator[Command]:
     if NETWORK_MANAGER not in host.used_units:
         text = render("agent/adoption/NetworkManager.conf", bridge=BRIDGE if bridge else "")
-        yield _plan_file(NETWORK_MANAGER_CONF, text)
+        yield plan_replace_file(NETWORK_MANAGER_CONF, text, 0o644)
     if bridge:
         profile = render("agent/adoption/bridge.nmconnection", bridge=BRIDGE, nat=nat)
-        yield _plan_file(BRIDGE_PROFILE, profile, 0o600)
+        yield plan_replace_file(BRIDGE_PROFILE, profile, 0o600)
         if NETWORK_MANAGER in host.used_units:
             yield command("nmcli", "connection", "load", BRIDGE_PROFILE)
 
@@ -279,5 +270,5 @@ def _plan_services(host: Host, stack: SoftwareStack) -> Iterator[Command]:
         yield command("pam-auth-update", "--disable", *unwanted)
     wanted = (*host.ssh.key_files, REPLICATION_KEYS, SESSION_KEYS)
     files = dict.fromkeys(x for x in wanted if x != "none")
-    yield _plan_file(SSHD_CONF, render("agent/adoption/sshd.conf", files=files))
+    yield plan_replace_file(SSHD_CONF, render("agent/adoption/sshd.conf", files=files), 0o644)
     yield command("systemctl", "try-reload-or-restart", "ssh.service")

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from agent.core.cancellation import raise_if_cancelled, uninterruptible
 from agent.core.errors import CommandFailed
-from agent.core.files import OriginalFileState
+from agent.core.files import OriginalFileState, write_atomically
 from agent.core.preconditions import Precondition, PreconditionError
 from agent.core.process import Argument, run
 from agent.core.progress import Meter, metering, warn
@@ -123,6 +123,14 @@ def plan_write_file(path: Path, text: str, mode: str = "0640") -> Command:
     """Plan to write a file. Undo restores its previous content."""
     argv = ("install", f"--mode={mode}", "/dev/stdin", str(path))
     return Command(argv, input=text, writes=str(path))
+
+
+def plan_replace_file(path: Path, text: str, mode: int = 0o640) -> Command:
+    """Like `plan_write_file`, but atomic and durable. It also creates the file's directory."""
+    argv = ("install", "-D", f"--mode={mode:04o}", "/dev/stdin", str(path))
+    return Command(
+        argv, input=text, writes=str(path), call=lambda: write_atomically(path, text, mode=mode)
+    )
 
 
 def run_plan(

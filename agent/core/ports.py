@@ -23,6 +23,11 @@ COROSYNC = "5405-5412"
 MIGRATION = "49152-49215"
 
 
+def format_host(host: str) -> str:
+    """Put an IPv6 address in brackets, as URLs and HOST:PORT need it."""
+    return f"[{host}]" if ":" in host else host
+
+
 def format_endpoint(host: str, port: int = ENROLMENT) -> str:
     """Format HOST:PORT for a URL, with an IPv6 address in brackets."""
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    return f"{format_host(host)}:{port}"

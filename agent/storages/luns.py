@@ -7,14 +7,15 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from agent.core.command_plan import Command, command
+from agent.core.command_plan import Command, command, plan_replace_file
 from agent.core.files import write_atomically
+from agent.core.ports import format_endpoint
 from agent.core.preconditions import require_absent, require_output
 from agent.core.process import run
 from agent.core.template import render
 from agent.storages import registry
 from agent.storages.model import SharedLvm
-from agent.storages.states import plan_delete_files, plan_install
+from agent.storages.states import plan_delete_files
 
 ISCSI_RECORDS = Path("/var/lib/iscsi/nodes")
 LOGIN_SECONDS = 20
@@ -33,8 +34,11 @@ def plan_connect_luns(name: str, storage: SharedLvm, server: str) -> Iterator[Co
         )
         yield Command(("mkdir", "-p", str(_multipath_path(name).parent)), proofs=(whole,))
         yield command("multipath", "-a", wwid)
-    yield plan_install(_multipath_path(name), render("agent/storages/multipath.conf", **values))
-    yield plan_install(_rules_path(name), render("agent/storages/guest-disks.rules", **values))
+    for path, template in (
+        (_multipath_path(name), "agent/storages/multipath.conf"),
+        (_rules_path(name), "agent/storages/guest-disks.rules"),
+    ):
+        yield plan_replace_file(path, render(template, **values), 0o644)
     yield command("udevadm", "control", "--reload")
     yield command("systemctl", "start", "multipathd.service")
     yield command("multipathd", "reconfigure")
@@ -92,8 +96,7 @@ def read_group_sizes(storage: SharedLvm) -> tuple[int, int]:
 
 
 def _iscsiadm_argv(storage: SharedLvm, portal: str) -> tuple[str, ...]:
-    address = f"[{portal}]" if ":" in portal else portal
-    place = ("--targetname", str(storage.target), "--portal", f"{address}:{storage.port}")
+    place = ("--targetname", str(storage.target), "--portal", format_endpoint(portal, storage.port))
     return "iscsiadm", "--mode", "node", *place
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from agent.core.command_plan import Command
+from agent.core.command_plan import Command, plan_replace_file
 from agent.node import hypervisor
 
 # libvirt's hook searches this directory for the storage type that it has to prepare.
@@ -18,22 +18,18 @@ def read_storage_states() -> dict[str, bool]:
 
 def list_connected_without_pool() -> frozenset[str]:
     """Return the names of the connected storages that have no libvirt pool."""
-    return frozenset(path.name for path in CONNECTED.glob("*"))
+    # A hidden file is still being written.
+    return frozenset(path.name for path in CONNECTED.glob("[!.]*"))
 
 
 def plan_mark_connected(name: str, kind: str) -> Command:
     """Plan to record that a storage is connected until the next boot."""
-    return plan_install(CONNECTED / name, f"{kind}\n")
+    return plan_replace_file(CONNECTED / name, f"{kind}\n", 0o644)
 
 
 def plan_mark_disconnected(name: str) -> Command:
     """Plan to undo `plan_mark_connected`."""
     return plan_delete_files(CONNECTED / name)
-
-
-def plan_install(path: Path, text: str) -> Command:
-    """Plan to write a generated file without secrets, and to create its directory."""
-    return Command(("install", "-D", "--mode=0644", "/dev/stdin", str(path)), input=text)
 
 
 def plan_delete_files(*paths: Path) -> Command:

@@ -9,13 +9,13 @@ from functools import partial
 from pathlib import Path
 from typing import Literal
 
-from agent.core.command_plan import Command
+from agent.core.command_plan import Command, plan_replace_file
 from agent.core.preconditions import Precondition
 from agent.core.process import run
 from agent.core.template import render
 from agent.storages import registry
 from agent.storages.model import ZfsIscsi
-from agent.storages.states import plan_delete_files, plan_install
+from agent.storages.states import plan_delete_files
 
 SSH_CONFIGS = Path("/run/slipway/storage-servers")
 QUERY_SECONDS = 20
@@ -32,7 +32,7 @@ class ZfsServer:
     def plan_connect(self) -> Iterator[Command]:
         """Configure SSH, and verify the login, the dataset and LIO's library."""
         text = render("agent/storages/ssh_config", name=self.name, storage=self.storage)
-        yield plan_install(SSH_CONFIGS / self.name, text)
+        yield plan_replace_file(SSH_CONFIGS / self.name, text, 0o644)
         yield Command(self.ssh_argv("zfs", "list", "-t", "filesystem", self.storage.dataset))
         yield Command(self.ssh_argv("python3", "-c", "import rtslib_fb"))
 

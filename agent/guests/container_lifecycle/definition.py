@@ -6,14 +6,12 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
-from pathlib import Path
 from typing import Protocol
 
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
-from agent.core.command_plan import Command, plan_write_file
+from agent.core.command_plan import Command, plan_replace_file, plan_write_file
 from agent.core.errors import ErrorCode
-from agent.core.files import write_atomically
 from agent.core.progress import report_note
 from agent.guest_model.container import ContainerConfig
 from agent.guests.containers import attachment, plan, query, running
@@ -155,13 +153,6 @@ def plan_store(
             plan_replace_file(folder / plan.METADATA_FILE, plan.format_metadata(record))
         )
     return commands
-
-
-def plan_replace_file(path: Path, text: str) -> Command:
-    """Plan to write one of a container's files, so that a power cut leaves the old or new one."""
-    return replace(
-        plan_write_file(path, text), call=partial(write_atomically, path, text, mode=0o640)
-    )
 
 
 def plan_change(

@@ -10,10 +10,10 @@ import shlex
 from dataclasses import replace
 from pathlib import Path
 
-from agent.core.command_plan import Command, command
+from agent.core.command_plan import Command, command, plan_replace_file
 from agent.core.errors import ErrorCode
 from agent.guest_model.container import ContainerConfig
-from agent.guests.container_lifecycle.definition import Container, plan_replace_file
+from agent.guests.container_lifecycle.definition import Container
 from agent.guests.containers import plan, query, rootfs
 from agent.guests.containers.model import CONFIG_FILE, ContainerError, container_dir
 from agent.guests.containers.record import with_disks

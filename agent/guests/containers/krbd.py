@@ -11,6 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.ports import format_host
 from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.storages import registry
@@ -85,7 +86,7 @@ def _resolve_monitors(server: Rbd) -> list[str]:
     for host in server.monitors:
         with suppress(socket.gaierror):
             address = str(socket.getaddrinfo(host, None)[0][4][0])
-            addresses.append(f"[{address}]" if ":" in address else address)
+            addresses.append(format_host(address))
     return addresses
 
 

@@ -11,6 +11,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.caller import Role, acting_as, current_caller
+from agent.core.ports import format_host
 from agent.core.progress import warn
 from agent.core.wait import Backoff, retry_with_backoff
 from agent.dispatch import router
@@ -44,7 +45,7 @@ def adapt_options(options: Sequence[str], node: str, channel: Channel) -> tuple[
         # 64 GB (QEMU issue 1937). --parallel moves the RAM to connections that are not affected.
         added |= {"--tls": "", "--tls-destination": node, "--parallel": ""}
     if address := channel.route.address:
-        added["--migrateuri"] = MIGRATION_URI.format(f"[{address}]" if ":" in address else address)
+        added["--migrateuri"] = MIGRATION_URI.format(format_host(address))
     if limit := channel.route.bandwidth_mib:
         # libvirt copies all disks at once, and gives the whole limit to each.
         added["--bandwidth"] = str(max(limit // _count_streams(options), 1))

@@ -8,9 +8,8 @@ from functools import partial
 from pathlib import Path
 
 from agent.core.caller import Role
-from agent.core.command_plan import Command, command
+from agent.core.command_plan import Command, command, plan_replace_file
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
 from agent.core.process import run
@@ -57,7 +56,7 @@ def apply_settings(request: ApplyRequest) -> Plan:
         switch = plan_switch(new, state, links)
         commands = (
             command("systemctl", "add-wants", "multi-user.target", model.UNIT),
-            _plan_write(model.PATH, model.format_config(new)),
+            plan_replace_file(model.PATH, model.format_config(new), 0o644),
             _plan_devices(new, links),
             command("nmcli", "general", "reload", "conf"),
             *(_plan_managed(name, False) for name in sorted(after - before)),
@@ -117,13 +116,8 @@ def _with_macs(config: OvsConfig, known: dict[str, str], links: Mapping[str, Lin
 def _plan_devices(config: OvsConfig, links: Mapping[str, Link]) -> Command:
     nics = sorted(find_nics(config, links).values())
     template = "agent/run/NetworkManager/conf.d/50-slipway-ovs.conf"
-    return _plan_write(DEVICES, render(template, nics=nics, own=config.internal_interfaces))
-
-
-def _plan_write(path: Path, text: str) -> Command:
-    """The node may be unreachable after a power failure if this file is incomplete."""
-    argv = ("install", "-D", "--mode=0644", "/dev/stdin", str(path))
-    return Command(argv, input=text, writes=str(path), call=lambda: write_atomically(path, text))
+    text = render(template, nics=nics, own=config.internal_interfaces)
+    return plan_replace_file(DEVICES, text, 0o644)
 
 
 def _plan_managed(nic: str, is_managed: bool) -> Command:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from urllib.parse import quote
 
 from agent.core.command_plan import Command, command, destructive_command, plan_create_with_undo
+from agent.core.ports import format_host
 from agent.core.preconditions import require_absent
 from agent.guest_model.parts import DeviceSource
 from agent.storages.model import Gluster, Rbd, secret_id
@@ -113,8 +114,7 @@ class GlusterVolume(NetworkVolume):
 
     @property
     def image(self) -> Image:
-        host = f"[{self.host}]" if ":" in self.host else self.host
-        return Image(f"gluster://{host}/{quote(self.source.name)}", self.format)
+        return Image(f"gluster://{format_host(self.host)}/{quote(self.source.name)}", self.format)
 
     @property
     def description(self) -> str:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 
 from agent.core.command_plan import Command, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.ports import format_host
 from agent.core.progress import warn
 from agent.guest_model.parts import DeviceSource
 from agent.storages.model import secret_id
@@ -50,8 +51,7 @@ class ZfsIscsiVolume(Volume):
 
     @property
     def image(self) -> Image:
-        key, host = f"key-{secret_id(self.storage)}", self.server.storage.server
-        portal = f"[{host}]" if ":" in host else host
+        key, portal = f"key-{secret_id(self.storage)}", format_host(self.server.storage.server)
         place = {"transport": "tcp", "portal": portal, "target": self._target, "lun": 0}
         account = {"user": self.server.storage.username, "password-secret": key}
         file = {"driver": "iscsi", **place, **account}

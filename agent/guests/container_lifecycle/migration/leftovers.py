@@ -12,11 +12,11 @@ from pathlib import Path
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
-from agent.core.command_plan import Command, command
+from agent.core.command_plan import Command, command, plan_replace_file
 from agent.core.errors import ErrorCode
 from agent.core.model import Model
+from agent.dispatch.rsync_sessions import rsync_config_path
 from agent.dispatch.ssh_sessions import FOLDER, end_offer
-from agent.guests.container_lifecycle.definition import plan_replace_file
 from agent.guests.container_lifecycle.renaming import plan_forget
 from agent.guests.containers import query
 from agent.guests.containers.model import ContainerDisk, ContainerError, container_dir
@@ -46,11 +46,6 @@ def plan_mark(name: str, leftover: Leftover) -> Command:
 def make_session_name(name: str, disk: ContainerDisk) -> str:
     """Return the name of the SSH session through which a disk arrives."""
     return f"migration-{disk.name_for(name)}"
-
-
-def rsync_config_path(session: str) -> Path:
-    """Return the configuration of the rsync that receives a disk in this session."""
-    return FOLDER / f"{session}.conf"
 
 
 def plan_discard(name: str) -> list[Command]:

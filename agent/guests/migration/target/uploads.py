@@ -7,8 +7,7 @@ import re
 from pathlib import Path
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.files import write_atomically
-from agent.dispatch import ssh_sessions
+from agent.dispatch.rsync_sessions import offer_rsync_session, render_receiver_config
 from agent.dispatch.ssh_sessions import SessionOffer
 from agent.guests.definitions.disk_dependencies import check_unused_by_guests
 from agent.guests.definitions.model import make_guest_key
@@ -16,18 +15,6 @@ from agent.storages.volumes.query import read_storages
 
 CONNECT_SECONDS = 120
 RSYNC_MODULE = "volume"
-# The filter confines the transfer to the one file or device.
-RSYNC_CONFIG = """reverse lookup = no
-[{module}]
-path = {folder}
-use chroot = yes
-read only = no
-write only = yes
-uid = 0
-gid = 0
-refuse options = !write-devices
-filter = + /{pattern} - *
-"""
 
 
 def find_unused_volume(storage: str, name: str, vm: str) -> Path:
@@ -43,14 +30,13 @@ def find_unused_volume(storage: str, name: str, vm: str) -> Path:
 def offer_upload(path: Path, key: str) -> SessionOffer:
     """Let the holder of a key overwrite a file or device once."""
     session = f"upload-{hashlib.sha256(bytes(path)).hexdigest()[:16]}"
-    config = ssh_sessions.FOLDER / f"{session}.conf"
-    write_atomically(config, render_rsync_config(path), mode=0o600)
-    daemon = ("rsync", "--server", "--daemon", f"--config={config}", ".")
-    return ssh_sessions.offer_session(session, key, daemon, seconds=CONNECT_SECONDS, once=True)
+    config = render_rsync_config(path)
+    return offer_rsync_session(session, key, config, seconds=CONNECT_SECONDS, once=True)
 
 
 def render_rsync_config(path: Path) -> str:
     """Return the configuration of an rsync daemon that writes only this file or device. Pure."""
     # Spaces and wildcards have a meaning in the filter, where "?" matches any one byte.
     pattern = re.sub(rb"[^\w.+-]", b"?", path.name.encode()).decode()
-    return RSYNC_CONFIG.format(module=RSYNC_MODULE, folder=path.parent, pattern=pattern)
+    settings = {"refuse options": "!write-devices", "filter": f"+ /{pattern} - *"}
+    return render_receiver_config(RSYNC_MODULE, path.parent, settings)

@@ -16,6 +16,7 @@ from agent.core.command_plan import (
     format_plan,
     plan_create_directory,
     plan_create_with_undo,
+    plan_replace_file,
     plan_write_file,
     run_plan,
 )
@@ -98,6 +99,14 @@ def test_a_file_has_its_old_text_again(tmp_path, there):
     assert there is None or path.stat().st_mode & 0o777 == 0o600
     run_plan([plan_write_file(path, "new", "0644")])
     assert path.read_text() == "new" and path.stat().st_mode & 0o777 == 0o644
+
+
+def test_a_replaced_file_gets_its_directory_and_is_restored(tmp_path):
+    path = tmp_path / "new/unit"
+    run_plan([plan_replace_file(path, "old", 0o600)])
+    with pytest.raises(CommandFailed):
+        run_plan([plan_replace_file(path, "new"), FAILS])
+    assert path.read_text() == "old" and path.stat().st_mode & 0o777 == 0o600
 
 
 def marked(path):

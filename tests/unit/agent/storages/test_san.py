@@ -105,7 +105,7 @@ def test_every_portal_is_used_and_only_root_can_read_the_password(tmp_path, monk
     assert "--portal '[2001:db8::5]:3260' --login ||" in text
     assert text.index(f"multipath -a {WWID}") < text.index("--login")
     assert "Zq7" not in text and "virsh" not in text
-    run_plan(step for step in plan if step.call)
+    run_plan(step for step in plan if step.call and not step.writes)
     records = list((tmp_path / "nodes" / TARGET).iterdir())
     assert [each.stat().st_mode & 0o777 for each in records] == [0o600, 0o600]
     assert all(f"password = {PASSWORD}\n" in each.read_text() for each in records)

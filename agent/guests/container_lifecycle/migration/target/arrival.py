@@ -6,13 +6,12 @@ from collections.abc import Mapping
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
-from agent.core.command_plan import Command, command, run_plan
+from agent.core.command_plan import Command, command, plan_replace_file, run_plan
 from agent.core.errors import ErrorCode
-from agent.core.files import write_atomically
-from agent.dispatch.ssh_sessions import SessionOffer, offer_session
+from agent.dispatch.rsync_sessions import offer_rsync_session, render_receiver_config
+from agent.dispatch.ssh_sessions import SessionOffer
 from agent.guest_model.container import ContainerConfig
 from agent.guests import networking
-from agent.guests.container_lifecycle.definition import plan_replace_file
 from agent.guests.container_lifecycle.migration import leftovers
 from agent.guests.container_lifecycle.migration.leftovers import Leftover
 from agent.guests.containers import nics, plan, query
@@ -32,19 +31,7 @@ from agent.node import config
 # A transfer connects again for each pass. The offer ends with the migration.
 TRANSFER_SECONDS = 7 * 86400
 RSYNC_MODULE = "disk"
-# An rsync daemon confines the transfer to the disk. rrsync would drop named pipes, and the
-# whiteouts that mark deleted files in the layers of nested containers.
-RSYNC_CONFIG = """reverse lookup = no
-[{module}]
-path = {path}
-use chroot = yes
-read only = no
-write only = yes
-uid = 0
-gid = 0
-numeric ids = yes
-munge symlinks = no
-"""
+RSYNC_SETTINGS = {"numeric ids": "yes", "munge symlinks": "no"}
 
 
 def choose_disks(
@@ -93,10 +80,8 @@ def receive_disks(name: str, disks: Mapping[ContainerDisk, str]) -> dict[str, Se
 
 def _offer_transfer(name: str, disk: DiskState, key: str) -> SessionOffer:
     session = leftovers.make_session_name(name, disk.disk)
-    path = leftovers.rsync_config_path(session)
-    write_atomically(path, RSYNC_CONFIG.format(module=RSYNC_MODULE, path=disk.path), mode=0o600)
-    daemon = ("rsync", "--server", "--daemon", f"--config={path}", ".")
-    return offer_session(session, key, daemon, seconds=TRANSFER_SECONDS, once=False)
+    text = render_receiver_config(RSYNC_MODULE, disk.path, RSYNC_SETTINGS)
+    return offer_rsync_session(session, key, text, seconds=TRANSFER_SECONDS, once=False)
 
 
 def claim_container(name: str, text: str, record: ContainerMetadata, seen: OwnershipClaim) -> None:
