@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from typing import Literal
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
@@ -17,18 +18,24 @@ from agent.guests.definitions.model import format_guest_key, parse_guest_key
 
 @dataclass(frozen=True, order=True)
 class NetworkNeed:
-    """The bridge or libvirt network to which a NIC is connected, and the NIC's VLAN or 0."""
+    """The bridge or libvirt network to which a NIC is connected, and the NIC's VLAN or 0.
+
+    Attributes:
+        kind: The kind of bridge that a VM's definition demands. LXC detects the kind itself.
+    """
 
     name: str
     vlan: int = 0
     is_libvirt: bool = False
+    kind: Literal["", "Linux", "Open vSwitch"] = ""
 
 
 class NodeNetworks(LenientModel):
-    """The bridges of a node, those of them that are VLAN-aware, and libvirt's active networks."""
+    """The bridges of a node, two of their subsets, and libvirt's active networks."""
 
     bridges: frozenset[str] = frozenset()
     vlan_aware: frozenset[str] = frozenset()
+    open_vswitch: frozenset[str] = frozenset()
     libvirt: frozenset[str] = frozenset()
 
 
@@ -44,7 +51,9 @@ def _list_vm_needs(xml: str) -> Iterator[NetworkNeed]:
         if network := get_attribute(interface, "source", "network"):
             yield NetworkNeed(network, is_libvirt=True)
         elif bridge := get_attribute(interface, "source", "bridge"):
-            yield NetworkNeed(bridge, int(get_attribute(interface, "vlan/tag", "id", "0")))
+            vlan = int(get_attribute(interface, "vlan/tag", "id", "0"))
+            is_ovs = get_attribute(interface, "virtualport", "type") == "openvswitch"
+            yield NetworkNeed(bridge, vlan, kind="Open vSwitch" if is_ovs else "Linux")
 
 
 def _list_container_needs(text: str) -> Iterator[NetworkNeed]:
@@ -74,6 +83,8 @@ def _describe_missing(need: NetworkNeed, networks: NodeNetworks) -> str:
         return "" if need.name in networks.libvirt else f"the libvirt network {need.name}"
     if need.name not in networks.bridges:
         return f"the network {need.name}"
+    if need.kind and (need.kind == "Open vSwitch") != (need.name in networks.open_vswitch):
+        return f"the {need.kind} bridge {need.name} (its {need.name} is of the other kind)"
     if need.vlan and need.name not in networks.vlan_aware:
         return f"a VLAN-aware bridge {need.name}"
     return ""

@@ -28,6 +28,7 @@ from agent.guests.networks.needs import NodeNetworks
 from agent.guests.networks.plan import find_obstacle
 from agent.guests.networks.section import SECTION, Networks
 from agent.node import hypervisor
+from agent.node.ovs import query as ovs
 
 
 class NetworkRequest(ChangeRequest):
@@ -94,6 +95,7 @@ def read_node_networks(_request: Request) -> NodeNetworks:
     return NodeNetworks(
         bridges=frozenset(bridges),
         vlan_aware=frozenset(filter(is_vlan_aware, bridges)),
+        open_vswitch=ovs.list_bridges(),
         libvirt=hypervisor.list_active_networks(),
     )
 

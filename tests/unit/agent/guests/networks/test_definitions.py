@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from agent.core.operation import Request
 from agent.__main__ import main
 from agent.core.errors import SlipwayError
 from agent.guests.networks import operations, section
@@ -141,3 +142,21 @@ def test_a_node_needs_every_network_of_a_guest():
     complete = NodeNetworks(bridges={"lab", "vmbr1"}, vlan_aware={"vmbr1"}, libvirt={"default"})
     check_network_needs("vm-web", needs, "node2", complete)
     check_network_needs("vm-web", needs, "node2", None)
+
+
+def test_only_a_vm_needs_a_bridge_of_the_same_kind(monkeypatch):
+    linux = NodeNetworks(bridges={"lab", "vmbr1"}, vlan_aware={"vmbr1"}, libvirt={"default"})
+    monkeypatch.setattr(operations, "list_bridges", lambda: linux.bridges)
+    monkeypatch.setattr(operations, "is_vlan_aware", lambda _: True)
+    monkeypatch.setattr(operations.hypervisor, "list_active_networks", lambda: linux.libvirt)
+    monkeypatch.setattr(operations.ovs, "list_bridges", lambda: frozenset({"lab"}))
+    ovs = operations.read_node_networks(Request())
+    on_ovs = VM.replace("'lab'/>", "'lab'/><virtualport type='openvswitch'/>")
+    for text, same, other, kind in ((VM, linux, ovs, "Linux"), (on_ovs, ovs, linux, "vSwitch")):
+        needs = list_network_needs("vm-web", text)
+        check_network_needs("vm-web", needs, "node2", same)
+        with pytest.raises(SlipwayError, match=f"{kind} bridge lab"):
+            check_network_needs("vm-web", needs, "node2", other)
+        check_network_needs(
+            "container-db", list_network_needs("container-db", CONTAINER), "node2", other
+        )
