@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets
 
+from agent.firewall.bridges import check_filterable
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
@@ -58,6 +59,8 @@ def prepare_nic_edit(vm: Vm, name: str, settings: NicSettings) -> Edit:
     vlan = before.vlan if settings.vlan is None else settings.vlan
     if settings.bridge or (settings.vlan and before.bridge in list_bridges()):
         check_bridge(settings.bridge or before.bridge, vlan)
+    if settings.bridge:
+        check_filterable(vm.name, settings.bridge)
     if any(nic.mac == settings.mac and nic.name != name for nic in list_nics(vm)):
         raise SlipwayError(
             f"another NIC of the VM has the MAC address {settings.mac}", code=ErrorCode.CONFLICT

@@ -6,6 +6,7 @@ from typing import Annotated
 
 from pydantic import Field
 
+from agent.firewall.bridges import check_filterable
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode
 from agent.core.operation import Plan, apply_plan, operation
@@ -41,6 +42,7 @@ def add_nic(request: AddNicRequest) -> Plan:
     """Add a NIC. A running container gets it at its next start."""
     with lock_container(request.name, "nic add", skip=request.dry_run) as container:
         new = networks.make_nic(request, nics.parse_nics(container.config), request.index)
+        check_filterable(container.name, new.bridge)
         config = nics.with_nic(container.config, new)
         return _apply(request, container, config, is_visible_inside=True)
 
@@ -55,6 +57,8 @@ def change_nic(request: SetNicRequest) -> Plan:
                 f"{request.nic} is not connected to a bridge, so Slipway cannot change it",
                 hint="Edit the container's configuration.",
             )
+        if request.bridge:
+            check_filterable(container.name, request.bridge)
         changed = networks.change_nic(nic, request)
         networks.check_interface_unused(changed, nics.parse_nics(container.config))
         config = nics.with_nic(container.config, changed)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from agent.firewall.bridges import check_filterable
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.command_plan import Command, command, plan_replace_file, run_plan
@@ -45,6 +46,7 @@ def choose_disks(
     for nic in nics.parse_nics(ContainerConfig(text)).values():
         if nic.bridge:
             networking.check_bridge(nic.bridge, nic.vlan)
+            check_filterable(name, nic.bridge)
     is_defined = query.read_configuration(name) or name in query.list_containers()
     if is_defined and not replica and not leftovers.marker_path(name).exists():
         query.check_name_unused(name)
