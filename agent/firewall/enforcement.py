@@ -42,7 +42,8 @@ _PORT_LIST = TypeAdapter(list[GuestPort])
 def apply_firewall(config: FirewallConfig, node: str) -> list[str]:
     """Make this node enforce `config`. Return the reasons why some NICs are not filtered."""
     if not config.enabled:
-        if SETTINGS.exists():
+        # After a failed write, the node's table is loaded although the settings are missing.
+        if SETTINGS.exists() or LOCK.exists():
             _disable()
         return []
     members = _list_member_addresses()

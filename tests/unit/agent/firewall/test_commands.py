@@ -81,6 +81,18 @@ def test_a_lockout_is_reverted_unless_it_is_confirmed(stations, capsys, monkeypa
     assert admin.is_blocked(node, 22)
 
 
+def test_enabling_is_reverted_although_the_disk_was_full(stations, monkeypatch):
+    def fail(*_):
+        raise OSError("No space left on device")
+
+    monkeypatch.setattr(enforcement, "write_atomically", fail)
+    with pytest.raises(OSError):
+        enforcement.apply_firewall(FirewallConfig(enabled=True), "node1")
+    assert list_tables()
+    enforcement.apply_firewall(FirewallConfig(), "node1")
+    assert list_tables() == []
+
+
 def test_ssh_is_open_to_every_address_in_the_clusters_table(stations, monkeypatch):
     node, member, other = stations
     conf = SimpleNamespace(nodes=[SimpleNamespace(addresses=["198.51.100.1"])])
