@@ -79,7 +79,15 @@ def start_switch(_: Request) -> None:
         links = poll_until(has_all_nics, query.read_links, NIC_WAIT_SECONDS)
         for nic in sorted(set(config.nics) - find_nics(config, links).keys()):
             warn(f"the NIC {nic} is missing, so its bridge starts without it")
-        apply_plan((_plan_devices(config, links), *plan_switch(config, query.read_state(), links)))
+        # The database keeps the last settings, so any NIC that comes up may connect the node.
+        failures = []
+        for step in (_plan_devices(config, links), *plan_switch(config, query.read_state(), links)):
+            try:
+                apply_plan([step])
+            except SlipwayError as error:
+                failures.append(str(error))
+        if failures:
+            raise SlipwayError("\n".join(failures))
 
 
 def _restore(old: OvsConfig) -> None:

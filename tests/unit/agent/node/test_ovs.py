@@ -124,6 +124,18 @@ def test_a_manually_created_bridge_is_taken_over(links):
     assert vsctl("list-ports", "vmbr1") == ["bond0", "storage"]
 
 
+def test_a_boot_brings_up_the_other_nics_after_a_failure(tmp_path):
+    apply(SETTINGS)
+    (tmp_path / "ip").write_text(f'#!/bin/sh\n[ "$4" != eno1 ] && echo "$4" >>{tmp_path}/up\n')
+    # ovs-vsctl fails like this if ovs-vswitchd does not acknowledge the transaction in time.
+    vsctl_script = (tmp_path / "ovs-vsctl").read_text()
+    fail = 'case "$*" in *add-br*) exit 142;; esac\nexec'
+    (tmp_path / "ovs-vsctl").write_text(vsctl_script.replace("exec", fail, 1))
+    with pytest.raises(SlipwayError, match="ip link set dev eno1 up"):
+        operations.start_switch(Request())
+    assert (tmp_path / "up").read_text().split() == ["eno2", "eno3"]
+
+
 def test_a_boot_deletes_the_ports_of_guests_that_lost_power():
     apply(SETTINGS)
     vsctl("add-port", "vmbr2", "vnet0", "tag=20", "--", "add-port", "vmbr2", "tunnel")
