@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import secrets
 
-from agent.firewall.bridges import check_filterable
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import report_note
+from agent.firewall.bridges import check_filterable
 from agent.guest_model.cd_drives import with_isos
 from agent.guest_model.hardware_change import HardwareChange, with_hardware
 from agent.guest_model.nics import choose_nic_name, find_nic, list_nics, with_nic, with_ovs_ports

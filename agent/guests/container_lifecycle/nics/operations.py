@@ -6,10 +6,10 @@ from typing import Annotated
 
 from pydantic import Field
 
-from agent.firewall.bridges import check_filterable
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode
 from agent.core.operation import Plan, apply_plan, operation
+from agent.firewall.bridges import check_filterable
 from agent.guest_model.container import ContainerConfig
 from agent.guests.container_lifecycle import networks
 from agent.guests.container_lifecycle.definition import (

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from agent.firewall.bridges import check_filterable
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.command_plan import Command, command, plan_replace_file, run_plan
 from agent.core.errors import ErrorCode
 from agent.dispatch.rsync_sessions import offer_rsync_session, render_receiver_config
 from agent.dispatch.ssh_sessions import SessionOffer
+from agent.firewall.bridges import check_filterable
 from agent.guest_model.container import ContainerConfig
 from agent.guests import networking
 from agent.guests.container_lifecycle.migration import leftovers

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.operation import Request
 from agent.__main__ import main
 from agent.core.errors import SlipwayError
+from agent.core.operation import Request
 from agent.guests.networks import operations, section
 from agent.guests.networks.links import Link
 from agent.guests.networks.model import GuestNetwork
