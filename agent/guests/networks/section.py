@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
+from ipaddress import AddressValueError, IPv4Address, IPv4Network
 
 from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker import corosync_conf
 from agent.configuration import Section, read_local_section
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.guests.networks.apply import apply_networks
 from agent.guests.networks.model import GuestNetwork, GuestNetworks, check_networks
 from agent.guests.networks.usage import check_networks_kept, read_connections
@@ -29,7 +32,26 @@ def merge_networks(cluster: Networks, own: Networks, node: str) -> Networks:
     return merged
 
 
+def _check_members_reachable(name: str, subnet: IPv4Network) -> None:
+    """A node would send the traffic for a member behind a router into the NAT network."""
+    cluster = corosync_conf.read_corosync_conf()
+    for member in cluster.nodes if cluster else ():
+        for address in member.addresses:
+            # NAT networks have no IPv6.
+            with suppress(AddressValueError):
+                if IPv4Address(address) in subnet:
+                    raise SlipwayError(
+                        f"the subnet of the network {name} contains {address}, "
+                        f"the address of the member {member.name}",
+                        hint="Choose another subnet.",
+                        code=ErrorCode.CONFLICT,
+                    )
+
+
 def _check(old: Networks, new: Networks) -> None:
+    for name, network in new.items():
+        if network.nat and network != old.get(name):
+            _check_members_reachable(name, network.nat.network)
     if any(name not in new or new[name].nodes != network.nodes for name, network in old.items()):
         check_networks_kept(old, new, read_connections(local_node_name()))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import shlex
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -113,6 +114,15 @@ def test_a_stopped_guest_keeps_its_network(network, path, text):
         status, output = network(line)
         assert status == 1 and "in use by" in output and "web on node1" in output
     assert network("set lab --nodes node1")[0] == 0
+
+
+def test_a_subnet_cannot_hide_a_member_behind_a_router(monkeypatch):
+    member = SimpleNamespace(name="node2", addresses=("2001:db8::2", "10.10.0.7"))
+    cluster = SimpleNamespace(nodes=[member])
+    monkeypatch.setattr(section.corosync_conf, "read_corosync_conf", lambda: cluster)
+    with pytest.raises(SlipwayError, match="10.10.0.7, the address of the member node2"):
+        section.SECTION.check({}, {"lab": limited(LAB, "node1")})
+    section.SECTION.check({"lab": LAB}, {"lab": LAB, "test": GuestNetwork(nat="10.11.0.1/24")})
 
 
 def test_the_guests_of_other_nodes_count():
