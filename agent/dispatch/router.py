@@ -48,7 +48,16 @@ def call(operation: Operation[RequestT, ResultT], request: RequestT, node: str =
     `node` names the member that must run it; by default, the operation chooses. Ctrl-C cancels a
     task that the call has started. Raises SlipwayError or OSError.
     """
-    outcome = submit(operation, request, node, waiting=True)
+    return _wait_for_result(operation, submit(operation, request, node, waiting=True))
+
+
+def call_as_step(operation: Operation[RequestT, ResultT], request: RequestT) -> ResultT:
+    """Like `call`, within a running task: on this node, the operation gets no task of its own."""
+    outcome = submit(replace(operation, task=False), request, waiting=True)
+    return _wait_for_result(operation, outcome)
+
+
+def _wait_for_result(operation: Operation[Any, ResultT], outcome: ResultT | StartedTask) -> ResultT:
     if not isinstance(outcome, StartedTask):
         return outcome
     return operation.parse_result(check_task_outcome(_wait_or_cancel(outcome.id)).result)

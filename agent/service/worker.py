@@ -14,7 +14,9 @@ import signal
 import socket
 import traceback
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import suppress
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass
+from functools import partial
 from typing import NoReturn
 
 from agent.dispatch.protocol import KEEPALIVE_SECONDS
@@ -22,6 +24,15 @@ from agent.dispatch.protocol import KEEPALIVE_SECONDS
 # The work's argument sends bytes to the client.
 Work = Callable[[Callable[[bytes], None]], None]
 CHUNK_BYTES = 2**16
+
+
+@dataclass(frozen=True)
+class Worker:
+    """The service's end of the socket to a child process, and the end of that process."""
+
+    reader: asyncio.StreamReader
+    writer: asyncio.StreamWriter
+    ended: asyncio.Future[None]
 
 
 async def stream_from_worker(
@@ -32,20 +43,17 @@ async def stream_from_worker(
     If the client disconnects, the child is killed unless it `must_finish`. That has to be polled,
     because uvicorn silently discards what is sent on a closed connection.
     """
-    ours, theirs = socket.socketpair()
-    with theirs:
-        pid = os.fork()
-        if pid == 0:
-            _run_child(work, theirs)
-    reaped = _reap_when_ended(pid)
-    reader, writer = await asyncio.open_unix_connection(sock=ours)
-    at_line_start = True
-    try:
+
+    def run_work(channel: socket.socket) -> None:
+        work(partial(send_unless_gone, channel))
+
+    async with start_worker(run_work, must_finish=must_finish) as worker:
+        at_line_start = True
         while not await is_disconnected():
             try:
                 # A stream keeps its data if the timeout cancels the read; a bare socket does not.
                 async with asyncio.timeout(KEEPALIVE_SECONDS):
-                    chunk = await reader.read(CHUNK_BYTES)
+                    chunk = await worker.reader.read(CHUNK_BYTES)
             except TimeoutError:
                 if not at_line_start:
                     continue
@@ -54,33 +62,53 @@ async def stream_from_worker(
                 return
             at_line_start = chunk.endswith(b"\n")
             yield chunk
+
+
+@asynccontextmanager
+async def start_worker(
+    work: Callable[[socket.socket], None], *, must_finish: bool
+) -> AsyncIterator[Worker]:
+    """Run `work` in a child process, which is killed after the block unless it `must_finish`."""
+    ours, theirs = socket.socketpair()
+    with theirs:
+        pid = os.fork()
+        if pid == 0:
+            _run_child(work, theirs)
+    reaped = _reap_when_ended(pid)
+    try:
+        reader, writer = await asyncio.open_unix_connection(sock=ours)
+        try:
+            yield Worker(reader, writer, reaped)
+        finally:
+            writer.transport.abort()
     finally:
-        writer.close()
-        if not must_finish and not reaped.is_set():
+        if not must_finish and not reaped.done():
             for kill in (os.killpg, os.kill):
                 with suppress(ProcessLookupError):
                     kill(pid, signal.SIGKILL)
 
 
-def _reap_when_ended(pid: int) -> asyncio.Event:
-    loop, descriptor, reaped = asyncio.get_running_loop(), os.pidfd_open(pid), asyncio.Event()
+def send_unless_gone(channel: socket.socket, data: bytes) -> None:
+    """Send data from a worker. A change continues if its client or the service has gone."""
+    with suppress(OSError):
+        channel.sendall(data)
+
+
+def _reap_when_ended(pid: int) -> asyncio.Future[None]:
+    loop, descriptor = asyncio.get_running_loop(), os.pidfd_open(pid)
+    reaped: asyncio.Future[None] = loop.create_future()
 
     def reap() -> None:
         loop.remove_reader(descriptor)
         os.close(descriptor)
         os.waitpid(pid, 0)
-        reaped.set()
+        reaped.set_result(None)
 
     loop.add_reader(descriptor, reap)
     return reaped
 
 
-def _run_child(work: Work, output: socket.socket) -> NoReturn:
-    def send(data: bytes) -> None:
-        # A change continues if its client or the service has gone.
-        with suppress(OSError):
-            output.sendall(data)
-
+def _run_child(work: Callable[[socket.socket], None], output: socket.socket) -> NoReturn:
     try:
         os.setsid()
         # The garbage collector would copy shared pages, and close reused file descriptors.
@@ -91,7 +119,7 @@ def _run_child(work: Work, output: socket.socket) -> NoReturn:
         # Inherited sockets would keep the connections of other clients open.
         os.closerange(3, output.fileno())
         os.closerange(output.fileno() + 1, os.sysconf("SC_OPEN_MAX"))
-        work(send)
+        work(output)
     except BaseException:
         traceback.print_exc()
     finally:

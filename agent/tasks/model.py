@@ -30,6 +30,7 @@ class Task(LenientModel):
 
     Attributes:
         owner: The user who started it; empty for Slipway's own timers.
+        label: The text by which the client that started it identifies it.
         progress: The latest reading of a running transfer.
         result: The operation's result in JSON form.
     """
@@ -40,6 +41,7 @@ class Task(LenientModel):
     operation: str
     description: str
     owner: str
+    label: str = ""
     state: TaskState = "running"
     started: float
     ended: float | None = None

@@ -28,6 +28,7 @@ class _PendingCall(Model):
     """What the task's process needs. `module` saves it from importing all operations."""
 
     module: str
+    operation: str
     request: dict[str, Any]
     caller: Caller
 
@@ -42,12 +43,22 @@ def needs_own_unit(caller: Caller, *, waiting: bool) -> bool:
     return SYSTEMD_MARKER.exists() and not (waiting and is_service)
 
 
-def start_task(operation: Operation[Any, Any], request: Request, caller: Caller) -> str:
-    """Start a task in its own unit, and return its ID. Raises SlipwayError or OSError."""
-    task = _make_task(operation, request, caller)
+def start_task(
+    operation: Operation[Any, Any], request: Request, caller: Caller, task: Task | None = None
+) -> str:
+    """Start a task in its own unit, and return its ID. Raises SlipwayError or OSError.
+
+    `task` replaces the record that `make_task` would return.
+    """
+    task = task or make_task(operation, request, caller)
     files = TaskFiles(task.id)
     values = request.model_dump(mode="json")
-    call = _PendingCall(module=operation.function.__module__, request=values, caller=caller)
+    call = _PendingCall(
+        module=operation.function.__module__,
+        operation=operation.name,
+        request=values,
+        caller=caller,
+    )
     files.put_request(call.model_dump_json())
     try:
         files.save(task)
@@ -67,7 +78,7 @@ def run_pending_task(task_id: str) -> None:
         if (text := files.take_request()) is None:
             return
         task, call = files.load(), _PendingCall.model_validate_json(text)
-        operation = load_operations(call.module)[task.operation]
+        operation = load_operations(call.module)[call.operation]
         try:
             _run_and_record(task, operation, operation.parse_request(call.request), call.caller)
         except (SlipwayError, OSError, KeyboardInterrupt):
@@ -75,10 +86,13 @@ def run_pending_task(task_id: str) -> None:
 
 
 def run_task_here(
-    operation: Operation[RequestT, ResultT], request: RequestT, caller: Caller
+    operation: Operation[RequestT, ResultT],
+    request: RequestT,
+    caller: Caller,
+    task: Task | None = None,
 ) -> ResultT:
     """Run a task in this process. Raises what the operation raises."""
-    task = _make_task(operation, request, caller)
+    task = task or make_task(operation, request, caller)
     files = TaskFiles(task.id)
     with catch_cancellation(), files.running():
         files.save(task)
@@ -100,7 +114,8 @@ def end_task(task: Task, **outcome: object) -> None:
     TaskFiles(task.id).save(task.model_copy(update={"ended": time.time(), **outcome}))
 
 
-def _make_task(operation: Operation[Any, Any], request: Request, caller: Caller) -> Task:
+def make_task(operation: Operation[Any, Any], request: Request, caller: Caller) -> Task:
+    """Return the record of a new task, and delete the expired ones."""
     delete_expired_tasks()
     node = local_node_name()
     return Task(
