@@ -169,7 +169,9 @@ def test_a_joining_node_gets_everything_and_keeps_it_when_it_leaves(lab, members
     done = lab.join(node, lab.token(members[0], "--node", node.name))
     assert done.status == 0, done
     wait_for_probe([node], "joined:hunter3")
+    start_hosts([node])
     wait_for_all_applied(node)
+    node.run(["virsh", "vol-create-as", "disks", "volume", "1M"])
     node.run(["slipway", "cluster", "leave"], timeout=600)
     apply(node, probe("alone"))
     wait_for_probe([node], "alone:hunter3")
