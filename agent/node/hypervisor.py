@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -157,6 +157,23 @@ def list_active_vms(uri: str = SYSTEM_URI) -> dict[str, bool]:
     with connect(uri) as connection:
         run = {domain.name() for domain in connection.listAllDomains(running)}
         return {domain.name(): domain.name() in run for domain in connection.listAllDomains(on)}
+
+
+def read_vm_statistics(names: Collection[str], uri: str = SYSTEM_URI) -> dict[str, dict[str, Any]]:
+    """Return libvirt's statistics of those VMs that are active, by name. Raises Retry.
+
+    A VM that is busy with another job has only the values for which QEMU need not be asked.
+    """
+    import libvirt
+
+    groups = libvirt.VIR_DOMAIN_STATS_BALLOON | libvirt.VIR_DOMAIN_STATS_VCPU
+    groups |= libvirt.VIR_DOMAIN_STATS_INTERFACE | libvirt.VIR_DOMAIN_STATS_BLOCK
+    flags = libvirt.VIR_CONNECT_GET_ALL_DOMAINS_STATS_NOWAIT
+    with connect(uri) as connection:
+        active = connection.listAllDomains(libvirt.VIR_CONNECT_LIST_DOMAINS_ACTIVE)
+        domains = [domain for domain in active if domain.name() in names]
+        found = connection.domainListGetStats(domains, groups, flags) if domains else ()
+        return {domain.name(): values for domain, values in found}
 
 
 def list_active_networks(uri: str = SYSTEM_URI) -> frozenset[str]:

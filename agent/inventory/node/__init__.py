@@ -1,0 +1,1 @@
+"""Reads the usage of this node and of its guests."""

@@ -1,0 +1,54 @@
+"""The operations with which a node reports on itself."""
+
+from __future__ import annotations
+
+from agent.core.caller import Role
+from agent.core.model import LenientModel
+from agent.core.operation import Request, operation
+from agent.guests.definitions.model import GuestKind, make_guest_key
+from agent.guests.model import GuestName
+from agent.inventory import runtime
+from agent.inventory.model import GuestSettings, NetworkInterface, NodeUsage
+from agent.inventory.node import network, usage
+from agent.inventory.settings import summarize_definition
+
+
+class GuestRequest(Request):
+    """Names a guest of the node that runs the operation."""
+
+    kind: GuestKind
+    name: GuestName
+
+
+class GuestReading(LenientModel):
+    """A guest's settings, and the node's reading of only this guest."""
+
+    settings: GuestSettings
+    node: NodeUsage
+
+
+@operation("inventory.node", role=Role.VIEWER, changes=False)
+def read_node_usage(_request: Request) -> NodeUsage:
+    """Read the usage of this node, its guests and its storages."""
+    return usage.read_node_usage()
+
+
+@operation("inventory.guest", role=Role.VIEWER, changes=False)
+def read_guest_usage(request: GuestRequest) -> GuestReading:
+    """Read the usage of one guest of this node."""
+    key = make_guest_key(request.kind, request.name)
+    texts = usage.read_owned_definitions(key)
+    summary = summarize_definition(key, texts.get(key, ""))
+    return GuestReading(settings=summary, node=usage.read_guest_usage(texts, {key: summary}, key))
+
+
+@operation("inventory.network", role=Role.VIEWER, changes=False)
+def list_interfaces(_request: Request) -> tuple[NetworkInterface, ...]:
+    """List this node's network interfaces, without the ports of guests."""
+    return network.read_interfaces()
+
+
+@operation("inventory.invalidate", role=Role.VIEWER, changes=False)
+def invalidate_inventory(_request: Request) -> None:
+    """Make this node collect the inventory again before it next serves it."""
+    runtime.mark_changed()
