@@ -1,0 +1,71 @@
+"""Finds guests by VMID, which is the guest's number.
+
+These functions read the cluster store each time, so they are current, and belong in a worker.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import Literal
+
+from agent.api.errors import ApiError
+from agent.api.inventory import call_as_reader
+from agent.core.caller import Role, current_caller
+from agent.core.operation import Request
+from agent.guests.definitions.model import GuestKind
+from agent.guests.numbers.operations import list_guest_numbers, list_used_numbers
+
+# A guest's kind, as paths and answers name it.
+GuestType = Literal["qemu", "lxc"]
+GUEST_TYPES: dict[GuestKind, GuestType] = {"vm": "qemu", "container": "lxc"}
+GUEST_KINDS: dict[GuestType, GuestKind] = {"qemu": "vm", "lxc": "container"}
+
+
+@dataclass(frozen=True)
+class GuestRef:
+    """A guest, and the node that has it now."""
+
+    vmid: int
+    kind: GuestKind
+    name: str
+    key: str
+    node: str
+
+    @property
+    def type(self) -> GuestType:
+        """The guest's kind, as paths and answers name it."""
+        return GUEST_TYPES[self.kind]
+
+
+def list_guests() -> list[GuestRef]:
+    """Return the guests that the caller may see, by VMID. Raises SlipwayError."""
+    return _list_all_guests() if current_caller().role >= Role.VIEWER else []
+
+
+def find_guest(vmid: int, kind: GuestKind | None = None, node: str | None = None) -> GuestRef:
+    """Return the guest with this VMID, which must have the kind and node that are given.
+
+    Raises ApiError if there is none, or if the caller may not see it.
+    """
+    guest, caller = next((x for x in _list_all_guests() if x.vmid == vmid), None), current_caller()
+    if guest and caller.role < Role.VIEWER:
+        message = f"Permission check failed: {caller.name} has no role on the guest {vmid}"
+        raise ApiError(HTTPStatus.FORBIDDEN, message)
+    if guest and kind in (None, guest.kind) and node in (None, guest.node):
+        return guest
+    what = {"vm": "VM", "container": "container", None: "guest"}[kind]
+    where = f" on node {node}" if node else ""
+    # Clients match the end of this text.
+    raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, f"{what} {vmid}{where} does not exist")
+
+
+def require_free(vmid: int) -> None:
+    """Raise ApiError if the VMID is in use. Only a request's field `number` reserves it."""
+    if vmid in call_as_reader(list_used_numbers, Request()):
+        raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, f"VM {vmid} already exists")
+
+
+def _list_all_guests() -> list[GuestRef]:
+    guests = call_as_reader(list_guest_numbers, Request())
+    return [GuestRef(x.number, x.kind, x.name, x.key, x.node) for x in guests]
