@@ -43,6 +43,8 @@ COMMANDS = {
     "network": "agent.commands.network",
     "firewall": "agent.commands.firewall",
     "backup": "agent.commands.backup",
+    "pool": "agent.commands.pool",
+    "acl": "agent.commands.acl",
     "sign-in": "agent.commands.sign_in",
     "certificate": "agent.commands.web_certificate",
     "adopt": "agent.commands.adopt",

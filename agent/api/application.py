@@ -73,7 +73,7 @@ class Application:
 
 
 def _require_role(route: Route, caller: Caller) -> None:
-    if caller.role < route.role:
+    if caller.highest_role < route.role:
         raise SlipwayError(
             f"Permission check failed: {caller.name} lacks the role {route.role.name.lower()}",
             code=ErrorCode.FORBIDDEN,

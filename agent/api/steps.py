@@ -10,6 +10,7 @@ from typing import Any
 
 from pydantic import Field, SecretStr
 
+from agent.access.fields import check_fields
 from agent.core import audit
 from agent.core.caller import Caller, Role, acting_as, current_caller
 from agent.core.cancellation import raise_if_cancelled
@@ -87,9 +88,12 @@ def _check_steps(steps: Sequence[Step], caller: Caller, *, dry_run: bool) -> Non
     """Authorize all steps, and try the first, because clients overlook a task that fails."""
     for index, (operation, request) in enumerate(steps):
         # As in the router, an account without a role cannot fill the audit log.
-        has_role = caller.role > Role.ANYONE
+        has_role = caller.highest_role > Role.ANYONE
         with audit.audit_failure(operation, request, caller) if has_role else nullcontext():
             router.authorize(operation, caller)
+            # An earlier step may create the guest, so the role on it is checked when the step runs.
+            if caller.role < operation.role:
+                check_fields(request)
             if dry_run and index == 0 and isinstance(request, ChangeRequest):
                 with listening(lambda _message: None):
                     _call_separately(operation, request.model_copy(update={"dry_run": True}))

@@ -10,7 +10,7 @@ from pathlib import Path
 from pydantic import SecretStr
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
-from agent.commands.guest_options import add_number_option
+from agent.commands.guest_options import add_number_option, add_pool_option
 from agent.commands.parsers import (
     Subcommands,
     add_command_group,
@@ -138,6 +138,7 @@ def _add_restore(actions: Subcommands) -> None:
         "--storage", metavar="POOL", help="storage for its disks; default: the node's own"
     )
     add_number_option(parser)
+    add_pool_option(parser)
     add_dry_run_option(parser)
     add_no_wait_option(parser)
     set_handler(
@@ -269,6 +270,7 @@ def restore_guest(options: argparse.Namespace) -> int:
         name=options.name,
         storage=options.storage,
         number=getattr(options, "number", None),
+        pool=getattr(options, "pool", None),
         dry_run=options.explain,
     )
     return call_change(options, operations.restore_backup, request)

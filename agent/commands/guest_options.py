@@ -104,3 +104,10 @@ def read_ssh_keys(values: Iterable[str]) -> list[str]:
             raise SlipwayError("the file holds no SSH key", where=value, code=ErrorCode.INVALID)
         keys += found
     return list(dict.fromkeys(keys))
+
+
+def add_pool_option(parser: argparse.ArgumentParser) -> None:
+    """Add the option for a new guest's pool."""
+    parser.add_argument(
+        "--pool", metavar="POOL", help="pool of guests for the new guest; see `slipway pool`"
+    )

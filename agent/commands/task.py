@@ -10,6 +10,7 @@ from agent.commands.calls import call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_progress import format_progress
+from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import listening, warn
@@ -93,10 +94,8 @@ def show_tasks(options: argparse.Namespace) -> int:
         return 0
     for node, error in listing.errors.items():
         warn(f"the tasks of {node} are missing: {error}")
-    rows = [("ID", "STARTED", "STATE", "OWNER", "COMMAND"), *map(_format_row, listing.tasks)]
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        print("  ".join(map(str.ljust, row, widths)).rstrip())
+    headings = ("ID", "STARTED", "STATE", "OWNER", "COMMAND")
+    print(format_table(headings, map(_format_row, listing.tasks)))
     return 0
 
 

@@ -39,9 +39,13 @@ class Caller:
 
     Attributes:
         name: The user or the site's service; empty for Slipway's own units and hooks.
+        role: The role on the whole cluster.
         command: The command line, without secrets. Only root's is trusted and kept.
         origin: The member that forwarded the request; empty for a local one.
         token: The name of the user's API token with which the request was authenticated, if any.
+        scoped_role: The highest role that the caller has on a pool or a guest.
+        grantees: The user and the groups whose grants apply; see agent.access.
+        is_delegated: `role` is raised for one operation, which a grant has permitted.
     """
 
     name: str
@@ -49,6 +53,19 @@ class Caller:
     command: str = ""
     origin: str = ""
     token: str = ""
+    scoped_role: Role = Role.ANYONE
+    grantees: tuple[str, ...] = ()
+    is_delegated: bool = False
+
+    @property
+    def highest_role(self) -> Role:
+        """The highest role that the caller has anywhere."""
+        return max(self.role, self.scoped_role)
+
+    @property
+    def is_limited(self) -> bool:
+        """Whether the caller has roles only on pools or guests, and so sees only those guests."""
+        return self.role is Role.ANYONE and self.scoped_role > Role.ANYONE
 
 
 _current: ContextVar[Caller | None] = ContextVar("caller", default=None)

@@ -24,6 +24,7 @@ from agent.core.command_plan import Command, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel, Model
 from agent.core.process import run
+from agent.core.scope import Scope
 
 AGENT = Path(__file__).parents[1]
 # A request's field that is sent to the node that runs the operation, but never logged.
@@ -94,6 +95,8 @@ class Operation(Generic[RequestT, ResultT]):
         changes: It may change something, so it is audited.
         task: It takes long, so it runs as a task.
         locate: Returns the member that must run a request, or "" for the node that received it.
+        scope: Says which guests a request concerns. Without one, the caller needs the role on the
+            whole cluster.
     """
 
     name: str
@@ -102,6 +105,7 @@ class Operation(Generic[RequestT, ResultT]):
     changes: bool
     task: bool
     locate: Callable[[RequestT], str] | None
+    scope: Scope | None = None
 
     def __call__(self, request: RequestT) -> ResultT:
         if _clean_ups.get():
@@ -154,13 +158,14 @@ def operation(
     changes: bool,
     task: bool = False,
     locate: Callable[[Any], str] | None = None,
+    scope: Scope | None = None,
 ) -> Callable[[Callable[[RequestT], ResultT]], Operation[RequestT, ResultT]]:
     """Register a function as an operation. The arguments are the attributes of Operation."""
 
     def register(function: Callable[[RequestT], ResultT]) -> Operation[RequestT, ResultT]:
         if name in _registry:
             raise ValueError(f"the operation {name} is registered twice")
-        made = _registry[name] = Operation(name, function, role, changes, task, locate)
+        made = _registry[name] = Operation(name, function, role, changes, task, locate, scope)
         return made
 
     return register

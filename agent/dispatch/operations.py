@@ -9,7 +9,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import operation
 from agent.dispatch.router import call_in_parallel
 from agent.tasks.model import Task
-from agent.tasks.operations import TaskListRequest, list_local_tasks, select_tasks
+from agent.tasks.operations import OWN_TASKS, TaskListRequest, list_local_tasks, select_tasks
 
 
 class TaskList(LenientModel):
@@ -19,7 +19,7 @@ class TaskList(LenientModel):
     errors: dict[str, str] = {}
 
 
-@operation("task.list", role=Role.VIEWER, changes=False)
+@operation("task.list", role=Role.VIEWER, changes=False, scope=OWN_TASKS)
 def list_tasks(request: TaskListRequest) -> TaskList:
     """List the tasks of all members, which are queried in parallel."""
     conf = corosync_conf.read_corosync_conf()

@@ -13,7 +13,7 @@ from typing import Any
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.core.audit import audit_failure
-from agent.core.caller import Caller, Role, current_caller
+from agent.core.caller import Caller, Role, acting_as, current_caller
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import Operation, RequestT, ResultT
 from agent.core.progress import Message, current_listener, listening, report_note
@@ -84,23 +84,27 @@ def submit(
         outcome = _submit_unprivileged(operation, request, node)
         return outcome
     caller = current_caller()
-    if caller.role is Role.ANYONE:
+    if caller.highest_role is Role.ANYONE:
         # This refusal is not audited, because any account could fill the disk with it.
         authorize(operation, caller)
     # Failures before the operation begins are recorded here, and all others where it runs.
     with audit_failure(operation, request, caller):
-        authorize(operation, caller)
+        admitted = admit(operation, request, caller)
         require_role(operation.name)
-        node = node or (operation.locate(request) if operation.locate else "")
+        with acting_as(admitted):
+            node = node or (operation.locate(request) if operation.locate else "")
         connection = _connect(node) if node and node != local_node_name() else None
         is_task = operation.task and operation.is_change(request)
         if not connection and is_task and runner.needs_own_unit(caller, waiting=waiting):
-            return StartedTask(runner.start_task(operation, request, caller))
+            return StartedTask(runner.start_task(operation, request, admitted))
     if connection:
+        # The other member admits the caller again, because it knows its own guests best.
         forwarded = replace(caller, role=min(caller.role, Role.ADMINISTRATOR))
         remote = _send(connection, operation, request, node, forwarded)
         return remote
-    result = (runner.run_task_here if is_task else runner.run_audited)(operation, request, caller)
+    result = (runner.run_task_here if is_task else runner.run_audited)(operation, request, admitted)
+    if operation.scope and caller.is_limited:
+        return operation.scope.select(result, caller)
     return result
 
 
@@ -180,11 +184,21 @@ def _wait_or_cancel(task_id: str) -> Task:
         return task
 
 
+def admit(operation: Operation[RequestT, Any], request: RequestT, caller: Caller) -> Caller:
+    """Return the caller as whom a request runs. Raises SlipwayError if it is not permitted."""
+    authorize(operation, caller)
+    if operation.scope and (caller.role < operation.role or caller.is_limited):
+        return operation.scope.admit(operation.role, request, caller)
+    return caller
+
+
 def authorize(operation: Operation[Any, Any], caller: Caller) -> None:
-    """Raise SlipwayError unless the caller's role may call the operation."""
-    if caller.role >= operation.role:
+    """Raise SlipwayError if the caller may not call the operation with any request."""
+    if (caller.highest_role if operation.scope else caller.role) >= operation.role:
         return
     needed = "root" if operation.role is Role.ROOT else f"the role {operation.role.name.lower()}"
+    if caller.scoped_role >= operation.role:
+        needed += " on the whole cluster"
     raise SlipwayError(
         f"{caller.name} may not run `{operation.name.replace('.', ' ')}`, which needs {needed}",
         hint="Ask an administrator to run it, or to give you the role; see docs/access.md.",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from agent.access.scopes import GuestScope, ListScope, keep_guests
 from agent.cluster.names import local_node_name
 from agent.core.caller import Role
 from agent.core.model import LenientModel
@@ -91,19 +92,19 @@ def _locate(request: StartRequest) -> str:
     return power.choose_power_node(request.name, request.kind)
 
 
-@operation("guest.list", role=Role.ANYONE, changes=False)
+@operation("guest.list", role=Role.ANYONE, changes=False, scope=ListScope(keep_guests))
 def list_local_guests(_request: Request) -> GuestList:
     """List this node's guests with their state."""
     return GuestList(guests=query.list_guests())
 
 
-@operation("guest.list-cluster", role=Role.ANYONE, changes=False)
+@operation("guest.list-cluster", role=Role.ANYONE, changes=False, scope=ListScope(keep_guests))
 def list_cluster_guests(_request: Request) -> GuestOwnerList:
     """List the guests of all members with their owners."""
     return GuestOwnerList(guests=query.list_guest_owners())
 
 
-@operation("guest.start", role=Role.OPERATOR, changes=True, locate=_locate)
+@operation("guest.start", role=Role.OPERATOR, changes=True, locate=_locate, scope=GuestScope(None))
 def start_guest(request: StartRequest) -> Plan:
     """Start a guest, or have Pacemaker start it."""
     with lock_guest(request.name, "guest start", skip=request.dry_run):
@@ -111,7 +112,7 @@ def start_guest(request: StartRequest) -> Plan:
         return apply_plan(commands, dry_run=request.dry_run)
 
 
-@operation("guest.stop", role=Role.OPERATOR, changes=True, locate=_locate)
+@operation("guest.stop", role=Role.OPERATOR, changes=True, locate=_locate, scope=GuestScope(None))
 def stop_guest(request: StopRequest) -> Plan:
     """Stop a guest, or have Pacemaker stop it."""
     # A forced stop is for emergencies, and is like a crash, which every operation must survive.

@@ -13,6 +13,7 @@ from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request, operation
 from agent.core.progress import current_listener
+from agent.core.scope import Scope
 from agent.core.wait import poll_until
 from agent.tasks.files import TaskFiles, load_tasks
 from agent.tasks.model import Task, TaskId, parse_task_node
@@ -20,6 +21,8 @@ from agent.tasks.runner import end_task
 
 POLL_SECONDS = 0.1
 START_SECONDS = 10.0
+# A caller who has roles only on pools or guests sees only the tasks that this caller has started.
+OWN_TASKS = Scope()
 
 
 class TaskRequest(Request):
@@ -49,6 +52,11 @@ def _locate_task(request: TaskRequest) -> str:
     return parse_task_node(request.id)
 
 
+def _is_visible(task: Task) -> bool:
+    caller = current_caller()
+    return not caller.is_limited or task.owner == caller.name
+
+
 def select_tasks(tasks: list[Task], last: int) -> tuple[Task, ...]:
     """Return the running tasks and the `last` newest ones, oldest first."""
     ordered = sorted(tasks, key=lambda task: task.started)
@@ -56,25 +64,28 @@ def select_tasks(tasks: list[Task], last: int) -> tuple[Task, ...]:
     return tuple(x for index, x in enumerate(ordered) if index >= first or x.state == "running")
 
 
-@operation("task.list-local", role=Role.VIEWER, changes=False)
+@operation("task.list-local", role=Role.VIEWER, changes=False, scope=OWN_TASKS)
 def list_local_tasks(request: TaskListRequest) -> tuple[Task, ...]:
     """List this node's tasks."""
-    return select_tasks(load_tasks(), request.last)
+    return select_tasks(list(filter(_is_visible, load_tasks())), request.last)
 
 
-@operation("task.show", role=Role.VIEWER, changes=False, locate=_locate_task)
+@operation("task.show", role=Role.VIEWER, changes=False, locate=_locate_task, scope=OWN_TASKS)
 def read_task(request: TaskRequest) -> Task:
     """Return a task's state, progress and result."""
-    return TaskFiles(request.id).load()
+    task = TaskFiles(request.id).load()
+    if not _is_visible(task):
+        raise SlipwayError(f"task {task.id} belongs to another user", code=ErrorCode.FORBIDDEN)
+    return task
 
 
-@operation("task.log", role=Role.VIEWER, changes=False, locate=_locate_task)
+@operation("task.log", role=Role.VIEWER, changes=False, locate=_locate_task, scope=OWN_TASKS)
 def replay_task_log(request: TaskLogRequest) -> Task:
     """Report a task's messages again, and return its state after the last one."""
     files, sent, shown = TaskFiles(request.id), request.skip, None
     while True:
         # The state is read first, so that an ended task's log is complete.
-        task = files.load()
+        task = read_task(request)
         for message in files.read_log()[sent:]:
             current_listener()(message)
             sent += 1
@@ -85,7 +96,7 @@ def replay_task_log(request: TaskLogRequest) -> Task:
         time.sleep(POLL_SECONDS)
 
 
-@operation("task.cancel", role=Role.OPERATOR, changes=True, locate=_locate_task)
+@operation("task.cancel", role=Role.OPERATOR, changes=True, locate=_locate_task, scope=OWN_TASKS)
 def cancel_task(request: TaskRequest) -> None:
     """Ask a task to stop and to undo its work. Operators may cancel only their own tasks."""
     files, caller = TaskFiles(request.id), current_caller()

@@ -7,6 +7,7 @@ from typing import Annotated, Any, Literal
 from pydantic import Field, model_validator
 from pydantic.json_schema import GenerateJsonSchema
 
+from agent.access.model import AccessConfig
 from agent.firewall.model import FirewallConfig
 from agent.guests.backup.section import SECTION as BACKUP_JOBS
 from agent.guests.networks.model import GuestNetworks
@@ -89,6 +90,9 @@ class Answer(AnswerTable):
     )
     backup_jobs: Annotated[SectionData, SectionTable(BACKUP_JOBS.type)] = section_field(
         "[Backup schedules](backup.md), by name"
+    )
+    access: Annotated[SectionData, SectionTable(AccessConfig)] = section_field(
+        "[Pools and grants](permissions.md)"
     )
     schema_version: Literal[1] = Field(1, description="Version of the answer file format")
 

@@ -17,6 +17,7 @@ from agent.commands.container.common import (
 from agent.commands.guest_options import (
     add_metadata_options,
     add_number_option,
+    add_pool_option,
     read_password,
     read_ssh_keys,
     select_metadata,
@@ -40,6 +41,7 @@ CREATE_DEFAULTS: dict[str, Any] = {
     "no_default_nic": False,
     "any_node": False,
     "number": None,
+    "pool": None,
 } | dict.fromkeys(("tags", "description", "start_order", "start_delay", "protected"))
 
 
@@ -63,6 +65,7 @@ def add_parsers(actions: Subcommands) -> None:
     parser.add_argument("--description", metavar="TEXT", help="default: that of the source")
     add_nic_options(parser, "that of the source container")
     add_number_option(parser)
+    add_pool_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, clone_container, report="Cloned container {name} to {new}.")
 
@@ -158,6 +161,7 @@ def _add_create(actions: Subcommands) -> None:
     add_nic_options(parser, DEFAULT_BRIDGE)
     add_metadata_options(parser)
     add_number_option(parser)
+    add_pool_option(parser)
     add_node_option(parser)
     parser.add_argument(
         "--any-node",
@@ -196,6 +200,7 @@ def create_container(options: argparse.Namespace) -> int:
         start=options.start,
         any_node=options.any_node,
         number=options.number,
+        pool=options.pool,
     )
     return call_change(options, operations.create_from_template, request)
 
@@ -234,6 +239,7 @@ def clone_container(options: argparse.Namespace) -> int:
         description=getattr(options, "description", None),
         storage=getattr(options, "storage", None),
         number=getattr(options, "number", None),
+        pool=getattr(options, "pool", None),
     )
     return call_change(options, operations.create_clone, request)
 

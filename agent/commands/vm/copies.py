@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 
 from agent.commands.calls import add_no_wait_option, call_change
-from agent.commands.guest_options import add_number_option
+from agent.commands.guest_options import add_number_option, add_pool_option
 from agent.commands.parsers import Subcommands
 from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.core.cli_help import add_command
@@ -31,6 +31,7 @@ def add_parsers(actions: Subcommands) -> None:
     choice.add_argument("--linked", action="store_true", help="share a template's unchanged data")
     choice.add_argument("--storage", help="storage for the disks; default: that of the original")
     add_number_option(parser)
+    add_pool_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, clone_vm, report="Cloned VM {name} as {new_name}.")
 
@@ -70,6 +71,7 @@ def clone_vm(options: argparse.Namespace) -> int:
         linked=options.linked,
         storage=options.storage,
         number=options.number,
+        pool=options.pool,
     )
     return call_change(options, operations.clone_vm, request)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 
 from agent.commands.calls import add_no_wait_option, call_change
-from agent.commands.guest_options import add_number_option
+from agent.commands.guest_options import add_number_option, add_pool_option
 from agent.commands.parsers import Subcommands
 from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.commands.vm.options import NONE, add_settings_options, resolve_image, select_settings
@@ -88,6 +88,7 @@ def _add_create(actions: Subcommands) -> None:
     add("--tpm", action=argparse.BooleanOptionalAction, help="default: only for Windows")
     add("--no-kvm", dest="kvm", action="store_false", help="emulate the CPU, which is slow")
     add_number_option(parser)
+    add_pool_option(parser)
     add("--start", action=argparse.BooleanOptionalAction, help="default: with an image or an ISO")
     add("--node", dest="target_node", metavar="NODE", help="default: the member with most room")
     add_no_wait_option(parser)
@@ -103,6 +104,7 @@ def create_vm(options: argparse.Namespace) -> int:
         **select_settings(options),
         **{name: getattr(options, name) for name in names},
         number=options.number,
+        pool=options.pool,
         image=options.image and resolve_image(options.image),
         disks=options.disk and [parse_size(each, 1) for each in options.disk if each != NONE],
     )

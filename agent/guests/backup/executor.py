@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from xml.etree import ElementTree
 
+from agent.access.lifecycle import joining_pool
 from agent.cluster import local_daemons
 from agent.core import schema_version
 from agent.core.cancellation import uninterruptible
@@ -187,6 +188,7 @@ def restore_guest(
     *,
     dry_run: bool = False,
     number: int | None = None,
+    pool: str | None = None,
 ) -> Plan:
     """Restore `guest` as `name`. Raises SlipwayError if that name is in use.
 
@@ -201,10 +203,12 @@ def restore_guest(
         lock_guest(check_name(name), "restore", skip=dry_run),
         reserving_number(number, backup.kind, name, dry_run=dry_run),
     ):
-        return _restore(backup, name, storage, dry_run=dry_run)
+        return _restore(backup, name, storage, pool, dry_run=dry_run)
 
 
-def _restore(backup: Backup, name: str, storage: str | None, *, dry_run: bool) -> Plan:
+def _restore(
+    backup: Backup, name: str, storage: str | None, pool: str | None, *, dry_run: bool
+) -> Plan:
     if name in local_guests.list_used_names():
         raise SlipwayError(
             f"a guest named {name} already exists",
@@ -218,7 +222,8 @@ def _restore(backup: Backup, name: str, storage: str | None, *, dry_run: bool) -
         commands = _restore_container(backup, name, storage)
     if local_daemons.is_cluster_configured():
         commands += (plan.SYNC_DEFINITIONS_COMMAND,)
-    return apply_plan(map(_finish_if_creating, commands), dry_run=dry_run, undo=True)
+    with joining_pool(backup.kind, name, pool, dry_run=dry_run):
+        return apply_plan(map(_finish_if_creating, commands), dry_run=dry_run, undo=True)
 
 
 def _finish_if_creating(step: Command) -> Command:

@@ -10,6 +10,8 @@ from pathlib import Path
 
 from pydantic import PositiveInt
 
+from agent.access.model import PoolName
+from agent.access.scopes import ListScope, Visibility
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.core.caller import Role, current_caller
@@ -54,6 +56,7 @@ class RestoreRequest(ChangeRequest):
     name: str | None = None
     storage: str | None = None
     number: GuestNumber | None = None
+    pool: PoolName | None = None
 
 
 class TargetRequest(Request):
@@ -192,6 +195,7 @@ def restore_backup(request: RestoreRequest) -> Plan:
         request.storage,
         dry_run=request.dry_run,
         number=request.number,
+        pool=request.pool,
     )
 
 
@@ -202,7 +206,12 @@ def list_target_backups(request: TargetRequest) -> tuple[ListedBackup, ...]:
     return tuple(ListedBackup(each.kind, each.time, each.guest) for each in found)
 
 
-@operation("backup.status", role=Role.ANYONE, changes=False)
+def _keep_status(found: status.BackupStatus, visible: Visibility) -> object:
+    own = (each for each in found.guests if visible.has_guest(each.guest, each.kind))
+    return status.BackupStatus(guests=tuple(own))
+
+
+@operation("backup.status", role=Role.ANYONE, changes=False, scope=ListScope(_keep_status))
 def read_status(_request: Request) -> status.BackupStatus:
     """Return the backup status of each guest of this node."""
     return status.read_backup_status()

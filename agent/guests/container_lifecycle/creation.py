@@ -6,6 +6,8 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 
+from agent.access.lifecycle import joining_pool
+from agent.access.node_access import check_clone_source
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
@@ -107,9 +109,10 @@ def create_container(request: CreateRequest) -> Plan:
             customize=customize,
             edit=lambda made: with_dns(request.apply_metadata(made), dns),
         )
-        return apply_plan(
-            recheck_name(container.name, commands), dry_run=request.dry_run, undo=True
-        )
+        with joining_pool("container", container.name, request.pool, dry_run=request.dry_run):
+            return apply_plan(
+                recheck_name(container.name, commands), dry_run=request.dry_run, undo=True
+            )
 
 
 def parse_quota(text: str) -> float:
@@ -159,6 +162,7 @@ def clone_container(request: CloneRequest) -> Plan:
         reserving_number(request.number, "container", new, dry_run=request.dry_run),
     ):
         source = read_container(request.name)
+        check_clone_source(source.name, source.config)
         own = {n: networks.renew_nic(nic) for n, nic in nics.parse_nics(source.config).items()}
         first = own.pop(0, ContainerNetwork("", query.generate_mac()))
         dns = read_dns(source.config)
@@ -177,7 +181,8 @@ def clone_container(request: CloneRequest) -> Plan:
             seen, container, source.volumes, linked=request.linked, target=target
         )
         _warn_about_uncopied_parts(source, new)
-        return apply_plan(recheck_name(new, commands), dry_run=request.dry_run, undo=True)
+        with joining_pool("container", new, request.pool, dry_run=request.dry_run):
+            return apply_plan(recheck_name(new, commands), dry_run=request.dry_run, undo=True)
 
 
 def check_can_add(name: str) -> None:

@@ -6,6 +6,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field, SecretStr
 
+from agent.access.model import PoolName
 from agent.core.model import LenientModel, Model
 from agent.core.operation import ChangeRequest, Request, Secret
 from agent.guest_model.metadata import GuestMetadata
@@ -150,6 +151,7 @@ class CreateRequest(MetadataRequest, DnsRequest, NicSettings):
     start: bool = False
     any_node: bool = False
     number: GuestNumber | None = None
+    pool: PoolName | None = None
 
 
 class CloneRequest(ChangeRequest, NicSettings):
@@ -161,6 +163,7 @@ class CloneRequest(ChangeRequest, NicSettings):
     description: Description | None = None
     storage: str | None = None
     number: GuestNumber | None = None
+    pool: PoolName | None = None
 
 
 class SetRequest(ContainerRequest, MetadataRequest, DnsRequest):

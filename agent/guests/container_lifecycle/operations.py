@@ -6,6 +6,8 @@ from collections.abc import Iterable
 from dataclasses import replace
 from functools import cache, partial
 
+from agent.access.lifecycle import carrying_access, forget_deleted_guest
+from agent.access.scopes import CONTAINER, CreationScope, ListScope, Visibility
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
@@ -66,7 +68,11 @@ from agent.guests.vms.definition import plan_publish
 from agent.node.guest_lock import lock_guest, lock_guests
 
 
-@operation("container.list", role=Role.VIEWER, changes=False)
+def _keep_containers(rows: Iterable[ContainerSummary], visible: Visibility) -> object:
+    return tuple(row for row in rows if visible.has_guest(row.name, "container"))
+
+
+@operation("container.list", role=Role.VIEWER, changes=False, scope=ListScope(_keep_containers))
 def list_local_containers(_request: Request) -> tuple[ContainerSummary, ...]:
     """List this node's containers. LXC and each storage are queried once."""
     group_snapshots = cache(query.group_snapshots_by_container)
@@ -89,7 +95,9 @@ def list_local_containers(_request: Request) -> tuple[ContainerSummary, ...]:
     return tuple(summarize(*row) for row in list_containers_with_state())
 
 
-@operation("container.show", role=Role.VIEWER, changes=False, locate=locate_container)
+@operation(
+    "container.show", role=Role.VIEWER, changes=False, locate=locate_container, scope=CONTAINER
+)
 def show_container(request: ContainerQuery) -> ContainerDetails:
     """Return a container's settings, and name those that wait for a restart."""
     return describe_container(read_container(request.name))
@@ -101,6 +109,7 @@ def show_container(request: ContainerQuery) -> ContainerDetails:
     changes=True,
     task=True,
     locate=creation.choose_node_for,
+    scope=CreationScope("container"),
 )
 def create_from_template(request: CreateRequest) -> Plan:
     """Create a container from a template. If that fails, nothing is left behind."""
@@ -111,14 +120,21 @@ def create_from_template(request: CreateRequest) -> Plan:
 
 
 @operation(
-    "container.clone", role=Role.ADMINISTRATOR, changes=True, task=True, locate=locate_container
+    "container.clone",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    task=True,
+    locate=locate_container,
+    scope=CreationScope("container", "new", source="name"),
 )
 def create_clone(request: CloneRequest) -> Plan:
     """Clone a container on its node."""
     return creation.clone_container(request)
 
 
-@operation("container.set", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation(
+    "container.set", role=Role.ADMINISTRATOR, changes=True, locate=locate_container, scope=CONTAINER
+)
 def change_settings(request: SetRequest) -> Plan:
     """Change a container's limits, DNS settings and metadata. Limits apply at once."""
     values = {}
@@ -140,7 +156,13 @@ def change_settings(request: SetRequest) -> Plan:
         return _apply(request, commands)
 
 
-@operation("container.template", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation(
+    "container.template",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
 def convert_to_template(request: TemplateRequest) -> Plan:
     """Make a stopped container a source of clones that cannot start, or revert that."""
     with lock_container(request.name, "template", skip=request.dry_run) as container:
@@ -156,7 +178,13 @@ def convert_to_template(request: TemplateRequest) -> Plan:
         return _apply(request, plan_change(container, with_metadata(config, metadata)))
 
 
-@operation("container.rename", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation(
+    "container.rename",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
 def rename_container(request: RenameRequest) -> Plan:
     """Rename a stopped container, its disks and its host name. It keeps its HA settings."""
     name, new, dry_run = request.name, model.check_name(request.new), request.dry_run
@@ -172,6 +200,7 @@ def rename_container(request: RenameRequest) -> Plan:
         resource, commands = container.read_ha_resource(), renaming.plan_rename(container, new)
         with (
             carrying_rules(name, new, skip=dry_run),
+            carrying_access("container", name, new, skip=dry_run),
             carrying_number("container", name, new, skip=dry_run),
         ):
             if resource is None:
@@ -214,7 +243,9 @@ def _locate_stop(request: ContainerRequest) -> str:
     return choose_power_node(request.name, "container")
 
 
-@operation("container.start", role=Role.OPERATOR, changes=True, locate=locate_container)
+@operation(
+    "container.start", role=Role.OPERATOR, changes=True, locate=locate_container, scope=CONTAINER
+)
 def boot_container(request: ContainerRequest) -> Plan:
     """Start a container, and wait until its init is running."""
     with lock_guest(request.name, "container start", skip=request.dry_run):
@@ -222,7 +253,7 @@ def boot_container(request: ContainerRequest) -> Plan:
         return _apply(request, power.plan_start(read_container(request.name)))
 
 
-@operation("container.stop", role=Role.OPERATOR, changes=True, locate=_locate_stop)
+@operation("container.stop", role=Role.OPERATOR, changes=True, locate=_locate_stop, scope=CONTAINER)
 def shut_down_container(request: StopRequest) -> Plan:
     """Shut down a container, and wait until it has stopped."""
     # A forced stop is for emergencies, so it does not wait for a backup.
@@ -233,7 +264,9 @@ def shut_down_container(request: StopRequest) -> Plan:
         return _apply(request, commands)
 
 
-@operation("container.reboot", role=Role.OPERATOR, changes=True, locate=locate_container)
+@operation(
+    "container.reboot", role=Role.OPERATOR, changes=True, locate=locate_container, scope=CONTAINER
+)
 def reboot_container(request: RebootRequest) -> Plan:
     """Shut down a container and start it, which applies its pending changes."""
     with lock_container(request.name, "reboot", skip=request.dry_run) as container:
@@ -243,7 +276,9 @@ def reboot_container(request: RebootRequest) -> Plan:
         return _apply(request, power.plan_reboot(container, request.timeout))
 
 
-@operation("container.suspend", role=Role.OPERATOR, changes=True, locate=locate_container)
+@operation(
+    "container.suspend", role=Role.OPERATOR, changes=True, locate=locate_container, scope=CONTAINER
+)
 def suspend_container(request: ContainerRequest) -> Plan:
     """Freeze a container's processes. They keep their memory."""
     with lock_guest(request.name, "container suspend", skip=request.dry_run):
@@ -251,7 +286,9 @@ def suspend_container(request: ContainerRequest) -> Plan:
         return _apply(request, (lxc.plan_lxc_freeze(request.name),))
 
 
-@operation("container.resume", role=Role.OPERATOR, changes=True, locate=locate_container)
+@operation(
+    "container.resume", role=Role.OPERATOR, changes=True, locate=locate_container, scope=CONTAINER
+)
 def resume_container(request: ContainerRequest) -> Plan:
     """Let a suspended container continue."""
     with lock_guest(request.name, "container resume", skip=request.dry_run):
@@ -259,7 +296,13 @@ def resume_container(request: ContainerRequest) -> Plan:
         return _apply(request, (lxc.plan_lxc_unfreeze(request.name),))
 
 
-@operation("container.remove", role=Role.ADMINISTRATOR, changes=True, locate=locate_unless_replica)
+@operation(
+    "container.remove",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_unless_replica,
+    scope=CONTAINER,
+)
 def remove_container(request: ContainerRequest) -> Plan:
     """Delete a container with its disks and snapshots, or what a migration has left of it here."""
     name, dry_run = request.name, request.dry_run
@@ -275,12 +318,19 @@ def remove_container(request: ContainerRequest) -> Plan:
                 removed = _remove_from_ha(request)
                 container = read_container(name)
             deleted = _apply(request, plan.plan_delete(container.seen, container.volumes))
+            forget_deleted_guest("container", name, skip=dry_run)
             # A claim that lingers would keep the name in use on the other members.
             is_clustered = local_daemons.is_cluster_configured()
             return removed + deleted + _apply(request, [plan_publish()] if is_clustered else [])
 
 
-@operation("container.snapshot.list", role=Role.VIEWER, changes=False, locate=locate_container)
+@operation(
+    "container.snapshot.list",
+    role=Role.VIEWER,
+    changes=False,
+    locate=locate_container,
+    scope=CONTAINER,
+)
 def list_container_snapshots(request: ContainerQuery) -> tuple[SnapshotDetails, ...]:
     """List a container's snapshots, oldest first."""
     return snapshots.describe_snapshots(read_container(request.name))
@@ -292,6 +342,7 @@ def list_container_snapshots(request: ContainerQuery) -> tuple[SnapshotDetails, 
     changes=True,
     task=True,
     locate=locate_container,
+    scope=CONTAINER,
 )
 def create_snapshot(request: CreateSnapshotRequest) -> Plan:
     """Take a snapshot of a container's attached disks."""
@@ -307,7 +358,11 @@ def create_snapshot(request: CreateSnapshotRequest) -> Plan:
 
 
 @operation(
-    "container.snapshot.remove", role=Role.ADMINISTRATOR, changes=True, locate=locate_unless_replica
+    "container.snapshot.remove",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_unless_replica,
+    scope=CONTAINER,
 )
 def delete_snapshot(request: SnapshotRequest) -> Plan:
     """Delete a snapshot of a container's disks."""
@@ -323,6 +378,7 @@ def delete_snapshot(request: SnapshotRequest) -> Plan:
     changes=True,
     task=True,
     locate=locate_unless_replica,
+    scope=CONTAINER,
 )
 def roll_back_to_snapshot(request: RollbackRequest) -> Plan:
     """Roll a container's disks back to a snapshot. Its settings stay as they are."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from agent.access.scopes import GuestScope, ListScope, keep_guests
 from agent.cluster import ha, status
 from agent.cluster.names import local_node_name
 from agent.cluster.status import ClusterState
@@ -49,7 +50,7 @@ class SetGroupRequest(GroupRequest):
     restricted: bool = False
 
 
-@operation("ha.list", role=Role.ANYONE, changes=False)
+@operation("ha.list", role=Role.ANYONE, changes=False, scope=ListScope(keep_guests))
 def list_ha(_request: Request) -> HaOverview:
     """Return the HA-managed guests and the HA groups."""
     return query.read_ha_overview(local_node_name())
@@ -68,6 +69,7 @@ def enable_fencing(_request: Request) -> ClusterState:
     role=Role.ADMINISTRATOR,
     changes=True,
     locate=lambda request: locate_guest(request.guest),
+    scope=GuestScope(None, "guest"),
 )
 def add_ha_guest(request: AddGuestRequest) -> Plan:
     """Make a guest HA-managed, after sending its definition to all nodes."""
@@ -94,6 +96,7 @@ def add_ha_guest(request: AddGuestRequest) -> Plan:
     role=Role.ADMINISTRATOR,
     changes=True,
     locate=lambda request: query.locate_if_responding(request.guest),
+    scope=GuestScope(None, "guest"),
 )
 def remove_ha_guest(request: HaGuestRequest) -> Plan:
     """Remove a guest from HA. It keeps running.

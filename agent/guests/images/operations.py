@@ -8,6 +8,7 @@ from typing import Annotated
 
 from pydantic import AfterValidator, Field
 
+from agent.access.scopes import SHARED
 from agent.core.caller import Role
 from agent.core.command_plan import Command, destructive_command, plan_call
 from agent.core.errors import SlipwayError
@@ -61,13 +62,13 @@ class DeleteRequest(ChangeRequest):
     image: str
 
 
-@operation("image.list", role=Role.VIEWER, changes=False)
+@operation("image.list", role=Role.VIEWER, changes=False, scope=SHARED)
 def list_images(request: ListRequest) -> ImageList:
     """List the ISOs and cloud images in this node's storages."""
     return ImageList(images=store.list_images(request.storage))
 
 
-@operation("image.list-available", role=Role.VIEWER, changes=False)
+@operation("image.list-available", role=Role.VIEWER, changes=False, scope=SHARED)
 def list_available_images(_request: Request) -> AvailableList:
     """List the cloud images that this node's template sources offer."""
     offers = {source.name: offer for source, offer in transfer.read_offers().items()}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from agent.access.lifecycle import joining_pool
 from agent.core.operation import Plan, apply_plan
 from agent.guest_model.container import ContainerConfig
 from agent.guests.container_lifecycle.creation import check_can_add, recheck_name
@@ -46,7 +47,8 @@ def create_container(source: ContainerSource, storage: str | None, *, dry_run: b
             customize=(),
             edit=lambda text: _configure(text, foreign),
         )
-        return apply_plan(recheck_name(container.name, commands), dry_run=dry_run, undo=True)
+        with joining_pool("container", container.name, None, dry_run=dry_run):
+            return apply_plan(recheck_name(container.name, commands), dry_run=dry_run, undo=True)
 
 
 def _configure(text: ContainerConfig, foreign: ForeignContainer) -> ContainerConfig:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from agent.access.lifecycle import joining_pool
 from agent.core.command_plan import Command
 from agent.core.operation import Plan, apply_plan
 from agent.guest_model.disks import list_disks
@@ -83,4 +84,5 @@ def _create_vm(source: VmSource, storage: str | None, *, dry_run: bool) -> Plan:
             commands.append(firmware.plan_write_state(definition, source.read_state))
         *define, publish = plan_new_definition(definition)
         autostart = [Command((*VIRSH, "autostart", vm.uuid))] if vm.start_at_boot else []
-        return apply_plan((*commands, *define, *autostart, publish), dry_run=dry_run, undo=True)
+        with joining_pool("vm", vm.name, None, dry_run=dry_run):
+            return apply_plan((*commands, *define, *autostart, publish), dry_run=dry_run, undo=True)

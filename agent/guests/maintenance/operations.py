@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from typing import Literal
 
+from agent.access.scopes import ListScope, Visibility
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
@@ -76,7 +77,17 @@ def _check_member(node: str) -> str:
     return node
 
 
-@operation("maintenance.status", role=Role.ANYONE, changes=False)
+def _keep_moved(found: MaintenanceStatus, visible: Visibility) -> object:
+    away = {key: node for key, node in found.away.items() if visible.has_key(key)}
+    return found.model_copy(update={"away": away})
+
+
+def _keep_rows(found: DrainPlan, visible: Visibility) -> object:
+    rows = tuple(row for row in found.rows if visible.has_guest(row.name, row.kind))
+    return found.model_copy(update={"rows": rows})
+
+
+@operation("maintenance.status", role=Role.ANYONE, changes=False, scope=ListScope(_keep_moved))
 def read_maintenance_status(_request: Request) -> MaintenanceStatus:
     """Return the nodes in maintenance, and the guests that will return to them."""
     corosync_conf.require_corosync_conf()
@@ -96,6 +107,7 @@ def read_maintenance_status(_request: Request) -> MaintenanceStatus:
     role=Role.ANYONE,
     changes=False,
     locate=lambda request: request.node and _check_member(request.node),
+    scope=ListScope(_keep_rows),
 )
 def read_drain_table(_request: DrainPlanRequest) -> DrainPlan:
     """Return what a drain would do with each guest of the node."""

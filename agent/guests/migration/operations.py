@@ -6,6 +6,7 @@ import re
 
 from pydantic import field_validator
 
+from agent.access.scopes import GuestScope
 from agent.cluster.names import local_node_name
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, operation
@@ -36,7 +37,14 @@ def _locate(request: MigrateRequest) -> str:
     return locate_if_responding(request.guest) if is_managed else node
 
 
-@operation("migrate", role=Role.OPERATOR, changes=True, task=True, locate=_locate)
+@operation(
+    "migrate",
+    role=Role.OPERATOR,
+    changes=True,
+    task=True,
+    locate=_locate,
+    scope=GuestScope(None, "guest"),
+)
 def migrate_vm(request: MigrateRequest) -> Plan:
     """Migrate a VM to another node."""
     return migrate_guest(request.guest, request.node, local_node_name(), dry_run=request.dry_run)

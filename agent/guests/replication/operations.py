@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from agent.access.scopes import ListScope, Visibility
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, Request, operation
@@ -45,7 +46,14 @@ def _locate(request: JobRequest) -> str:
     return locate_guest(request.guest)
 
 
-@operation("replicate.list", role=Role.ANYONE, changes=False)
+def _keep_replicas(found: ReplicationStatus, visible: Visibility) -> object:
+    return ReplicationStatus(
+        jobs=tuple(each for each in found.jobs if visible.has_guest(each.guest)),
+        newer=tuple(each for each in found.newer if visible.has_guest(each.guest)),
+    )
+
+
+@operation("replicate.list", role=Role.ANYONE, changes=False, scope=ListScope(_keep_replicas))
 def list_replicas(_request: Request) -> ReplicationStatus:
     """Return the status of every replica in the cluster."""
     return jobs.read_replication_status()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from agent.access.scopes import SHARED
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
@@ -78,7 +79,7 @@ def list_templates(_request: Request) -> TemplateList:
     )
 
 
-@operation("template.list-available", role=Role.VIEWER, changes=False)
+@operation("template.list-available", role=Role.VIEWER, changes=False, scope=SHARED)
 def list_available_templates(_request: Request) -> AvailableList:
     """List what this node's sources offer."""
     fetcher = make_fetcher(config.load().templates)

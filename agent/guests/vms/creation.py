@@ -7,6 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, cast
 
+from agent.access.lifecycle import joining_pool
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.core.command_plan import Command
@@ -86,7 +87,9 @@ def create_vm(request: CreateRequest) -> Plan:
         vm = with_new_disk(vm, volume.source, bus, target, shared=volume.shared)
     commands += plan_new_definition(edit(vm))
     commands += [plan_autostart(request.name, True)] if request.start_at_boot else []
-    return apply_plan(commands, dry_run=request.dry_run, undo=True) + _start(request)
+    with joining_pool("vm", request.name, request.pool, dry_run=request.dry_run):
+        created = apply_plan(commands, dry_run=request.dry_run, undo=True)
+    return created + _start(request)
 
 
 def _check_node(request: CreateRequest, bridge: str) -> None:

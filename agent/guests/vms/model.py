@@ -6,6 +6,7 @@ from typing import Annotated, Literal
 
 from pydantic import AfterValidator, Field
 
+from agent.access.model import PoolName
 from agent.core.field_types import check_domain, parse_address
 from agent.core.model import Model
 from agent.core.operation import ChangeRequest, Request, Secret
@@ -149,6 +150,7 @@ class CreateRequest(SetRequest):
     kvm: bool = True
     start: bool | None = None
     number: GuestNumber | None = None
+    pool: PoolName | None = None
 
 
 class LeftoversRequest(Request):

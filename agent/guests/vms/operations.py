@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from agent.access.lifecycle import carrying_access, forget_deleted_guest
+from agent.access.scopes import VM, CreationScope, GuestScope
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.network.libvirt import member_uri
@@ -35,7 +37,14 @@ def _locate_power(request: VmRequest) -> str:
     return choose_power_node(request.name, "vm")
 
 
-@operation("vm.create", role=ADMINISTRATOR, changes=True, task=True, locate=creation.choose_vm_node)
+@operation(
+    "vm.create",
+    role=ADMINISTRATOR,
+    changes=True,
+    task=True,
+    locate=creation.choose_vm_node,
+    scope=CreationScope("vm"),
+)
 def create_new_vm(request: model.CreateRequest) -> Plan:
     """Create a VM, and start it if it has something to boot."""
     with (
@@ -45,41 +54,48 @@ def create_new_vm(request: model.CreateRequest) -> Plan:
         return creation.create_vm(request)
 
 
-@operation("vm.show", role=Role.VIEWER, changes=False, locate=locate_vm)
+@operation("vm.show", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
 def read_vm_details(request: VmQuery) -> VmDetails:
     """Return a VM's state, its settings, and the changes that wait for a restart."""
     return details.describe_vm(read_vm(request.name))
 
 
-@operation("vm.set", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+@operation("vm.set", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
 def change_vm_settings(request: model.SetRequest) -> Plan:
     """Change a VM's settings, also in the running VM where that is possible."""
     with lock_vm(request.name, "vm set", skip=request.dry_run) as vm:
         return settings.set_vm(vm, request)
 
 
-@operation("vm.nic.add", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+@operation("vm.nic.add", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
 def add_vm_nic(request: model.AddNicRequest) -> Plan:
     """Add a NIC to a VM."""
     with lock_vm(request.name, "vm nic add", skip=request.dry_run) as vm:
         return settings.add_nic(vm, request.settings, dry_run=request.dry_run)
 
 
-@operation("vm.nic.set", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+@operation("vm.nic.set", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
 def change_vm_nic(request: model.SetNicRequest) -> Plan:
     """Change a VM's NIC."""
     with lock_vm(request.name, "vm nic set", skip=request.dry_run) as vm:
         return settings.set_nic(vm, request.nic, request.settings, dry_run=request.dry_run)
 
 
-@operation("vm.nic.remove", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+@operation("vm.nic.remove", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
 def remove_vm_nic(request: model.NicRequest) -> Plan:
     """Remove a VM's NIC."""
     with lock_vm(request.name, "vm nic remove", skip=request.dry_run) as vm:
         return settings.remove_nic(vm, request.nic, dry_run=request.dry_run)
 
 
-@operation("vm.rename", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+@operation(
+    "vm.rename",
+    role=ADMINISTRATOR,
+    changes=True,
+    task=True,
+    locate=locate_vm,
+    scope=GuestScope("vm", renamed="new"),
+)
 def rename_stopped_vm(request: model.RenameRequest) -> Plan:
     """Rename a stopped VM."""
     with (
@@ -89,6 +105,7 @@ def rename_stopped_vm(request: model.RenameRequest) -> Plan:
         commands = renaming.plan_rename(vm, request.new)
         with (
             carrying_rules(request.name, request.new, skip=request.dry_run),
+            carrying_access("vm", request.name, request.new, skip=request.dry_run),
             carrying_number("vm", request.name, request.new, skip=request.dry_run),
         ):
             plan = apply_plan(commands, dry_run=request.dry_run, undo=True)
@@ -96,12 +113,13 @@ def rename_stopped_vm(request: model.RenameRequest) -> Plan:
     return plan
 
 
-@operation("vm.delete", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+@operation("vm.delete", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM)
 def delete_stopped_vm(request: VmRequest) -> Plan:
     """Delete a stopped VM with its volumes, HA resource, replication job and firmware state."""
     with lock_vm(request.name, "vm delete", skip=request.dry_run) as vm:
         commands = removal.plan_deletion(vm, delete_vm_leftovers)
         plan = apply_plan(commands, dry_run=request.dry_run, undo=True)
+        forget_deleted_guest("vm", request.name, skip=request.dry_run)
     warn_of_backup_schedules(request.name)
     return plan
 
@@ -112,14 +130,14 @@ def delete_vm_leftovers(request: model.LeftoversRequest) -> None:
     removal.delete_leftovers(Vm(request.xml.get_secret_value()), request.datasets)
 
 
-@operation("vm.start", role=Role.OPERATOR, changes=True, task=True, locate=_locate_power)
+@operation("vm.start", role=Role.OPERATOR, changes=True, task=True, locate=_locate_power, scope=VM)
 def boot_vm(request: VmRequest) -> Plan:
     """Start a VM, and wait until it runs."""
     with lock_guest(request.name, "vm start", skip=request.dry_run):
         return apply_plan(power.plan_start(request.name), dry_run=request.dry_run)
 
 
-@operation("vm.stop", role=Role.OPERATOR, changes=True, task=True, locate=_locate_power)
+@operation("vm.stop", role=Role.OPERATOR, changes=True, task=True, locate=_locate_power, scope=VM)
 def shut_down_vm(request: model.StopRequest) -> Plan:
     """Stop a VM, and wait until it is off. Like `guest.stop`, a forced stop takes no lock."""
     with lock_guest(request.name, "vm stop", skip=request.dry_run or request.force):
@@ -132,7 +150,7 @@ def shut_down_vm(request: model.StopRequest) -> Plan:
         return apply_plan(commands, dry_run=request.dry_run)
 
 
-@operation("vm.reboot", role=Role.OPERATOR, changes=True, task=True, locate=locate_vm)
+@operation("vm.reboot", role=Role.OPERATOR, changes=True, task=True, locate=locate_vm, scope=VM)
 def reboot_running_vm(request: model.RebootRequest) -> Plan:
     """Reboot a VM, and apply its pending changes. Like a forced stop, a reset takes no lock."""
     with lock_guest(request.name, "vm reboot", skip=request.dry_run or request.force):
@@ -141,13 +159,13 @@ def reboot_running_vm(request: model.RebootRequest) -> Plan:
         return apply_plan(commands, dry_run=request.dry_run)
 
 
-@operation("vm.suspend", role=Role.OPERATOR, changes=True, locate=locate_vm)
+@operation("vm.suspend", role=Role.OPERATOR, changes=True, locate=locate_vm, scope=VM)
 def pause_vm(request: VmRequest) -> Plan:
     """Pause a VM's vCPUs. It keeps its RAM."""
     return _run_virsh("suspend", request)
 
 
-@operation("vm.resume", role=Role.OPERATOR, changes=True, locate=locate_vm)
+@operation("vm.resume", role=Role.OPERATOR, changes=True, locate=locate_vm, scope=VM)
 def continue_vm(request: VmRequest) -> Plan:
     """Let a suspended VM continue."""
     return _run_virsh("resume", request)

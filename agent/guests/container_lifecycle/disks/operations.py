@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
+from agent.access.scopes import CONTAINER
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.guard import plan_pcs_cib_write
@@ -68,7 +69,13 @@ class AttachRequest(DiskRequest):
     path: MountPath
 
 
-@operation("container.disk.add", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation(
+    "container.disk.add",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
 def add_disk(request: AddDiskRequest) -> Plan:
     """Add an empty volume. A running container mounts it at its next start."""
     with lock_container(request.name, "disk add", skip=request.dry_run) as container:
@@ -86,7 +93,13 @@ def add_disk(request: AddDiskRequest) -> Plan:
         return _apply(request, commands)
 
 
-@operation("container.disk.resize", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation(
+    "container.disk.resize",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
 def resize_disk(request: ResizeRequest) -> Plan:
     """Enlarge a disk and its file system, also while the container runs."""
     with lock_container(request.name, "disk resize", skip=request.dry_run) as container:
@@ -110,7 +123,12 @@ def resize_disk(request: ResizeRequest) -> Plan:
 
 
 @operation(
-    "container.disk.move", role=Role.ADMINISTRATOR, changes=True, task=True, locate=locate_container
+    "container.disk.move",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    task=True,
+    locate=locate_container,
+    scope=CONTAINER,
 )
 def move_disk(request: MoveRequest) -> Plan:
     """Copy a stopped container's disk to another storage, and then delete the old disk."""
@@ -143,7 +161,13 @@ def move_disk(request: MoveRequest) -> Plan:
         return _apply(request, commands)
 
 
-@operation("container.disk.detach", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation(
+    "container.disk.detach",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
 def detach_disk(request: DiskRequest) -> Plan:
     """Detach a volume from a stopped container. It keeps its data, and stays the container's."""
     with lock_container(request.name, "disk detach", skip=request.dry_run) as container:
@@ -155,7 +179,13 @@ def detach_disk(request: DiskRequest) -> Plan:
         return _apply(request, plan_change(container, container.config, record))
 
 
-@operation("container.disk.attach", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation(
+    "container.disk.attach",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
 def attach_disk(request: AttachRequest) -> Plan:
     """Attach a detached disk. A running container mounts it at its next start."""
     with lock_container(request.name, "disk attach", skip=request.dry_run) as container:
@@ -169,7 +199,13 @@ def attach_disk(request: AttachRequest) -> Plan:
         return _apply(request, (*trial, *plan_change(container, container.config, record)))
 
 
-@operation("container.disk.delete", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation(
+    "container.disk.delete",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
 def delete_disk(request: DiskRequest) -> Plan:
     """Delete a detached disk and its snapshots."""
     with lock_container(request.name, "disk delete", skip=request.dry_run) as container:

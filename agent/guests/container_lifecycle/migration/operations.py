@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from agent.access.scopes import CONTAINER
 from agent.core.caller import Role
 from agent.core.operation import Plan, operation
 from agent.guests.container_lifecycle.definition import locate_container
@@ -9,7 +10,12 @@ from agent.guests.container_lifecycle.migration.departure import MigrateRequest,
 
 
 @operation(
-    "container.migrate", role=Role.OPERATOR, changes=True, task=True, locate=locate_container
+    "container.migrate",
+    role=Role.OPERATOR,
+    changes=True,
+    task=True,
+    locate=locate_container,
+    scope=CONTAINER,
 )
 def migrate_to_node(request: MigrateRequest) -> Plan:
     """Move a container to another member. A running container is restarted."""

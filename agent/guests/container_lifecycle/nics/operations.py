@@ -6,6 +6,7 @@ from typing import Annotated
 
 from pydantic import Field
 
+from agent.access.scopes import CONTAINER
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode
 from agent.core.operation import Plan, apply_plan, operation
@@ -37,7 +38,13 @@ class SetNicRequest(NicRequest, NicSettings):
     """A NIC's new settings."""
 
 
-@operation("container.nic.add", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation(
+    "container.nic.add",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
 def add_nic(request: AddNicRequest) -> Plan:
     """Add a NIC. A running container gets it at its next start."""
     with lock_container(request.name, "nic add", skip=request.dry_run) as container:
@@ -47,7 +54,13 @@ def add_nic(request: AddNicRequest) -> Plan:
         return _apply(request, container, config, is_visible_inside=True)
 
 
-@operation("container.nic.set", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation(
+    "container.nic.set",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
 def change_nic(request: SetNicRequest) -> Plan:
     """Change a NIC. Bridge, VLAN and rate apply at once, and addresses at the next start."""
     with lock_container(request.name, "nic set", skip=request.dry_run) as container:
@@ -66,7 +79,13 @@ def change_nic(request: SetNicRequest) -> Plan:
         return _apply(request, container, config, is_visible_inside=is_visible)
 
 
-@operation("container.nic.remove", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation(
+    "container.nic.remove",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
 def remove_nic(request: NicRequest) -> Plan:
     """Remove a NIC. A running container keeps it until it stops."""
     with lock_container(request.name, "nic remove", skip=request.dry_run) as container:

@@ -7,6 +7,7 @@ from typing import Annotated
 
 from pydantic import Field
 
+from agent.access.scopes import CONTAINER
 from agent.core.caller import Role, current_caller
 from agent.core.model import LenientModel
 from agent.core.operation import operation
@@ -40,13 +41,25 @@ class Session(LenientModel):
     offer: SessionOffer | None = None
 
 
-@operation("container.console", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation(
+    "container.console",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
 def open_console(request: ConsoleRequest) -> Session:
     """Offer the login prompt of a running container."""
     return _offer(request, ("lxc-console", "--name", request.name, "--tty", "0"))
 
 
-@operation("container.exec", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+@operation(
+    "container.exec",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
 def open_command(request: ExecRequest) -> Session:
     """Offer to run a command as root of a running container."""
     attach = ("lxc-attach", "--name", request.name, *ATTACH_OPTIONS)

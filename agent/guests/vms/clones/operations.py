@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from agent.access.lifecycle import joining_pool
+from agent.access.model import PoolName
+from agent.access.node_access import check_clone_source
+from agent.access.scopes import VM, CreationScope
 from agent.core.caller import Role
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
@@ -36,6 +40,7 @@ class CloneRequest(VmRequest):
     linked: bool = False
     storage: StorageName | None = None
     number: GuestNumber | None = None
+    pool: PoolName | None = None
 
 
 class TemplateRequest(VmRequest):
@@ -44,7 +49,14 @@ class TemplateRequest(VmRequest):
     template: bool = True
 
 
-@operation("vm.clone", role=Role.ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+@operation(
+    "vm.clone",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    task=True,
+    locate=locate_vm,
+    scope=CreationScope("vm", "new_name", source="name"),
+)
 def clone_vm(request: CloneRequest) -> Plan:
     """Create a stopped copy of a VM, with a new identity, on the original's node."""
     name, linked, dry_run = request.new_name, request.linked, request.dry_run
@@ -54,13 +66,15 @@ def clone_vm(request: CloneRequest) -> Plan:
         reserving_number(request.number, "vm", name, dry_run=dry_run),
     ):
         check_name_unused(name)
+        check_clone_source(vm.name, vm.stored)
         _check_original(vm, request)
         copies = plan.choose_volumes(vm, name, request.storage, read_storages())
         create = tuple(plan.plan_volumes(vm, copies, linked=linked))
         define = plan.plan_definition(vm, name, copies, linked=linked)
         steps = (*plan.plan_live_copy(vm, copies), *define)
         volumes = [each.new for each in copies.values()]
-        return apply_with_new_volumes((vm.name, name), volumes, create, steps, dry_run=dry_run)
+        with joining_pool("vm", name, request.pool, dry_run=dry_run):
+            return apply_with_new_volumes((vm.name, name), volumes, create, steps, dry_run=dry_run)
 
 
 def _check_original(vm: VmState, request: CloneRequest) -> None:
@@ -80,7 +94,7 @@ def _check_original(vm: VmState, request: CloneRequest) -> None:
         )
 
 
-@operation("vm.template", role=Role.ADMINISTRATOR, changes=True, locate=locate_vm)
+@operation("vm.template", role=Role.ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
 def set_template(request: TemplateRequest) -> Plan:
     """Make a stopped VM a template, which cannot start; or make it an ordinary VM again."""
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 
+from agent.access.node_access import require_cluster_administrator
+from agent.access.scopes import VM
 from agent.core.caller import Role
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
@@ -39,13 +41,13 @@ from agent.storages.volumes.query import (
 ADMINISTRATOR = Role.ADMINISTRATOR
 
 
-@operation("vm.disk.list", role=Role.VIEWER, changes=False, locate=locate_vm)
+@operation("vm.disk.list", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
 def list_vm_disks(request: VmQuery) -> tuple[model.DiskRow, ...]:
     """List a VM's disks, including detached ones."""
     return query.list_disk_rows(read_vm(request.name), read_storages())
 
 
-@operation("vm.disk.add", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+@operation("vm.disk.add", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM)
 def add_disk(request: model.AddRequest) -> Plan:
     """Give a VM a new, empty disk."""
     with lock_vm(request.name, "vm disk add", skip=request.dry_run) as vm:
@@ -64,7 +66,7 @@ def _choose_storage(vm: VmState, storages: NodeStorages) -> str:
     return next((each.storage for each in volumes if is_managed(each)), DEFAULT_STORAGE)
 
 
-@operation("vm.disk.attach", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+@operation("vm.disk.attach", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
 def attach_disk(request: model.AttachRequest) -> Plan:
     """Give a VM an existing volume or LUN as a disk."""
     with lock_vm(request.name, "vm disk attach", skip=request.dry_run) as vm:
@@ -81,6 +83,7 @@ def attach_disk(request: model.AttachRequest) -> Plan:
 def _find_free_volume(vm: VmState, request: model.AttachRequest, storages: NodeStorages) -> Volume:
     if source := query.find_detached(vm, request.volume, storages):
         return storages.find_volume(source)
+    require_cluster_administrator("attaching a volume that is not a detached disk of the VM")
     storage, _, name = request.volume.partition("/")
     form = request.format or (QCOW2 if name.endswith(f".{QCOW2}") else RAW)
     volume = storages.get_volume(storage, name, form)
@@ -90,7 +93,9 @@ def _find_free_volume(vm: VmState, request: model.AttachRequest, storages: NodeS
     return volume
 
 
-@operation("vm.disk.resize", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+@operation(
+    "vm.disk.resize", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM
+)
 def resize_disk(request: model.ResizeRequest) -> Plan:
     """Enlarge a disk. A running guest sees the new size at once."""
     with lock_vm(request.name, "vm disk resize", skip=request.dry_run) as vm:
@@ -116,14 +121,16 @@ def resize_disk(request: model.ResizeRequest) -> Plan:
         return apply_plan(grow, dry_run=request.dry_run)
 
 
-@operation("vm.disk.move", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+@operation("vm.disk.move", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM)
 def move_vm_disk(request: model.MoveRequest) -> Plan:
     """Move a disk to another storage, also while the VM runs."""
     with lock_vm(request.name, "vm disk move", skip=request.dry_run) as vm:
         return move_disk(vm, request)
 
 
-@operation("vm.disk.detach", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+@operation(
+    "vm.disk.detach", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM
+)
 def detach_disk(request: model.DiskRequest) -> Plan:
     """Remove a disk from a VM, which keeps its volume."""
     with lock_vm(request.name, "vm disk detach", skip=request.dry_run) as vm:
@@ -135,7 +142,9 @@ def detach_disk(request: model.DiskRequest) -> Plan:
         return apply_disk_change(vm, detach, lost=lost, dry_run=request.dry_run)
 
 
-@operation("vm.disk.delete", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+@operation(
+    "vm.disk.delete", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM
+)
 def delete_disk(request: model.VolumeRequest) -> Plan:
     """Delete a detached disk. A LUN, or a file outside the storages, is only forgotten."""
     with lock_vm(request.name, "vm disk delete", skip=request.dry_run) as vm:

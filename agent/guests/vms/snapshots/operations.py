@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from agent.access.scopes import VM
 from agent.core.caller import Role
 from agent.core.operation import Plan, apply_plan, operation
 from agent.guest_model.volume_record import read_volume_record
@@ -17,7 +18,7 @@ from agent.storages.volumes.query import read_storages
 ADMINISTRATOR = Role.ADMINISTRATOR
 
 
-@operation("vm.snapshot.list", role=Role.VIEWER, changes=False, locate=locate_vm)
+@operation("vm.snapshot.list", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
 def list_snapshots(request: VmQuery) -> tuple[model.SnapshotRow, ...]:
     """List a VM's snapshots, oldest first."""
     return tuple(
@@ -32,14 +33,18 @@ def list_snapshots(request: VmQuery) -> tuple[model.SnapshotRow, ...]:
     )
 
 
-@operation("vm.snapshot.create", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+@operation(
+    "vm.snapshot.create", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM
+)
 def take_snapshot(request: model.CreateRequest) -> Plan:
     """Take a snapshot of a VM."""
     with lock_vm(request.name, "vm snapshot", skip=request.dry_run) as vm:
         return create_snapshot(vm, request)
 
 
-@operation("vm.snapshot.remove", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+@operation(
+    "vm.snapshot.remove", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM
+)
 def remove_snapshot(request: model.SnapshotRequest) -> Plan:
     """Delete a snapshot of a VM. The VM's current state does not change."""
     with lock_vm(request.name, "vm snapshot", skip=request.dry_run) as vm:
@@ -48,7 +53,7 @@ def remove_snapshot(request: model.SnapshotRequest) -> Plan:
         return apply_plan(plan, dry_run=request.dry_run)
 
 
-@operation("vm.rollback", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+@operation("vm.rollback", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM)
 def roll_back_vm(request: model.RollbackRequest) -> Plan:
     """Roll a VM back to a snapshot."""
     with lock_vm(request.name, "vm rollback", skip=request.dry_run) as vm:

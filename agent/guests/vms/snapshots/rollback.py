@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from agent.access.node_access import check_rollback
 from agent.core.command_plan import Command, plan_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
@@ -49,6 +50,7 @@ def roll_back(vm: VmState, request: RollbackRequest) -> Plan:
     saved, state, memory, starts = vm.stored, dict[str, bytes](), None, request.start
     if not request.disks_only:
         (saved, state), memory = _read_state(snapshot, storages), snapshot.memory
+        check_rollback(vm.stored, saved)
         _check_local_disks(vm, saved, storages)
     if memory and saved.name != vm.name:
         warn(f"the snapshot's memory is not restored, because the VM was named {saved.name}")

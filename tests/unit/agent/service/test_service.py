@@ -12,6 +12,7 @@ import pytest
 import requests
 
 from agent.__main__ import main
+from agent.access import identity
 from agent.cluster.trust import authority
 from agent.cluster.trust.identity import ensure_node_key
 from agent.cluster.trust.state_dir import ClusterStateDir
@@ -22,7 +23,6 @@ from agent.core.operation import Plan, Request
 from agent.core.progress import Message
 from agent.dispatch import client, protocol, router
 from agent.dispatch.protocol import Call
-from agent.service import identity
 from agent.service.server import CONNECTIONS_PER_CLIENT
 from agent.tasks import files
 from agent.tasks.files import TaskFiles

@@ -1,0 +1,166 @@
+"""The one table that says which fields of requests need the role on the whole cluster.
+
+It applies to a caller who has an operation's role only on a pool or a guest. A field that is in
+neither part of the table may have only its default value. Classes are named without "agent.".
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from pydantic import BaseModel
+
+from agent.core.errors import ErrorCode, SlipwayError
+
+# No value of these fields reaches a file or a device of the node, or another guest's volume.
+OPEN_FIELDS = {
+    "core.operation.ChangeRequest": "dry_run",
+    "guest_model.hardware_change.HardwareChange": (
+        "memory_bytes balloon_bytes cores max_cores sockets cpu nested numa display boot"
+    ),
+    "guest_model.nics.NicChange": "mac bridge model vlan rate mtu connected",
+    "guests.container_lifecycle.disks.operations.AttachRequest": "path",
+    "guests.container_lifecycle.disks.operations.DiskRequest": "disk",
+    "guests.container_lifecycle.disks.operations.MoveRequest": "storage delete_snapshots",
+    "guests.container_lifecycle.disks.operations.ResizeRequest": "size",
+    "guests.container_lifecycle.migration.departure.MigrateRequest": (
+        "node storage delete_snapshots"
+    ),
+    "guests.container_lifecycle.model.CloneRequest": (
+        "name new linked storage number pool description"
+    ),
+    "guests.container_lifecycle.model.ContainerQuery": "name",
+    "guests.container_lifecycle.model.ContainerRequest": "name",
+    "guests.container_lifecycle.model.CreateRequest": (
+        "name template bridge memory cores disk storage start_at_boot nics volumes password "
+        "ssh_keys start any_node number pool no_default_nic swap"
+    ),
+    "guests.container_lifecycle.model.CreateSnapshotRequest": "description",
+    "guests.container_lifecycle.model.DnsRequest": "nameservers search_domains",
+    "guests.container_lifecycle.model.NewNic": "index",
+    "guests.container_lifecycle.model.NicSettings": (
+        "bridge vlan rate mac addresses gateways interface mtu"
+    ),
+    "guests.container_lifecycle.model.RebootRequest": "timeout",
+    "guests.container_lifecycle.model.RenameRequest": "new",
+    "guests.container_lifecycle.model.RollbackRequest": "force",
+    "guests.container_lifecycle.model.SetRequest": "memory cores start_at_boot swap",
+    "guests.container_lifecycle.model.SnapshotRequest": "snapshot",
+    "guests.container_lifecycle.model.StopRequest": "force no_kill",
+    "guests.container_lifecycle.model.TemplateRequest": "undo",
+    # The path is inside the container.
+    "guests.container_lifecycle.model.VolumeSettings": "path size storage",
+    "guests.container_lifecycle.nics.operations.NicRequest": "nic",
+    "guests.container_lifecycle.sessions.operations.ConsoleRequest": "key",
+    "guests.container_lifecycle.sessions.operations.ExecRequest": "command",
+    "guests.ha.operations.AddGuestRequest": "group failback stopped ignore_networks",
+    "guests.ha.operations.HaGuestRequest": "guest",
+    "guests.images.operations.ListRequest": "storage",
+    "guests.maintenance.operations.DrainPlanRequest": "node",
+    "guests.metadata.MetadataRequest": "tags description protected spellings",
+    "guests.migration.operations.MigrateRequest": "guest node",
+    "guests.operations.StartRequest": "name kind",
+    "guests.operations.StopRequest": "force",
+    "guests.vms.clones.operations.CloneRequest": "new_name linked storage number pool",
+    "guests.vms.clones.operations.TemplateRequest": "template",
+    "guests.vms.disks.model.AddRequest": "size_bytes storage bus",
+    "guests.vms.disks.model.AttachRequest": "bus format",
+    "guests.vms.disks.model.DiskRequest": "disk",
+    "guests.vms.disks.model.MoveRequest": "storage keep_source",
+    "guests.vms.disks.model.ResizeRequest": "size_bytes relative",
+    # The operations accept only one of the VM's own detached disks.
+    "guests.vms.disks.model.VolumeRequest": "volume",
+    "guests.vms.model.AddNicRequest": "settings",
+    # The user data is the file's content.
+    "guests.vms.model.CloudInitChange": (
+        "enabled user password ssh_keys nameservers search_domains user_data"
+    ),
+    "guests.vms.model.CreateRequest": (
+        "name checksum disks storage bus os firmware secure_boot tpm kvm start number pool"
+    ),
+    "guests.vms.model.NicRequest": "nic",
+    "guests.vms.model.NicSettings": "addresses gateways",
+    "guests.vms.model.RebootRequest": "force timeout",
+    "guests.vms.model.RenameRequest": "new",
+    "guests.vms.model.SetNicRequest": "settings",
+    "guests.vms.model.SetRequest": "hardware nic cloud_init start_at_boot",
+    "guests.vms.model.StopRequest": "force timeout force_after_timeout",
+    "guests.vms.model.VmQuery": "name",
+    "guests.vms.model.VmRequest": "name",
+    "guests.vms.snapshots.model.CreateRequest": "description memory state_storage",
+    "guests.vms.snapshots.model.RollbackRequest": "start disks_only",
+    "guests.vms.snapshots.model.SnapshotRequest": "snapshot",
+    "tasks.operations.TaskListRequest": "last",
+    "tasks.operations.TaskLogRequest": "follow skip",
+    "tasks.operations.TaskRequest": "id",
+}
+
+
+@dataclass(frozen=True)
+class Restriction:
+    """The values of a field that are refused, and their description in the error."""
+
+    what: str
+    is_refused: Callable[[Any], bool] = bool
+
+
+RESTRICTED_FIELDS = {
+    "guest_model.hardware_change.HardwareChange": {
+        "pci": Restriction("passing through a PCI device"),
+        "usb": Restriction("passing through a USB device"),
+        "pinning": Restriction("pinning a VM to CPUs of the node"),
+        "numa_nodes": Restriction("pinning a VM to NUMA nodes"),
+        "hugepages": Restriction("using the node's hugepages", lambda size: size != "none"),
+    },
+    # These delay the other guests when the node boots.
+    "guests.metadata.MetadataRequest": {
+        "start_order": Restriction("a start order"),
+        "start_delay": Restriction("a start delay"),
+    },
+    # The name of a stored image has no slash.
+    "guests.vms.model.CreateRequest": {
+        "image": Restriction("a path or a URL as the image", lambda x: "/" in x.get_secret_value())
+    },
+    "guests.vms.model.SetRequest": {
+        "isos": Restriction("a path as an ISO", lambda names: any("/" in x for x in names))
+    },
+}
+
+
+def check_fields(request: BaseModel) -> None:
+    """Raise SlipwayError if a field's value needs the role on the whole cluster."""
+    for name, field in type(request).model_fields.items():
+        value, owner = getattr(request, name), find_declaring_class(type(request), name)
+        if value == field.get_default(call_default_factory=True):
+            continue
+        if name not in OPEN_FIELDS.get(owner, "").split():
+            unlisted = Restriction(f"the option {name}", lambda _value: True)
+            restriction = RESTRICTED_FIELDS.get(owner, {}).get(name, unlisted)
+            if restriction.is_refused(value):
+                raise refusal_error(restriction.what)
+        _check_nested(value)
+
+
+def _check_nested(value: object) -> None:
+    if isinstance(value, BaseModel):
+        check_fields(value)
+    elif isinstance(value, dict | tuple | list | frozenset):
+        for each in value.values() if isinstance(value, dict) else value:
+            _check_nested(each)
+
+
+def find_declaring_class(model: type[BaseModel], field: str) -> str:
+    """Return the table's name for the class that declares a model's field."""
+    found = next(x for x in model.__mro__ if field in vars(x).get("__annotations__", ()))
+    return f"{found.__module__.removeprefix('agent.')}.{found.__name__}"
+
+
+def refusal_error(what: str) -> SlipwayError:
+    """Return the error for something that a role on a pool or a guest does not permit."""
+    return SlipwayError(
+        f"{what} needs the role administrator on the whole cluster",
+        hint="Ask an administrator of the cluster to do it; see docs/permissions.md.",
+        code=ErrorCode.FORBIDDEN,
+    )

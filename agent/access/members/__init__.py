@@ -1,0 +1,1 @@
+"""The operation with which a member tells the others that the permissions have changed."""
