@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Literal
 
+from agent.access.rights import read_rights
 from agent.api.errors import ApiError
 from agent.api.inventory import call_as_reader
 from agent.core.caller import Role, current_caller
@@ -40,7 +41,8 @@ class GuestRef:
 
 def list_guests() -> list[GuestRef]:
     """Return the guests that the caller may see, by VMID. Raises SlipwayError."""
-    return _list_all_guests() if current_caller().role >= Role.VIEWER else []
+    rights, caller = read_rights(), current_caller()
+    return [x for x in _list_all_guests() if rights.role_for_guest(caller, x.key) >= Role.VIEWER]
 
 
 def find_guest(vmid: int, kind: GuestKind | None = None, node: str | None = None) -> GuestRef:
@@ -49,7 +51,7 @@ def find_guest(vmid: int, kind: GuestKind | None = None, node: str | None = None
     Raises ApiError if there is none, or if the caller may not see it.
     """
     guest, caller = next((x for x in _list_all_guests() if x.vmid == vmid), None), current_caller()
-    if guest and caller.role < Role.VIEWER:
+    if guest and read_rights().role_for_guest(caller, guest.key) < Role.VIEWER:
         message = f"Permission check failed: {caller.name} has no role on the guest {vmid}"
         raise ApiError(HTTPStatus.FORBIDDEN, message)
     if guest and kind in (None, guest.kind) and node in (None, guest.node):
