@@ -65,6 +65,12 @@ def identify_user(
     )
 
 
+def list_groups_with_roles() -> set[str]:
+    """Return the names of the groups whose members have a role somewhere."""
+    granted = (grant.group for grant in read_rights().config.grants if grant.group)
+    return {*GROUP_ROLES, *(group for group, _ in _read_directory()), *granted}
+
+
 def _find_group_id(name: str) -> int | None:
     with suppress(KeyError):
         return grp.getgrnam(name).gr_gid

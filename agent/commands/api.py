@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 
+from agent.commands.api_tokens import add_token_commands
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -15,6 +16,7 @@ def add_parser(commands: Subcommands) -> None:
     actions = add_command_group(commands, "api", INTERNAL, description, "slipway api serve")
     parser = add_command(actions, "serve", INTERNAL, description, "slipway api serve")
     set_handler(parser, serve_api)
+    add_token_commands(actions)
 
 
 def serve_api(_options: argparse.Namespace) -> int:

@@ -157,6 +157,8 @@ UPGRADE_PROGRESS = _declare_family("upgrade-", TEXT, Watcher.GUESTS)
 
 # totp-DIGEST: which TOTP secret and recovery codes of an account are valid, but not their values.
 SECOND_FACTORS = _declare_family("totp-", TEXT, Watcher.TOTP)
+# api-token-DIGEST: an API token with the hash of its secret, until it is revoked.
+API_TOKENS = _declare_family("api-token-", TEXT)
 
 # The encrypted alert settings, the alerts that were sent and are still active, and the silences.
 ALERT_SETTINGS = _declare("alerts-settings", TEXT)

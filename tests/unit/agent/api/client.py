@@ -19,15 +19,11 @@ import httpx
 
 from agent.api import workers
 from agent.api.application import REASON_HEADER, Application
-from agent.api.errors import ApiError
+from agent.api.authentication import authenticate
 from agent.api.routing import PREFIX, load_routes
 from agent.core.caller import Caller, Role
 
 ADMINISTRATOR = Caller("alice", Role.ADMINISTRATOR)
-
-
-def authenticate(method, headers, address):
-    raise ApiError(401, "authentication failure")
 
 
 async def exchange_in_this_process(function, body, _must_finish):

@@ -1,0 +1,85 @@
+"""Whether an account may still use a ticket or a token. These checks start no process."""
+
+from __future__ import annotations
+
+import grp
+import os
+import pwd
+import re
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from agent.api.authentication.file_cache import cached_until_changed
+from agent.sign_in.plan import SSSD_CONF_PATH
+
+SHADOW = Path("/etc/shadow")
+SSSD_CONF = Path(SSSD_CONF_PATH)
+NO_LOGIN_SHELLS = ("nologin", "false")
+
+
+@dataclass(frozen=True)
+class _LocalAccount:
+    is_locked: bool
+    expiry_day: int | None
+
+
+def find_account(name: str) -> pwd.struct_passwd | None:
+    """Return an account of the node or the directory, with the spelling that PAM uses."""
+    with suppress(KeyError, ValueError):
+        return pwd.getpwnam(name)
+    return None
+
+
+def find_obstacle(name: str, *, with_password: bool) -> str:
+    """Return the reason why the account may not use the API on this node, or "".
+
+    Like an SSH key, a token needs neither a usable password nor a login shell.
+    """
+    account = find_account(name)
+    if account is None:
+        return "the account does not exist on this node"
+    if with_password and os.path.basename(account.pw_shell) in NO_LOGIN_SHELLS:
+        return "the account has no login shell"
+    local = _read_local_accounts(SHADOW).get(account.pw_name)
+    if local is None:
+        return "" if _is_admitted(account) else "the account is in no group that may log in"
+    if local.expiry_day is not None and time.time() // 86400 >= local.expiry_day:
+        return "the account has expired"
+    return "the account's password is locked" if with_password and local.is_locked else ""
+
+
+def read_expiry(name: str) -> int:
+    """Return the time at which a local account expires, or 0."""
+    local = _read_local_accounts(SHADOW).get(name)
+    return (local.expiry_day or 0) * 86400 if local else 0
+
+
+def _is_admitted(account: pwd.struct_passwd) -> bool:
+    """Apply sssd's rule, which PAM applies only at a login."""
+    admitted = _read_admitted_groups(SSSD_CONF)
+    own = os.getgrouplist(account.pw_name, account.pw_gid)
+    for group in admitted:
+        with suppress(KeyError):
+            if grp.getgrnam(group).gr_gid in own:
+                return True
+    return not admitted
+
+
+@cached_until_changed
+def _read_local_accounts(shadow: Path) -> Mapping[str, _LocalAccount]:
+    rows = (line.split(":") for line in shadow.read_text(errors="replace").splitlines())
+    return {
+        row[0]: _LocalAccount(row[1].startswith("!"), int(row[7]) if row[7].isdecimal() else None)
+        for row in rows
+        if len(row) > 7
+    }
+
+
+@cached_until_changed
+def _read_admitted_groups(conf: Path) -> tuple[str, ...]:
+    text = conf.read_text(errors="replace") if conf.exists() else ""
+    found = re.search(r"^simple_allow_groups *=(.*)$", text, re.MULTILINE)
+    return tuple(group.strip() for group in found[1].split(",")) if found else ()

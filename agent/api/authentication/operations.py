@@ -1,0 +1,131 @@
+"""The operations on API tokens. In a cluster, they act on all members."""
+
+from __future__ import annotations
+
+import time
+import uuid
+from contextlib import suppress
+
+from pydantic import Field
+
+from agent.api.authentication import accounts, records
+from agent.api.authentication.model import (
+    TOKENS,
+    RoleName,
+    StoredToken,
+    Token,
+    TokenName,
+    find_record,
+    hash_text,
+)
+from agent.cluster import view
+from agent.cluster.names import local_node_name
+from agent.core.caller import Role
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.model import LenientModel
+from agent.core.operation import Request, operation
+from agent.core.progress import warn
+from agent.dispatch import router
+
+# Each token enlarges the CIB, which Pacemaker copies at every change.
+MAX_TOKENS = 500
+YEAR_10000 = 253402300800
+
+
+class TokenRequest(Request):
+    """The account and the name of a token."""
+
+    user: str = Field(min_length=1, max_length=255)
+    name: TokenName
+
+
+class CreateTokenRequest(TokenRequest):
+    """A new token. `expires` is in seconds since 1970, or 0 for a token that never expires."""
+
+    role: RoleName
+    expires: int = Field(ge=0, lt=YEAR_10000)
+    comment: str = Field("", max_length=200)
+
+
+class NewToken(LenientModel):
+    """A token with its secret, which cannot be shown again."""
+
+    token: Token
+    secret: str
+
+
+# This must never become a task, because a task's result is stored and viewers can read it.
+@operation("api.token.create", role=Role.ADMINISTRATOR, changes=True)
+def create_api_token(request: CreateTokenRequest) -> NewToken:
+    """Create a token for an account, and return when the online members accept it."""
+    if reason := accounts.find_obstacle(request.user, with_password=False):
+        raise SlipwayError(f"{request.user} cannot have a token: {reason}", code=ErrorCode.INVALID)
+    if not request.comment.isprintable():
+        raise SlipwayError("the comment must be one line of printable text", code=ErrorCode.INVALID)
+    values = request.model_dump() | {"user": _find_spelling(request.user)}
+    token, secret = Token(**values, created=int(time.time())), str(uuid.uuid4())
+    if token.is_expired(time.time()):
+        raise SlipwayError("the token's expiry is in the past", code=ErrorCode.INVALID)
+    store = records.open_store()
+    if len(TOKENS.list_keys(store.texts())) >= MAX_TOKENS:
+        raise SlipwayError(
+            f"the limit of {MAX_TOKENS} API tokens is reached",
+            hint="Revoke unused and expired tokens; see: slipway api token list",
+            code=ErrorCode.CONFLICT,
+        )
+    stored = StoredToken(token=token, sha256=hash_text(secret))
+    if not find_record(token.user, token.name).create(store, stored):
+        raise SlipwayError(
+            f"the API token {token.name} of {token.user} already exists",
+            hint=f"Choose another name, or run: slipway api token revoke {token.name} "
+            f"--user {token.user}",
+            code=ErrorCode.CONFLICT,
+        )
+    _notify_members("may reject the token")
+    return NewToken(token=token, secret=secret)
+
+
+@operation("api.token.list", role=Role.ADMINISTRATOR, changes=False)
+def list_api_tokens(_request: Request) -> tuple[Token, ...]:
+    """List the tokens of all accounts, including expired ones."""
+    found = (each.token for each in TOKENS.read_all(records.open_store().texts()).values())
+    return tuple(sorted(found, key=lambda token: (token.user, token.name)))
+
+
+@operation("api.token.revoke", role=Role.ADMINISTRATOR, changes=True)
+def revoke_api_token(request: TokenRequest) -> None:
+    """Delete a token, and return when the online members reject it."""
+    store, record = records.open_store(), find_record(_find_spelling(request.user), request.name)
+    if not record.exists(store.texts()):
+        raise SlipwayError(
+            f"the API token {request.name} of {request.user} does not exist",
+            hint="See: slipway api token list",
+            code=ErrorCode.NOT_FOUND,
+        )
+    record.delete(store)
+    _notify_members("may still accept the token")
+
+
+@operation("api.token.reload", role=Role.ADMINISTRATOR, changes=False)
+def reload_api_tokens(_request: Request) -> None:
+    """Make this member use the cluster's current tokens at once."""
+    records.copy_live_records()
+
+
+def _find_spelling(user: str) -> str:
+    """Active Directory ignores the case of a name. A deleted account's name is kept as it is."""
+    account = accounts.find_account(user)
+    return account.pw_name if account else user
+
+
+def _notify_members(consequence: str) -> None:
+    """The change is committed, so a failure here must not hide it, or a new secret."""
+    if not records.is_member():
+        return
+    late = ["the other members"]
+    with suppress(SlipwayError, OSError):
+        members = view.read_members(local_node_name())
+        calls = router.call_in_parallel(reload_api_tokens, Request(), members.online)
+        late = [x for x in sorted(members.members) if x not in calls or calls[x].exception()]
+    if late:
+        warn(f"{', '.join(late)} did not confirm the change, and {consequence} until it arrives")

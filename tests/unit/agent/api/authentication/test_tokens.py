@@ -1,0 +1,199 @@
+"""API tokens: their commands, their routes, and the requests that they authenticate."""
+
+import json
+import os
+import re
+import time
+
+import pytest
+
+from agent.__main__ import main
+from agent.api.authentication import authenticate, operations, paths
+from agent.api.errors import ApiError
+from agent.core import event_log
+from agent.core.caller import Caller, Role
+from tests.unit.agent.api.authentication.conftest import HASH
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+
+
+@pytest.fixture
+def create(capsys):
+    def create_token(user="anna", *options, name="ci"):
+        assert main(["api", "token", "create", name, "--user", user, *options]) == 0
+        return capsys.readouterr().out.strip()
+
+    return create_token
+
+
+def identify(token, scheme="PVEAPIToken="):
+    """Return the caller, or the message of the refusal."""
+    try:
+        return authenticate("POST", {"authorization": scheme + token}, "192.0.2.9")
+    except ApiError as error:
+        assert error.status == 401
+        return error.message
+
+
+@pytest.mark.parametrize(
+    "user, role, expected",
+    [
+        ("root", "viewer", Role.VIEWER),
+        ("anna@pam", "operator", Role.OPERATOR),
+        ("ANNA", "administrator", Role.ADMINISTRATOR),
+        ("bert", "administrator", Role.OPERATOR),
+        ("carl", "administrator", Role.ANYONE),
+    ],
+)
+def test_a_token_has_the_lower_of_its_role_and_its_users(create, user, role, expected):
+    token = create(user, "--role", role)
+    assert re.fullmatch(r"[a-z]+@pam!ci=[0-9a-f-]{36}", token)
+    caller = identify(token)
+    assert (caller.name, caller.token, caller.role) == (token[:4], "ci", expected)
+    assert identify(token.replace("=", ":"), "PVEAPIToken ") == caller
+
+
+def test_a_token_follows_its_account(create, node):
+    token = create("anna", "--role", "administrator")
+    node.set_shadow("anna", f"!{HASH}")
+    node.shells["anna"] = "/usr/sbin/nologin"
+    assert identify(token).role is Role.ADMINISTRATOR
+    node.groups["sudo"][1].clear()
+    assert identify(token).role is Role.ANYONE
+    node.set_shadow("anna", expiry_day="1")
+    assert identify(token) == "the account has expired"
+    del node.users["anna"]
+    assert identify(token) == "the account does not exist on this node"
+    assert main(["api", "token", "revoke", "ci", "--user", "anna"]) == 0
+
+
+def test_a_directory_user_must_stay_in_a_group_that_may_log_in(create, node):
+    (node.etc / "sssd.conf").write_text("simple_allow_groups = gone, staff\n")
+    token = create("dora")
+    assert identify(token).name == "dora"
+    node.groups["staff"][1].clear()
+    assert identify(token) == "the account is in no group that may log in"
+
+
+def test_wrong_tokens_all_get_the_same_answer(create, caplog):
+    token, other = create(), create("bert")
+    secret = token.partition("=")[2]
+    for wrong in (
+        token[:-1],
+        token + "ü",
+        "anna@pam!ci=",
+        f"anna@pve!ci={secret}",
+        f"anna@pam!other={secret}",
+        f"{other.partition('=')[0]}={secret}",
+        secret,
+        "",
+    ):
+        assert identify(wrong) == "invalid API token"
+    assert "from 192.0.2.9 for anna@pam!ci" in caplog.text and secret[:8] not in caplog.text
+    assert identify(token).name == "anna"
+
+
+def test_a_token_expires(create, pass_time, capsys):
+    short, lasting = create("anna", "--ttl", "1h"), create("bert", "--ttl", "never")
+    pass_time(3601)
+    assert identify(short) == "the API token has expired"
+    assert identify(lasting).name == "bert"
+    assert main(["api", "token", "list"]) == 0
+    assert [line.split() for line in capsys.readouterr().out.splitlines()[1:]] == [
+        ["anna", "ci", "viewer", "expired"],
+        ["bert", "ci", "viewer", "never"],
+    ]
+
+
+def test_the_secret_is_shown_once_and_stored_nowhere(create, capsys):
+    made = json.loads(create("anna", "--json", "--comment", "for CI"))
+    secret = made.pop("secret")
+    assert identify(f"{made['id']}={secret}").name == "anna"
+    assert main(["api", "token", "list", "--json"]) == 0
+    assert json.loads(capsys.readouterr().out) == [made]
+    stored = [*paths.STATE.iterdir(), *event_log.FOLDER.iterdir()]
+    assert not any(secret in path.read_text() for path in stored)
+
+
+@pytest.mark.parametrize(
+    "words, message",
+    [
+        (["create", "ci", "--user", "anna"], "already exists"),
+        (["create", "x", "--user", "eve"], "does not exist on this node"),
+        (["create", "a!b", "--user", "anna"], "name: "),
+        (["create", "x", "--user", "anna", "--comment", "a\nb"], "one line"),
+        (["create", "x", "--user", "anna"], "limit of 2"),
+        (["revoke", "x", "--user", "anna"], "does not exist"),
+    ],
+)
+def test_refusals(create, capsys, monkeypatch, words, message):
+    token = create()
+    if "limit" in message:
+        monkeypatch.setattr(operations, "MAX_TOKENS", 2)
+        create("bert")
+    assert main(["api", "token", *words]) == 1
+    assert message in capsys.readouterr().err
+    assert identify(token).name == "anna"
+
+
+def test_members_follow_a_change_before_pacemaker_has_saved_it(cluster, create, capsys):
+    for name in cluster.names:
+        os.utime(cluster.folder / name / "cib.xml", (1, 1))
+    token = create()
+    for name in cluster.names:
+        cluster.use(name)
+        assert identify(token).name == "anna"
+    cluster.online.remove("node3")
+    cluster.use("node2")
+    assert main(["api", "token", "revoke", "ci", "--user", "anna"]) == 0
+    assert "node3 did not confirm the change" in capsys.readouterr().err
+    cluster.use("node1")
+    assert identify(token) == "invalid API token"
+    cluster.use("node3")
+    assert identify(token).name == "anna"
+    cluster.online.add("node3")
+    cluster.save()
+    assert identify(token) == "invalid API token"
+
+
+def test_tokens_are_managed_through_the_api_and_audited(api, create):
+    path, expiry = "/access/users/bert@pam/token", int(time.time()) + 60
+    manager = api.as_caller(identify(create("anna", "--role", "administrator")))
+    made = manager.post(f"{path}/all", privsep=0, expire=expiry, comment="x").data
+    assert made["info"] == {"privsep": 0, "role": "administrator", "expire": expiry, "comment": "x"}
+    token = f"{made['full-tokenid']}={made['value']}"
+    assert identify(token).role is Role.OPERATOR
+    event = event_log.read_events(time.time(), event_log.FOLDER)[-1]
+    assert event.who == "anna" and event.what.endswith("(API token ci)")
+    assert manager.get(f"{path}/all").data == made["info"]
+    assert manager.get(path).data == [{"tokenid": "all", **made["info"]}]
+    assert manager.post(f"{path}/look").data["info"]["role"] == "viewer"
+    assert "privsep" in manager.post(f"{path}/x", privsep=0, role="viewer").errors
+    assert "in the past" in manager.post(f"{path}/x", expire=1).message
+    assert api.as_caller(identify(token)).post(f"{path}/x").status == 403
+    assert manager.delete(f"{path}/all").data is None
+    assert identify(token) == "invalid API token"
+    assert manager.get(f"{path}/all").message.endswith("does not exist")
+
+
+def test_users_and_groups_are_listed_for_those_who_may_see_them(api, create):
+    create("bert")
+    users = {each["userid"]: each for each in api.get("/access/users", full=1).data}
+    assert list(users) == ["anna@pam", "bert@pam", "root@pam"]
+    assert users["bert@pam"] == {
+        **{"userid": "bert@pam", "enable": 1, "expire": 0, "realm-type": "pam"},
+        "groups": "slipway-operators",
+        "tokens": api.get("/access/users/bert@pam/token").data,
+    }
+    assert api.get("/access/users", enabled=0).data == []
+    assert list(api.get("/access/users/bert@pam").data["tokens"]) == ["ci"]
+    assert api.get("/access/users/eve@pam").message.startswith("no such user")
+    viewer = api.as_caller(Caller("anna", Role.VIEWER))
+    assert viewer.get("/access/users/bert@pam").data["tokens"] == {}
+    assert {"groupid": "sudo", "users": "anna@pam"} in viewer.get("/access/groups").data
+    assert viewer.get("/access/groups/sudo").data == {"members": ["anna@pam"]}
+    limited = api.as_caller(Caller("carl", Role.ANYONE, scoped_role=Role.ADMINISTRATOR))
+    assert [each["userid"] for each in limited.get("/access/users", full=1).data] == ["carl@pam"]
+    assert limited.get("/access/groups").data == []
+    for path in ("users/anna@pam", "users/carl@pam/token", "groups/sudo"):
+        assert limited.get(f"/access/{path}").status == 403
