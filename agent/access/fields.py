@@ -92,6 +92,7 @@ OPEN_FIELDS = {
     "guests.vms.snapshots.model.CreateRequest": "description memory state_storage",
     "guests.vms.snapshots.model.RollbackRequest": "start disks_only",
     "guests.vms.snapshots.model.SnapshotRequest": "snapshot",
+    "overview.operations.EventsRequest": "last",
     "tasks.operations.TaskListRequest": "last",
     "tasks.operations.TaskLogRequest": "follow skip",
     "tasks.operations.TaskRequest": "id",

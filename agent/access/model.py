@@ -56,13 +56,17 @@ class Pool(Model):
 
 
 class Grant(Model):
-    """The role of a user or a group on a pool, on a guest, or else on the whole cluster."""
+    """The role of a user or a group on a pool, on a guest, or else on the whole cluster.
+
+    `spelling` is the name by which a client of the REST API has chosen the role.
+    """
 
     user: AccountName | None = None
     group: AccountName | None = None
     role: RoleName
     pool: PoolName | None = None
     guest: GuestReference | None = None
+    spelling: Comment = ""
 
     @model_validator(mode="after")
     def _check_choices(self) -> Self:

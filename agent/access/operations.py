@@ -74,6 +74,7 @@ class GrantRequest(RevokeRequest):
     """The role that users and groups get on a pool, on a guest, or else on the whole cluster."""
 
     role: RoleName
+    spelling: Comment = ""
 
 
 class RightsRequest(Request):
@@ -91,10 +92,14 @@ class PoolRow(LenientModel):
 
 
 class EffectiveRights(LenientModel):
-    """A user's role on the cluster, and the higher roles on pools and on guests (KIND/NAME)."""
+    """A user's role on the cluster, and the higher roles on pools and on guests (KIND/NAME).
+
+    A limited user has roles only on pools or guests, and sees only those guests.
+    """
 
     user: str
     role: RoleName | None
+    is_limited: bool
     pools: dict[str, RoleName]
     guests: dict[str, RoleName]
 
@@ -218,11 +223,12 @@ def grant_role(request: GrantRequest) -> Change:
     if request.guest:
         key = references.find_guest_key(request.guest, references.list_existing_keys())
         guest = references.make_reference(key)
+    values = request.model_dump(include={"role", "pool", "spelling"})
     grantees = [*((x, None) for x in request.users), *((None, x) for x in request.groups)]
 
     def edit(config: AccessConfig) -> AccessConfig:
         for user, group in grantees:
-            grant = Grant(user=user, group=group, role=request.role, pool=request.pool, guest=guest)
+            grant = Grant(user=user, group=group, guest=guest, **values)
             config = plan.with_grant(config, grant)
         return config
 
@@ -290,6 +296,7 @@ def read_effective_rights(request: RightsRequest) -> EffectiveRights:
     return EffectiveRights(
         user=caller.name,
         role=min(caller.role, Role.ADMINISTRATOR).name.lower() if caller.role else None,
+        is_limited=caller.is_limited,
         pools={name: x.name.lower() for name, x in sorted(pools.items()) if x > caller.role},
         guests={name: x.name.lower() for name, x in sorted(guests.items()) if x > caller.role},
     )

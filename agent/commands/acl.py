@@ -79,7 +79,9 @@ def show_grants(options: argparse.Namespace) -> int:
     """Print the grants."""
     grants = call_operation(options, operations.list_grants, Request())
     if options.json:
-        print(json.dumps({"grants": [each.model_dump() for each in grants]}, indent=2))
+        print(
+            json.dumps({"grants": [x.model_dump(exclude={"spelling"}) for x in grants]}, indent=2)
+        )
         return 0
     rows = [
         (x.grantee.replace(":", " "), x.role, f"pool {x.pool}" if x.pool else x.guest or "cluster")
@@ -126,5 +128,5 @@ def _read_grant_options(options: argparse.Namespace) -> dict[str, Any]:
         "groups": () if options.group is None else (options.group,),
         "pool": options.pool,
         "guest": options.guest,
-        "dry_run": options.dry_run,
+        "dry_run": options.explain,
     }

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
 
+from agent.commands.calls import call_operation
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -36,7 +37,7 @@ def add_parser(commands: Subcommands) -> None:
 def show_events(options: argparse.Namespace) -> int:
     """Print the events, oldest first."""
     request = EventsRequest(last=options.last)
-    rows = list_local_events(request) if options.here else list_events(request)
+    rows = call_operation(options, list_local_events if options.here else list_events, request)
     print(json.dumps(rows) if options.json else "\n".join(map(format_event, rows)) or "no events")
     return 0
 

@@ -6,6 +6,7 @@ import argparse
 
 from agent.commands import problems
 from agent.commands.api import serve_api
+from agent.commands.calls import call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -49,7 +50,7 @@ def show_overview(options: argparse.Namespace) -> int:
     if options.follow:
         for overview in follow_overview(options.follow):
             print(overview.model_dump_json(), flush=True)
-    overview = read_overview(Request())
+    overview = call_operation(options, read_overview, Request())
     print(overview.model_dump_json(indent=2) if options.json else format_overview(overview))
     return problems.choose_exit_status(overview.problems)
 

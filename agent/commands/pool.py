@@ -87,7 +87,7 @@ def show_pools(options: argparse.Namespace) -> int:
 def create_pool(options: argparse.Namespace) -> int:
     """Create a pool."""
     request = operations.CreatePoolRequest(
-        name=options.name, comment=options.comment, dry_run=options.dry_run
+        name=options.name, comment=options.comment, dry_run=options.explain
     )
     return call_change(options, operations.create_pool, request)
 
@@ -108,11 +108,11 @@ def remove_guests(options: argparse.Namespace) -> int:
 
 
 def _change(options: argparse.Namespace, **values: object) -> int:
-    request = operations.SetPoolRequest(name=options.name, dry_run=options.dry_run, **values)
+    request = operations.SetPoolRequest(name=options.name, dry_run=options.explain, **values)
     return call_change(options, operations.change_pool, request)
 
 
 def delete_pool(options: argparse.Namespace) -> int:
     """Delete a pool."""
-    request = operations.PoolRequest(name=options.name, dry_run=options.dry_run)
+    request = operations.PoolRequest(name=options.name, dry_run=options.explain)
     return call_change(options, operations.delete_pool, request)

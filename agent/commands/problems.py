@@ -11,6 +11,7 @@ from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
+from agent.dispatch import router
 from agent.overview.model import Problem, format_level
 from agent.overview.operations import list_problems
 
@@ -39,7 +40,7 @@ def show_problems(options: argparse.Namespace) -> int:
 
 def read_cluster_problems() -> tuple[Problem, ...]:
     """Query every node and return the cluster's problems."""
-    return list_problems(Request())
+    return router.call(list_problems, Request())
 
 
 def format_problems(found: Sequence[Problem]) -> str:

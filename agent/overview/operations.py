@@ -1,6 +1,7 @@
 """The operations that show the whole cluster: its nodes, its problems and its events.
 
-They only poll the nodes' reports or read public files, so any account can call them directly.
+They only poll the nodes' reports or read public files, so they also work without the node's
+service. The router limits them for a caller who has roles only on pools or guests.
 """
 
 from __future__ import annotations
@@ -9,13 +10,18 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from agent.access.operations import RightsRequest, read_effective_rights
+from agent.access.scopes import ListScope
 from agent.cluster.names import local_node_name
 from agent.core import event_log
-from agent.core.caller import Role
+from agent.core.caller import Role, current_caller
 from agent.core.operation import Request, operation
+from agent.core.scope import Scope
+from agent.dispatch import router
 from agent.overview.client import OverviewPoller
 from agent.overview.events import fetch_events, merge_events
 from agent.overview.model import Overview, Problem
+from agent.overview.visibility import keep_own_guests
 
 
 class EventsRequest(Request):
@@ -24,30 +30,38 @@ class EventsRequest(Request):
     last: int = 0
 
 
-@operation("overview", role=Role.ANYONE, changes=False)
+@operation("overview", role=Role.ANYONE, changes=False, scope=ListScope(keep_own_guests))
 def read_overview(_request: Request) -> Overview:
     """Poll every node once."""
     return OverviewPoller(local_node_name()).once()
 
 
 def follow_overview(seconds: float) -> Iterator[Overview]:
-    """Poll every node at this interval, and yield the overview whenever a report arrives."""
-    return OverviewPoller(local_node_name()).follow(seconds)
+    """Poll every node at this interval, and yield the overview whenever a report arrives.
+
+    Only the node's service can tell which guests are those of a limited user.
+    """
+    if not router.call(read_effective_rights, RightsRequest()).is_limited:
+        yield from OverviewPoller(local_node_name()).follow(seconds)
+    while True:
+        yield router.call(read_overview, Request())
+        time.sleep(seconds)
 
 
-@operation("problems", role=Role.ANYONE, changes=False)
+@operation("problems", role=Role.ANYONE, changes=False, scope=Scope())
 def list_problems(request: Request) -> tuple[Problem, ...]:
     """List the cluster's problems, the most severe first."""
-    return read_overview(request).problems
+    is_limited = current_caller().is_limited
+    return (router.call(read_overview, request) if is_limited else read_overview(request)).problems
 
 
-@operation("events", role=Role.ANYONE, changes=False)
+@operation("events", role=Role.ANYONE, changes=False, scope=Scope())
 def list_events(request: EventsRequest) -> list[dict[str, Any]]:
     """List the events of all nodes, oldest first, each with its node's name."""
     return _select_newest(merge_events(fetch_events()), request.last)
 
 
-@operation("events.here", role=Role.ANYONE, changes=False)
+@operation("events.here", role=Role.ANYONE, changes=False, scope=Scope())
 def list_local_events(request: EventsRequest) -> list[dict[str, Any]]:
     """List this node's events, oldest first."""
     rows = [event.model_dump() for event in event_log.read_events(time.time())]
@@ -55,4 +69,7 @@ def list_local_events(request: EventsRequest) -> list[dict[str, Any]]:
 
 
 def _select_newest(rows: list[dict[str, Any]], count: int) -> list[dict[str, Any]]:
+    """A limited caller sees only the caller's own commands."""
+    caller = current_caller()
+    rows = [row for row in rows if not caller.is_limited or row["who"] == caller.name]
     return rows[-count:] if count > 0 else rows

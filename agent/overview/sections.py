@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import cache, partial
+from typing import Any
 
-from agent.core.operation import load_operations
+from agent.core.operation import Operation, load_operations
 from agent.node.stack import find_missing_role
 from agent.overview.model import ReportSection, ReportSubject
 
@@ -24,6 +25,10 @@ class Section:
     command: str
     read: Callable[[], ReportSection]
     operation: str = ""
+
+    def load_operation(self) -> Operation[Any, Any]:
+        """Return the operation that supplies it."""
+        return _load_registry()[self.operation]
 
 
 def _query(name: str, command: str) -> Section:

@@ -3,7 +3,7 @@
 import { alert, button, card, failure, label, link, quiet, table } from "./parts.js";
 import { h } from "./dom.js";
 import { bytes } from "./words.js";
-import { LOOK } from "./role.js";
+import { mayOperateGuest } from "./role.js";
 
 const COLORS = { running: "green", paused: "orange", failed: "red", unknown: "orange" };
 
@@ -84,7 +84,7 @@ function size(seen) {
 }
 
 function buttons(overview, guest, actions, role) {
-    if (role === LOOK)
+    if (!mayOperateGuest(role, guest))
         return [];
     // A guest that is not HA-managed can be controlled only from its own node.
     if (!guest.ha && guest.node !== overview.node) {

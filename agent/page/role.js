@@ -3,12 +3,16 @@
 /* global cockpit */
 
 const SLIPWAY = "/usr/bin/slipway";
+const RIGHTS_MILLISECONDS = 30000;
 
 export const LOOK = "look";
 export const OPERATE = "operate";
 export const ADMINISTER = "administer";
 
-/* Call onRole with the role, now and whenever administrative access is turned on or off. */
+/* The output of `slipway acl show`. */
+let rights = { role: null, guests: {} };
+
+/* Call onRole with the role, now and whenever administrative access or the user's grants change. */
 export function follow(onRole) {
     const permission = cockpit.permission({ admin: true });
     let operates = false;
@@ -23,6 +27,24 @@ export function follow(onRole) {
         operates = answer;
         notify();
     });
+    const readRights = async () => {
+        if (!permission.allowed && !operates && !cockpit.hidden) {
+            try {
+                rights = JSON.parse(await cockpit.spawn([SLIPWAY, "acl", "show", "--json"], { err: "ignore" }));
+                notify();
+            } catch {
+                // The node's service checks each action anyway.
+            }
+        }
+        window.setTimeout(readRights, RIGHTS_MILLISECONDS);
+    };
+    readRights();
+}
+
+/* Whether the user may start, stop and migrate a guest, by the role or by a grant. */
+export function mayOperateGuest(role, guest) {
+    const granted = rights.guests[`${guest.kind === "machine" ? "vm" : guest.kind}/${guest.name}`] ?? rights.role;
+    return role !== LOOK || granted === "operator" || granted === "administrator";
 }
 
 /* Query sudo, because Cockpit does not report groups that come from a directory service. */
@@ -40,5 +62,6 @@ export function run(role, words) {
     const command = [SLIPWAY, ...words];
     if (role === ADMINISTER)
         return cockpit.spawn(command, { superuser: "require", err: "message" });
-    return cockpit.spawn(["sudo", "-n", ...command], { err: "message" });
+    // The node's service applies the user's grants.
+    return cockpit.spawn(role === OPERATE ? ["sudo", "-n", ...command] : command, { err: "message" });
 }

@@ -13,6 +13,8 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from agent.__main__ import main
+from agent.access.rights import read_rights
+from agent.core.caller import Caller, Role
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.guest_model import firmware
@@ -28,6 +30,8 @@ from agent.node import config, hypervisor
 from agent.node.storage import Directory
 from tests.places import TOP
 from tests.unit.agent import own_node
+from tests.unit.agent.access.conftest import create_pool, grant
+from tests.unit.agent.access.test_scopes import call as call_as
 
 POOL = Path("/var/lib/libvirt/images")
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIG7VjzJ0mBq0kq1Zt3Xb5m3a9uWl0Yb8o7x3v0c1d2e3 ann@pc"
@@ -409,3 +413,26 @@ def test_numbers_are_chosen_kept_and_freed(vm, capsys):
     vm("clone", "spare", "web", "--number", 205)
     assert main(["guest", "numbers"]) == 0
     assert capsys.readouterr().out.split() == "205 vm web node1 206 vm spare node1".split()
+
+
+def test_a_pools_administrator_manages_a_vm_but_reaches_nothing_else(vm):
+    ann = Caller("ann", Role.ANYONE, scoped_role=Role.ADMINISTRATOR, grantees=("user:ann",))
+    create_pool("shop")
+    grant("administrator", users=["ann"], pool="shop")
+    call_as(ann, "vm.create", name="web", pool="shop", kvm=False, disks=[8 << 20])
+    run(["qemu-img", "create", "-f", "qcow2", POOL / "other.qcow2", "1M"])
+    with pytest.raises(SlipwayError, match="not a detached disk of the VM"):
+        call_as(ann, "vm.disk.attach", name="web", volume="local/other.qcow2")
+    call_as(ann, "vm.disk.detach", name="web", disk="vda")
+    (row,) = call_as(ann, "vm.disk.list", name="web")
+    call_as(ann, "vm.disk.attach", name="web", volume=row.volume)
+    vm("set", "web", "--pin", "0")
+    call_as(ann, "vm.snapshot.create", name="web", snapshot="pinned")
+    vm("set", "web", "--pin", "none")
+    with pytest.raises(SlipwayError, match="a rollback that restores the CPU or NUMA pinning"):
+        call_as(ann, "vm.rollback", name="web", snapshot="pinned")
+    call_as(ann, "vm.rename", name="web", new="shop")
+    call_as(ann, "vm.clone", name="shop", new_name="copy", pool="shop")
+    call_as(ann, "vm.delete", name="shop")
+    (member,) = read_rights().config.pools["shop"].guests
+    assert member.startswith("vm/copy/")

@@ -1,0 +1,58 @@
+"""The dashboard's data and the events of a user who has roles only on a pool."""
+
+import pytest
+
+from agent.core import event_log
+from agent.core.caller import acting_as
+from agent.overview import operations
+from agent.overview.client import OverviewPoller
+from agent.overview.model import NodeReport, Overview, Problem, ReportSection
+from tests.unit.agent.access.test_scopes import call
+
+pytestmark = pytest.mark.usefixtures("node")
+
+
+def make_report(**values):
+    return NodeReport(parts={name: ReportSection(value=x) for name, x in values.items()}, heard=0)
+
+
+def make_guests(name_field="name", **more):
+    return {"guests": [{"kind": "machine", name_field: x, **more} for x in ("web", "payroll")]}
+
+
+@pytest.fixture
+def overview(monkeypatch):
+    local = make_guests(state="running", cores=1, memory_bytes=0, start_at_boot=False)
+    backups = make_guests("guest", schedules=["daily"], age=10**6, late=True)
+    seen = Overview(
+        node="node1",
+        cluster=make_report(guests=make_guests(node="node1"), ha={"old": "payroll"}),
+        nodes={"node1": make_report(guests=local, backups=backups, later="payroll")},
+        problems=(Problem(level="warning", what="the backup of payroll is late"),),
+    )
+    monkeypatch.setattr(OverviewPoller, "once", lambda self: seen)
+    monkeypatch.setattr(OverviewPoller, "follow", lambda self, seconds: iter([seen]))
+    return seen
+
+
+def test_the_dashboard_has_only_the_users_guests_and_their_problems(accounts, overview):
+    with acting_as(accounts("olga")):
+        followed = next(operations.follow_overview(5))
+    assert followed == call(accounts("olga"), "overview")
+    assert "payroll" not in followed.model_dump_json()
+    assert followed.nodes["node1"].parts["guests"].value["guests"][0]["name"] == "web"
+    problems = call(accounts("olga"), "problems")
+    assert problems == followed.problems and any("web" in each.what for each in problems)
+
+
+def test_an_account_without_grants_sees_everything_as_before(accounts, overview):
+    with acting_as(accounts("guest")):
+        assert next(operations.follow_overview(5)) == overview
+    assert call(accounts("guest"), "problems") == overview.problems
+
+
+def test_a_limited_user_sees_only_own_events(accounts, monkeypatch):
+    events = [event_log.Event(time=1, kind="done", what="x", who=x) for x in ("olga", "ann", "")]
+    monkeypatch.setattr(event_log, "read_events", lambda now: events)
+    assert [x["who"] for x in call(accounts("olga"), "events.here", last=1)] == ["olga"]
+    assert len(call(accounts("guest"), "events.here")) == 3
