@@ -6,6 +6,7 @@ import asyncio
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
+from functools import partial
 from http import HTTPStatus
 from typing import Any, BinaryIO
 
@@ -16,7 +17,8 @@ from starlette.types import Receive, Scope, Send
 
 from agent.api import decoding, workers
 from agent.api.errors import MAX_MESSAGE_CHARACTERS, ApiError, translate_error
-from agent.api.routing import Route, RouteTable, Upload, client_address
+from agent.api.inventory import announce_change
+from agent.api.routing import Document, Route, RouteTable, Upload, client_address
 from agent.cluster.names import local_node_name
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import ErrorCode, SlipwayError
@@ -44,7 +46,8 @@ class Application:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         try:
             data = await self._answer(Request(scope, receive))
-            response = Response(b'{"data":%b}' % data, headers=HEADERS, media_type=decoding.JSON)
+            body = data if isinstance(data, Document) else b'{"data":%b}' % data
+            response = Response(body, headers=HEADERS, media_type=decoding.JSON)
         except ClientDisconnect:
             return
         except Exception as error:
@@ -81,16 +84,31 @@ def _require_role(route: Route, caller: Caller) -> None:
 
 
 async def _run_route_in_worker(route: Route, values: Mapping[str, Any], request: Request) -> bytes:
-    params = route.parameters.parse(values)
+    params, is_change = route.parameters.parse(values), route.method != "GET"
 
     def run_route(stream: BinaryIO) -> bytes:
         upload = Upload(request.headers.get("content-type", ""), _read_length(request), stream)
-        return _encode(route.function(*([params, upload] if route.takes_upload else [params])))
+        function = partial(route.function, *([params, upload] if route.takes_upload else [params]))
+        return _encode(_run_change(function) if is_change and not route.public else function())
 
-    is_change = route.method != "GET"
     body = _stream_upload(request) if route.takes_upload else None
     answer = workers.stream_to_worker(run_route, body, must_finish=is_change)
     return await (answer if is_change else _wait_for_query(answer, request))
+
+
+def _run_change(function: Callable[[], object]) -> object:
+    """Run a route, after which every node's lists show its effect, even a partial one."""
+    try:
+        result = function()
+    except Exception as error:
+        failure = translate_error(error)
+        if failure.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
+            announce_change()
+        raise failure from None
+    # A task announces its own changes.
+    if not (isinstance(result, str) and result.startswith("UPID:")):
+        announce_change()
+    return result
 
 
 async def _wait_for_query(answer: Awaitable[bytes], request: Request) -> bytes:

@@ -40,6 +40,10 @@ FunctionT = TypeVar("FunctionT", bound=Callable[..., Any])
 client_address: ContextVar[str] = ContextVar("client_address", default="")
 
 
+class Document(bytes):
+    """A route's result that is the whole body, and not the value of its key `data`."""
+
+
 @dataclass(frozen=True)
 class Upload:
     """A body that is read while it arrives. It ends before `length` if the client disconnects.

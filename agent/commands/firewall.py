@@ -90,7 +90,7 @@ def _add_settings(actions: Subcommands) -> None:
         "set --management 192.0.2.0/24",
     )
     parser.add_argument("--policy", choices=POLICIES, help="action if no rule matches")
-    help = f"who may use SSH and the web UI: {ADDRESSES_HELP}"
+    help = f"who may use SSH, the web UI and the API: {ADDRESSES_HELP}"
     parser.add_argument("--management", type=_split, metavar="ADDRESSES", help=help)
     parser.set_defaults(enabled=None)
     set_handler(parser, set_cluster, report="Changed the firewall's settings.")

@@ -31,7 +31,8 @@ class Failure(LenientModel):
         log.error("unexpected error", exc_info=error)
         return cls(
             message=f"unexpected error: {describe_failure(error)}",
-            hint="See the node's journal: journalctl -u slipway-api -u 'slipway-task@*'",
+            hint="See the node's journal: journalctl -u slipway-api -u slipway-rest "
+            "-u 'slipway-task@*'",
         )
 
     def to_exception(self) -> SlipwayError:

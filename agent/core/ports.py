@@ -4,6 +4,7 @@ from __future__ import annotations
 
 NTP = 123
 WEB = 9090
+API = 8006
 PCSD = 2224
 # pcsd itself listens here on loopback, behind a proxy. Only root can bind this port.
 PCSD_BACKEND = 224

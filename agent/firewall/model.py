@@ -184,7 +184,7 @@ class FirewallConfig(Table):
 
     Attributes:
         policy: What happens to a connection to a node that no rule matches.
-        management: The addresses that may use SSH and the web UI.
+        management: The addresses that may use SSH, the web UI and the API.
         rule: The rules of all nodes.
     """
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from agent.core import ports
 from agent.firewall.model import FirewallConfig, GuestFirewall, NodeFirewall, Rule
 
-MANAGEMENT_PORTS = ("22", str(ports.WEB))
+MANAGEMENT_PORTS = ("22", str(ports.API), str(ports.WEB))
 
 
 def expand_addresses(settings: FirewallConfig, words: Iterable[str]) -> tuple[str, ...]:

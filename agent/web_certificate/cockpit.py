@@ -21,6 +21,11 @@ def find_served_certificate() -> Path | None:
     return max((*FOLDER.glob("*.cert"), *FOLDER.glob("*.crt")), default=None)
 
 
+def create_missing_certificate() -> None:
+    """Have Cockpit create its self-signed certificate if it has none. Raises SlipwayError."""
+    run([CHECKER], timeout=SECONDS)
+
+
 def require_precedence() -> None:
     """Raise SlipwayError if Cockpit would prefer another file to Slipway's certificate."""
     served = find_served_certificate()

@@ -8,6 +8,7 @@ from pydantic import Field, model_validator
 from pydantic.json_schema import GenerateJsonSchema
 
 from agent.access.model import AccessConfig
+from agent.api.model import ApiSettings
 from agent.firewall.model import FirewallConfig
 from agent.guests.backup.section import SECTION as BACKUP_JOBS
 from agent.guests.networks.model import GuestNetworks
@@ -93,6 +94,9 @@ class Answer(AnswerTable):
     )
     access: Annotated[SectionData, SectionTable(AccessConfig)] = section_field(
         "[Pools and grants](permissions.md)"
+    )
+    api: Annotated[SectionData, SectionTable(ApiSettings)] = section_field(
+        "Whether all nodes serve the [REST API](api.md#enable-the-api)"
     )
     schema_version: Literal[1] = Field(1, description="Version of the answer file format")
 

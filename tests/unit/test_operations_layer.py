@@ -40,6 +40,7 @@ WITHOUT_OPERATION = {
     "it is a daemon": (
         "agent run",
         "api serve",
+        "api serve-rest",
         "enrolment member",
         "enrolment serve",
         "template serve",

@@ -23,7 +23,7 @@ RESERVED_PREFIXES = ("vmbr", "virbr", "lxcbr", "vnet", "veth")
 NODE_PORTS = {
     "tcp": (
         *(22, ports.WEB, ports.PCSD, ports.ENROLMENT, ports.TEMPLATES, ports.OVERVIEW),
-        *(ports.OPERATIONS, ports.LIBVIRT, ports.CSYNC2, ports.MIGRATION),
+        *(ports.API, ports.OPERATIONS, ports.LIBVIRT, ports.CSYNC2, ports.MIGRATION),
     ),
     "udp": (68, ports.NTP, ports.COROSYNC),
 }

@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from agent.api import application, operations
 from agent.api.operations import start_steps_here
 from agent.api.steps import StepsRequest
 from agent.cluster.names import local_node_name
@@ -75,6 +76,16 @@ def test_a_secret_reaches_only_its_step(api, write, words, units):
     stored = [x for top in (files.DURABLE, files.VOLATILE, event_log.FOLDER) for x in top.glob("*")]
     assert len(stored) >= 3 and not [x for x in stored if "hunter2" in x.read_text()]
     assert "hunter2" not in str(read_log(api, upid))
+
+
+def test_a_change_is_announced_before_its_client_sees_the_end(api, write, monkeypatch):
+    states = []
+    for module in (application, operations):
+        monkeypatch.setattr(
+            module, "announce_change", lambda: states.append([x.state for x in files.load_tasks()])
+        )
+    api.get("/echo/a"), api.post("/echo", bad=1), api.post("/echo"), write("fails")
+    assert states == [[], ["running"]]
 
 
 def test_a_failed_step_ends_the_task(api, write, words):

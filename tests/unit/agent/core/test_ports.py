@@ -23,7 +23,7 @@ def test_the_page_lists_what_the_firewall_closes() -> None:
 
 
 def test_the_page_has_the_other_ports() -> None:
-    for port in (ports.WEB, ports.QNETD):
+    for port in (ports.API, ports.WEB, ports.QNETD):
         assert f"| TCP {port} |" in PAGE
 
 

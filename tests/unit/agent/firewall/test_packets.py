@@ -53,7 +53,7 @@ def test_a_nodes_rules_precede_the_clusters(stations, version):
             "node": {"node1": {"rule": [tcp("drop", 81)]}, "node2": {"policy": "accept"}},
         }
     )
-    for port in (22, ports.WEB):
+    for port in (22, ports.API, ports.WEB):
         admin.connect(node, port, version)
         assert other.is_blocked(node, port, version)
     other.connect(node, 90, version)

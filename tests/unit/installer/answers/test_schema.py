@@ -76,7 +76,9 @@ def test_every_key_has_a_meaning() -> None:
     schema = validator().schema
     tables = (x for name in SECTION_FIELDS for x in Answer.model_fields[name].metadata)
     sections = [TypeAdapter(table.section_type).json_schema() for table in tables]
-    elsewhere = {x.get("title") for each in sections for x in (each, *each["$defs"].values())}
+    elsewhere = {
+        x.get("title") for each in sections for x in (each, *each.get("$defs", {}).values())
+    }
     silent = [
         f"{table['title']}.{key}"
         for table in (schema, *schema["$defs"].values())

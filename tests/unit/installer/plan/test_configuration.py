@@ -40,6 +40,9 @@ rule = [{{ action = "accept", protocol = "tcp", ports = [9100], comment = 'a "b"
 network = "198.51.100.0/24"
 bandwidth-mib = 400
 
+[api]
+enabled = true
+
 [template-sources.own]
 kind = "directory"
 url = "https://files.example.org/templates"
