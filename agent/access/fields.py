@@ -17,10 +17,19 @@ from agent.core.errors import ErrorCode, SlipwayError
 # No value of these fields reaches a file or a device of the node, or another guest's volume.
 OPEN_FIELDS = {
     "core.operation.ChangeRequest": "dry_run",
+    # The source of random numbers is only /dev/urandom or /dev/random.
+    "guest_model.device_change.DeviceChange": (
+        "chipset machine_version uefi secure_boot tpm kvm acpi local_time cpu_flags cpu_limit "
+        "agent tablet keymap video video_mib serial_ports rng_source rng_bytes rng_period "
+        "watchdog watchdog_action scsi_controller smbios"
+    ),
+    "guest_model.drives.DriveOptions": (
+        "cache io error_policy rerror_policy discard ssd io_thread read_only serial wwn limits"
+    ),
     "guest_model.hardware_change.HardwareChange": (
         "memory_bytes balloon_bytes cores max_cores sockets cpu nested numa display boot"
     ),
-    "guest_model.nics.NicChange": "mac bridge model vlan rate mtu connected",
+    "guest_model.nics.NicChange": "mac bridge model vlan rate mtu connected queues",
     "guests.container_lifecycle.disks.operations.AttachRequest": "path",
     "guests.container_lifecycle.disks.operations.DiskRequest": "disk",
     "guests.container_lifecycle.disks.operations.MoveRequest": "storage delete_snapshots",
@@ -63,32 +72,42 @@ OPEN_FIELDS = {
     "guests.migration.operations.MigrateRequest": "guest node",
     "guests.operations.StartRequest": "name kind",
     "guests.operations.StopRequest": "force",
-    "guests.vms.clones.operations.CloneRequest": "new_name linked storage number pool",
+    "guests.vms.clones.operations.CloneRequest": "new_name description linked storage number pool",
     "guests.vms.clones.operations.TemplateRequest": "template",
-    "guests.vms.disks.model.AddRequest": "size_bytes storage bus",
-    "guests.vms.disks.model.AttachRequest": "bus format",
+    "guests.vms.disks.model.AddRequest": "bus slot",
+    "guests.vms.disks.model.AttachRequest": "bus format slot options",
     "guests.vms.disks.model.DiskRequest": "disk",
     "guests.vms.disks.model.MoveRequest": "storage keep_source",
     "guests.vms.disks.model.ResizeRequest": "size_bytes relative",
     # The operations accept only one of the VM's own detached disks.
     "guests.vms.disks.model.VolumeRequest": "volume",
     "guests.vms.model.AddNicRequest": "settings",
+    "guests.vms.model.AddressChange": "addresses gateways",
+    "guests.vms.model.AgentQuery": "query",
     # The user data is the file's content.
     "guests.vms.model.CloudInitChange": (
-        "enabled user password ssh_keys nameservers search_domains user_data"
+        "enabled user password ssh_keys nameservers search_domains user_data password_hash "
+        "upgrade networks"
     ),
     "guests.vms.model.CreateRequest": (
-        "name checksum disks storage bus os firmware secure_boot tpm kvm start number pool"
+        "name checksum disks storage bus os firmware secure_boot tpm kvm start number pool "
+        "slot_disks"
     ),
+    # The patterns of `iso` and `image` admit only the name of a stored image.
+    "guests.vms.model.DriveChange": "iso seed options",
+    "guests.vms.model.KeysRequest": "keys",
+    "guests.vms.model.NewDisk": "size_bytes storage image options",
     "guests.vms.model.NicRequest": "nic",
-    "guests.vms.model.NicSettings": "addresses gateways",
     "guests.vms.model.RebootRequest": "force timeout",
     "guests.vms.model.RenameRequest": "new",
     "guests.vms.model.SetNicRequest": "settings",
-    "guests.vms.model.SetRequest": "hardware nic cloud_init start_at_boot",
+    "guests.vms.model.SetRequest": (
+        "hardware nic cloud_init start_at_boot devices nics drives boot_order revision"
+    ),
     "guests.vms.model.StopRequest": "force timeout force_after_timeout",
     "guests.vms.model.VmQuery": "name",
     "guests.vms.model.VmRequest": "name",
+    "guests.vms.model.VolumeNaming": "volume_prefix format",
     "guests.vms.snapshots.model.CreateRequest": "description memory state_storage",
     "guests.vms.snapshots.model.RollbackRequest": "start disks_only",
     "guests.vms.snapshots.model.SnapshotRequest": "snapshot",
@@ -108,6 +127,9 @@ class Restriction:
 
 
 RESTRICTED_FIELDS = {
+    "guest_model.device_change.DeviceChange": {
+        "cpu_weight": Restriction("a CPU weight above that of other guests", lambda x: x > 100)
+    },
     "guest_model.hardware_change.HardwareChange": {
         "pci": Restriction("passing through a PCI device"),
         "usb": Restriction("passing through a USB device"),

@@ -17,7 +17,7 @@ SCSI_CONTROLLER = "controller[@type='scsi'][@model='virtio-scsi']"
 
 def list_iso_drives(root: Element) -> dict[str, Element]:
     """Return the CD drives by target, such as "sda", without that of the seed."""
-    drives = (x for x in root.findall("devices/disk[@device='cdrom']") if not _is_seed(x))
+    drives = (x for x in root.findall("devices/disk[@device='cdrom']") if not is_seed(x))
     return {get_attribute(drive, "target", "dev"): drive for drive in drives}
 
 
@@ -30,7 +30,7 @@ def with_isos(vm: Vm, isos: Sequence[Path]) -> Vm:
     for _ in isos[len(list_iso_drives(root)) :]:
         drive = _make_drive(devices, "sata" if is_q35 else "ide", ascii_lowercase)
         # The firmware boots from the first CD drive, which must not be the seed's.
-        seed = next((x for x, each in enumerate(devices) if _is_seed(each)), len(devices))
+        seed = next((x for x, each in enumerate(devices) if is_seed(each)), len(devices))
         devices.insert(seed, drive)
     vm = Vm(serialize(root))
     sources = (DeviceSource(str(iso), format="raw") for iso in isos)
@@ -43,7 +43,7 @@ def with_seed_drive(vm: Vm, *, present: bool) -> Vm:
     """Add or remove the drive of the seed."""
     root = vm.copy_root()
     devices = ensure_child(root, "devices")
-    drives = [each for each in devices.findall("disk") if _is_seed(each)]
+    drives = [each for each in devices.findall("disk") if is_seed(each)]
     if present:
         source = ensure_child(drives[0] if drives else _add_seed_drive(devices), "source")
         # A member with an older release writes no seed, and starts the VM without it.
@@ -53,7 +53,18 @@ def with_seed_drive(vm: Vm, *, present: bool) -> Vm:
     return Vm(serialize(root))
 
 
-def _is_seed(drive: Element) -> bool:
+def with_new_seed_drive(vm: Vm) -> Vm:
+    """Connect the seed's drive, if there is one, to a controller that suits it now."""
+    old = next(filter(is_seed, vm.copy_root().findall("devices/disk")), None)
+    if old is None:
+        return vm
+    root = with_seed_drive(with_seed_drive(vm, present=False), present=True).copy_root()
+    next(filter(is_seed, root.findall("devices/disk"))).extend(old.findall("alias"))
+    return Vm(serialize(root))
+
+
+def is_seed(drive: Element) -> bool:
+    """Return whether a drive holds cloud-init's seed."""
     return Path(get_attribute(drive, "source", "file")).parent == SEED_FOLDER
 
 

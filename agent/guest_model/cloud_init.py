@@ -49,6 +49,7 @@ class CloudInit(LenientModel):
         user: Replaces the name of the image's default user.
         networks: The configured NICs, by name.
         user_data: The user's own file. It has priority over the other settings.
+        upgrade: Upgrade the guest's packages at its first boot.
     """
 
     # This field keeps the record from being empty, which would delete it.
@@ -60,6 +61,7 @@ class CloudInit(LenientModel):
     nameservers: tuple[str, ...] = ()
     search_domains: tuple[str, ...] = ()
     user_data: str = ""
+    upgrade: bool = False
 
 
 def read_cloud_init(vm: Vm) -> CloudInit | None:
@@ -109,6 +111,8 @@ def _make_config(vm: Vm, settings: CloudInit) -> dict[str, Any]:
         config |= {"password": settings.password_hash, "chpasswd": {"expire": False}}
     if settings.ssh_keys:
         config["ssh_authorized_keys"] = list(settings.ssh_keys)
+    if settings.upgrade:
+        config["package_upgrade"] = True
     if not settings.user_data:
         # Each new instance would get new SSH host keys, but only a clone needs them. The user's own
         # file could replace this command, so cloud-init's default applies then.

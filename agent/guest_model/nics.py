@@ -31,7 +31,7 @@ def _check_mac(mac: str) -> str:
 
 
 class Nic(LenientModel):
-    """A NIC. `bridge` may also name a libvirt network. A `vlan`, `rate` or `mtu` of 0 is none."""
+    """A NIC. `bridge` may also name a libvirt network. For the numbers, 0 means none."""
 
     name: str
     mac: str
@@ -41,6 +41,7 @@ class Nic(LenientModel):
     rate: float
     mtu: int
     connected: bool
+    queues: int = 0
 
 
 class NicChange(Model):
@@ -54,6 +55,7 @@ class NicChange(Model):
     rate: Annotated[float, Field(ge=0, le=32000)] | None = None
     mtu: Annotated[int, Field(ge=0, le=65520)] | None = None
     connected: bool | None = None
+    queues: Annotated[int, Field(ge=0, le=64)] | None = None
 
 
 def list_interfaces(root: Element) -> dict[str, Element]:
@@ -137,6 +139,7 @@ def _describe(name: str, interface: Element) -> Nic:
         / KILOBYTES_PER_MEGABIT,
         mtu=int(get_attribute(interface, "mtu", "size", "0")),
         connected=get_attribute(interface, "link", "state") != "down",
+        queues=int(get_attribute(interface, "driver", "queues", "0")),
     )
 
 
@@ -151,6 +154,10 @@ def _apply(interface: Element, change: NicChange) -> None:
         ensure_child(interface, "model").set("type", change.model)
     if change.connected is not None:
         ensure_child(interface, "link").set("state", "up" if change.connected else "down")
+    if change.queues:
+        ensure_child(interface, "driver").set("queues", str(change.queues))
+    for driver in interface.findall("driver") if change.queues == 0 else ():
+        driver.attrib.pop("queues", None)
 
 
 def _apply_limits(interface: Element, change: NicChange) -> None:

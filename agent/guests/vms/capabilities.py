@@ -11,7 +11,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.core.progress import warn
 from agent.guest_model.capabilities import Capabilities, parse_capabilities
-from agent.guest_model.document import serialize
+from agent.guest_model.document import get_text, parse, serialize
 from agent.guest_model.hardware import HOST_CPU_MODES
 from agent.guest_model.hardware_change import PORTABLE_CPU, HardwareChange, make_cpu
 from agent.guests.migration import cpu_model
@@ -31,9 +31,27 @@ def read_capabilities(kind: str = "") -> Capabilities:
     return parse_capabilities(run(argv, timeout=cpu_model.TIMEOUT_SECONDS).stdout)
 
 
+def require_kvm() -> None:
+    """Raise SlipwayError unless this node has KVM."""
+    if read_capabilities().kind != "kvm":
+        raise SlipwayError(
+            "KVM is not available on this node",
+            hint="Enable VT-x or AMD-V in the firmware, or emulate the CPU with --no-kvm.",
+            code=ErrorCode.UNAVAILABLE,
+        )
+
+
+def find_machine_version(chipset: str) -> str:
+    """Return the version of this node's newest machine type with a chipset, such as "10.0"."""
+    argv = (*VIRSH, "domcapabilities", "--machine", "q35" if chipset == "q35" else "pc")
+    root = parse(run(argv, timeout=cpu_model.TIMEOUT_SECONDS).stdout, "domainCapabilities")
+    return get_text(root.find("machine")).rpartition("-")[2]
+
+
 def check_hardware(change: HardwareChange, kind: str) -> None:
     """Raise SlipwayError for what libvirt would accept now, and refuse when the VM starts."""
-    is_model = change.cpu not in (None, CLUSTER_CPU, PORTABLE_CPU, *HOST_CPU_MODES)
+    # Every node provides qemu64, on which the portable model is based.
+    is_model = change.cpu not in (None, CLUSTER_CPU, PORTABLE_CPU, "qemu64", *HOST_CPU_MODES)
     if is_model or change.display == "spice":
         offers = read_capabilities(kind)
         if is_model and change.cpu not in offers.cpu_models:

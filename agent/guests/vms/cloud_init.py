@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from ipaddress import ip_address, ip_interface
 from typing import Any
 
@@ -10,21 +11,30 @@ from agent.core.process import run
 from agent.guest_model.cloud_init import CloudInit, NicAddresses, read_cloud_init, with_cloud_init
 from agent.guest_model.nics import list_nics
 from agent.guest_model.vm import Vm
-from agent.guests.vms.model import CloudInitChange, NicSettings
+from agent.guests.vms.model import AddressChange, CloudInitChange
 
 AUTOMATIC = ("dhcp", "dhcp6", "slaac")
 DHCP = NicAddresses(addresses=("dhcp",))
 # OpenSSL silently cuts longer passwords.
 MAX_PASSWORD_BYTES = 256
+PASSWORD_HASH = r"\$(1|2[aby]|5|6|y)(\$[./=A-Za-z0-9]{1,128}){2,4}"
 # cloud-init ignores user-data that begins otherwise.
 USER_DATA_HEADERS = ("#cloud-", "#!", "#include", "#part-handler", "## template:", "Content-Type:")
 
 
-def prepare_values(change: CloudInitChange) -> dict[str, Any]:
-    """Return the changed fields of CloudInit. Raises SlipwayError."""
-    values = change.model_dump(exclude_none=True, exclude={"password", "user_data"})
+def prepare_values(change: CloudInitChange, before: CloudInit | None = None) -> dict[str, Any]:
+    """Return the changed fields of CloudInit, except for `networks`. Raises SlipwayError."""
+    others = {"password", "password_hash", "user_data", "networks"}
+    values = change.model_dump(exclude_none=True, exclude=others)
+    if change.networks:
+        values.setdefault("enabled", True)
     if change.password is not None:
-        values["password_hash"] = _hash_password(change.password.get_secret_value())
+        previous = before.password_hash if before else ""
+        values["password_hash"] = _hash_password(change.password.get_secret_value(), previous)
+    if change.password_hash is not None:
+        values["password_hash"] = change.password_hash.get_secret_value()
+        if not re.fullmatch(PASSWORD_HASH, values["password_hash"]):
+            raise _invalid("the password's hash does not have the form of /etc/shadow")
     if change.user_data is not None:
         text = values["user_data"] = change.user_data.get_secret_value()
         if text and not text.lstrip().startswith(USER_DATA_HEADERS):
@@ -46,7 +56,7 @@ def with_values(vm: Vm, values: dict[str, Any]) -> Vm:
     return with_cloud_init(vm, (read_cloud_init(vm) or new).model_copy(update=values))
 
 
-def with_addresses(vm: Vm, nic: str, settings: NicSettings | None) -> Vm:
+def with_addresses(vm: Vm, nic: str, settings: AddressChange | None) -> Vm:
     """Change a NIC's IP configuration, or with None remove it. Raises SlipwayError."""
     config = read_cloud_init(vm)
     if settings is None and config is None:
@@ -66,7 +76,7 @@ def with_addresses(vm: Vm, nic: str, settings: NicSettings | None) -> Vm:
     return with_cloud_init(vm, config.model_copy(update={"networks": networks}))
 
 
-def _merge_addresses(before: NicAddresses, settings: NicSettings) -> NicAddresses:
+def _merge_addresses(before: NicAddresses, settings: AddressChange) -> NicAddresses:
     """A previous gateway stays for as long as an address reaches it."""
     addresses = before.addresses if settings.addresses is None else settings.addresses
     try:
@@ -96,10 +106,14 @@ def _merge_addresses(before: NicAddresses, settings: NicSettings) -> NicAddresse
     return NicAddresses(addresses=tuple(every), gateways=tuple(map(str, reached)))
 
 
-def _hash_password(password: str) -> str:
+def _hash_password(password: str, previous: str) -> str:
+    """The same password keeps its hash, because a new one would make cloud-init run again."""
     if not password.isprintable() or len(password.encode()) > MAX_PASSWORD_BYTES:
         raise _invalid(f"a password is one line of at most {MAX_PASSWORD_BYTES} bytes")
     argv = ("openssl", "passwd", "-6", "-stdin")
+    if password and (salt := re.fullmatch(r"\$6\$([./\w]+)\$[./\w]+", previous)):
+        if run((*argv, "-salt", salt[1]), input=f"{password}\n").stdout.strip() == previous:
+            return previous
     return password and run(argv, input=f"{password}\n").stdout.strip()
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, cast
+from uuid import uuid4
 
 from agent.access.lifecycle import joining_pool
 from agent.cluster import local_daemons
@@ -13,9 +14,17 @@ from agent.cluster.names import local_node_name
 from agent.core.command_plan import Command
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
+from agent.core.progress import warn
+from agent.guest_model.device_change import with_devices
 from agent.guest_model.disks import Bus, find_free_target, with_new_disk
+from agent.guest_model.drives import choose_place, split_slot
 from agent.guest_model.hardware import read_hardware
-from agent.guest_model.new_vm import get_recommended_bus, make_diskless_vm, recommends_uefi
+from agent.guest_model.new_vm import (
+    get_recommended_bus,
+    make_bare_vm,
+    make_diskless_vm,
+    recommends_uefi,
+)
 from agent.guest_model.nics import with_ovs_ports
 from agent.guest_model.vm import Vm
 from agent.guests import power
@@ -28,6 +37,8 @@ from agent.guests.placement.choice import choose_node
 from agent.guests.placement.operations import GuestNeeds
 from agent.guests.vms import capabilities, osinfo
 from agent.guests.vms.definition import check_name_unused, plan_new_definition
+from agent.guests.vms.disks.allocation import plan_allocation
+from agent.guests.vms.disks.attachment import NewDrive
 from agent.guests.vms.disks.ownership import name_disk
 from agent.guests.vms.model import CreateRequest
 from agent.guests.vms.settings import plan_autostart, prepare_edit
@@ -57,8 +68,47 @@ def choose_vm_node(request: CreateRequest) -> str:
 
 def create_vm(request: CreateRequest) -> Plan:
     """Create a VM, whose lock the caller holds. A failure leaves only a downloaded image."""
-    kind, bridge = "kvm" if request.kvm else "qemu", request.nic.bridge or DEFAULT_BRIDGE
-    _check_node(request, bridge)
+    if local_daemons.is_cluster_configured():
+        require_quorate_cluster(local_node_name())
+    check_name_unused(request.name)
+    plan = _plan_recommended_vm if request.slot_disks is None else _plan_exact_vm
+    commands = plan(request, _choose_kind(request))
+    commands += [plan_autostart(request.name, True)] if request.start_at_boot else []
+    with joining_pool("vm", request.name, request.pool, dry_run=request.dry_run):
+        created = apply_plan(commands, dry_run=request.dry_run, undo=True)
+    return created + _start(request)
+
+
+def _choose_kind(request: CreateRequest) -> str:
+    if request.kvm:
+        capabilities.require_kvm()
+    elif request.kvm is False:
+        return "qemu"
+    elif capabilities.read_capabilities().kind != "kvm":
+        warn("KVM is not available on this node, so the VM's CPU is emulated, which is slow")
+        return "qemu"
+    return "kvm"
+
+
+def _plan_exact_vm(request: CreateRequest, kind: str) -> list[Command]:
+    os = request.os or osinfo.DEFAULT_OS
+    base = make_bare_vm(request.name, str(uuid4()), kind, windows=os.startswith("win"))
+    vm = with_devices(base, request.devices)
+    edit = prepare_edit(_with_defaults(request, os), vm)
+    storages, volumes, commands = read_storages(), list[Volume](), list[Command]()
+    for slot, disk in sorted((request.slot_disks or {}).items(), key=lambda x: split_slot(x[0])):
+        drive = NewDrive(*choose_place(vm, slot), slot, disk.options)
+        storage = disk.storage or request.storage
+        new = plan_allocation(storages, storage, disk, request.name, drive.target, volumes)
+        volumes.append(new.volume)
+        commands += new.commands
+        vm = drive.add_to(vm, new.volume)
+    return [*commands, *plan_new_definition(edit(vm))]
+
+
+def _plan_recommended_vm(request: CreateRequest, kind: str) -> list[Command]:
+    bridge = request.nic.bridge or DEFAULT_BRIDGE
+    _check_request(request, bridge)
     os = request.os or (osinfo.detect_os(find_iso(request.isos[0])) if request.isos else "")
     os = os or osinfo.DEFAULT_OS
     base = osinfo.generate_definition(request.name, os, kind, bridge)
@@ -85,29 +135,16 @@ def create_vm(request: CreateRequest) -> Plan:
             commands += volume.plan_allocate(size)
         volumes.append(volume)
         vm = with_new_disk(vm, volume.source, bus, target, shared=volume.shared)
-    commands += plan_new_definition(edit(vm))
-    commands += [plan_autostart(request.name, True)] if request.start_at_boot else []
-    with joining_pool("vm", request.name, request.pool, dry_run=request.dry_run):
-        created = apply_plan(commands, dry_run=request.dry_run, undo=True)
-    return created + _start(request)
+    return [*commands, *plan_new_definition(edit(vm))]
 
 
-def _check_node(request: CreateRequest, bridge: str) -> None:
-    if local_daemons.is_cluster_configured():
-        require_quorate_cluster(local_node_name())
-    check_name_unused(request.name)
+def _check_request(request: CreateRequest, bridge: str) -> None:
     check_bridge(bridge, request.nic.vlan or 0)
     read_storages().name_volume(request.storage, request.name)
     if request.secure_boot and request.firmware == "bios":
         raise SlipwayError("Secure Boot needs UEFI", code=ErrorCode.INVALID)
     if request.checksum and not request.image:
         raise SlipwayError("a checksum needs an image", code=ErrorCode.INVALID)
-    if request.kvm and capabilities.read_capabilities().kind != "kvm":
-        raise SlipwayError(
-            "KVM is not available on this node",
-            hint="Enable VT-x or AMD-V in the firmware, or emulate the CPU with --no-kvm.",
-            code=ErrorCode.UNAVAILABLE,
-        )
 
 
 def _with_defaults(request: CreateRequest, os: str) -> CreateRequest:

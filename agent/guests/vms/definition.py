@@ -7,6 +7,7 @@ libvirt knows the VM only while it runs. The copy always follows the disks of th
 
 from __future__ import annotations
 
+import hashlib
 import zlib
 from base64 import b64encode
 from collections.abc import Callable, Iterator
@@ -62,6 +63,11 @@ class VmState:
     def key(self) -> str:
         """The VM's key in the cluster."""
         return make_guest_key("vm", self.name)
+
+    @property
+    def revision(self) -> str:
+        """A value that changes with the definition."""
+        return hashlib.sha256(self.stored.xml.encode()).hexdigest()
 
 
 def read_vm(name: str) -> VmState:

@@ -11,7 +11,9 @@ from agent.core.errors import CommandTimeout
 from agent.core.model import LenientModel
 from agent.core.process import run
 from agent.guest_model.cloud_init import CloudInit, read_cloud_init
+from agent.guest_model.devices import read_devices
 from agent.guest_model.disks import has_connected_agent
+from agent.guest_model.drives import list_drives, read_boot_order
 from agent.guest_model.hardware import Hardware, read_display_port, read_hardware
 from agent.guest_model.metadata import GuestMetadata, read_metadata
 from agent.guest_model.nics import Nic, list_nics
@@ -64,9 +66,6 @@ class VmDetails(LenientModel):
 def describe_vm(vm: VmState) -> VmDetails:
     """Read everything that `slipway vm show` prints."""
     status = next((each for each in hypervisor.list_vms() if each.name == vm.name), None)
-    if config := read_cloud_init(vm.stored):
-        hidden = {key: HIDDEN for key in ("password_hash", "user_data") if getattr(config, key)}
-        config = config.model_copy(update=hidden)
     return VmDetails(
         name=vm.name,
         uuid=vm.stored.uuid,
@@ -78,11 +77,19 @@ def describe_vm(vm: VmState) -> VmDetails:
         hardware=read_hardware(vm.stored),
         disks=_list_disks(vm.stored),
         nics=list_nics(vm.stored),
-        cloud_init=config,
+        cloud_init=read_masked_cloud_init(vm.stored),
         addresses=_read_addresses(vm.running) if vm.running else (),
         display_port=read_display_port(vm.running) if vm.running else 0,
         pending=list_pending_changes(vm),
     )
+
+
+def read_masked_cloud_init(vm: Vm) -> CloudInit | None:
+    """Return the VM's cloud-init settings, with HIDDEN in place of its secrets."""
+    if config := read_cloud_init(vm):
+        hidden = {key: HIDDEN for key in ("password_hash", "user_data") if getattr(config, key)}
+        return config.model_copy(update=hidden)
+    return None
 
 
 def list_pending_changes(vm: VmState) -> tuple[PendingChange, ...]:
@@ -109,9 +116,27 @@ def _pair_settings(running: Vm, stored: Vm) -> Iterator[tuple[str, object, objec
     disks, next_disks = _list_disks(running), _list_disks(stored)
     for target in sorted(disks.keys() | next_disks.keys()):
         yield target, disks.get(target), next_disks.get(target)
+    yield from _pair_devices(running, stored)
     yield from _pair_nics(running, stored)
     if read_cloud_init(running) != read_cloud_init(stored):
         yield "cloud-init", "previous settings", "new settings"
+
+
+def _pair_devices(running: Vm, stored: Vm) -> Iterator[tuple[str, object, object]]:
+    now, later = (read_devices(each).model_dump() for each in (running, stored))
+    # libvirt expands the CPU model into flags when it starts the VM.
+    chosen = {"cpu_flags", *(() if later["machine_version"] else ("machine_version",))}
+    yield from ((key, now[key], later[key]) for key in now if key not in chosen)
+    drives, next_drives = (
+        {x.target: x for x in list_drives(y).values()} for y in (running, stored)
+    )
+    for target in sorted(drives.keys() & next_drives.keys()):
+        for key, value in drives[target].options:
+            yield f"{target} {key}", value, getattr(next_drives[target].options, key)
+    cds = (sorted(x.target for x in y.values() if x.kind != "disk") for y in (drives, next_drives))
+    yield "CD drives", tuple(next(cds)), tuple(next(cds))
+    if not read_hardware(stored).boot:
+        yield "boot order", read_boot_order(running), read_boot_order(stored)
 
 
 def _pair_nics(running: Vm, stored: Vm) -> Iterator[tuple[str, object, object]]:
@@ -121,7 +146,7 @@ def _pair_nics(running: Vm, stored: Vm) -> Iterator[tuple[str, object, object]]:
         if (now := plugged.pop(nic.mac, None)) is None:
             yield nic.name, None, nic.mac
             continue
-        for key in ("bridge", "model", "vlan", "rate", "mtu", "connected"):
+        for key in ("bridge", "model", "vlan", "rate", "mtu", "connected", "queues"):
             # A NIC without an MTU has that of its bridge.
             if key != "mtu" or nic.mtu:
                 yield f"{nic.name} {key}", getattr(now, key), getattr(nic, key)
@@ -131,7 +156,7 @@ def _pair_nics(running: Vm, stored: Vm) -> Iterator[tuple[str, object, object]]:
 def _format(value: object) -> str:
     if isinstance(value, bool):
         return "yes" if value else "no"
-    return (", ".join(value) if isinstance(value, tuple) else str(value or "")) or "none"
+    return (", ".join(map(str, value)) if isinstance(value, tuple) else str(value or "")) or "none"
 
 
 def _list_disks(vm: Vm) -> dict[str, str]:

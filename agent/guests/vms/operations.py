@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pydantic import JsonValue
+
 from agent.access.lifecycle import carrying_access, forget_deleted_guest
 from agent.access.scopes import VM, CreationScope, GuestScope
 from agent.cluster import local_daemons
@@ -15,7 +17,17 @@ from agent.firewall.renaming import carrying_rules
 from agent.guest_model.vm import Vm
 from agent.guests.numbers.holding import carrying_number, reserving_number
 from agent.guests.power import VIRSH, choose_power_node
-from agent.guests.vms import creation, details, model, power, removal, renaming, settings
+from agent.guests.vms import (
+    creation,
+    details,
+    interaction,
+    model,
+    power,
+    removal,
+    renaming,
+    settings,
+)
+from agent.guests.vms.configuration import VmConfiguration, read_configuration
 from agent.guests.vms.definition import lock_vm, read_vm
 from agent.guests.vms.details import VmDetails
 from agent.guests.vms.model import VmQuery, VmRequest, locate_vm
@@ -58,6 +70,25 @@ def create_new_vm(request: model.CreateRequest) -> Plan:
 def read_vm_details(request: VmQuery) -> VmDetails:
     """Return a VM's state, its settings, and the changes that wait for a restart."""
     return details.describe_vm(read_vm(request.name))
+
+
+@operation("vm.configuration", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
+def read_vm_configuration(request: VmQuery) -> VmConfiguration:
+    """Return all settings of a VM, with its drives by slot."""
+    return read_configuration(read_vm(request.name))
+
+
+@operation("vm.agent", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
+def query_vm_agent(request: model.AgentQuery) -> JsonValue:
+    """Return the answer of a running VM's guest agent to a query."""
+    return interaction.query_agent(read_vm(request.name), request.query)
+
+
+@operation("vm.send-keys", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
+def send_vm_keys(request: model.KeysRequest) -> Plan:
+    """Press keys on a running VM's keyboard."""
+    step = interaction.plan_key_press(read_vm(request.name), request.keys.get_secret_value())
+    return apply_plan([step], dry_run=request.dry_run)
 
 
 @operation("vm.set", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)

@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 import secrets
+from functools import partial
 
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import report_note
 from agent.firewall.bridges import check_filterable
+from agent.guest_model import firmware
 from agent.guest_model.cd_drives import with_isos
+from agent.guest_model.cloud_init import read_cloud_init
+from agent.guest_model.device_change import DeviceChange, with_devices
+from agent.guest_model.devices import read_devices
+from agent.guest_model.drives import with_boot_order
 from agent.guest_model.hardware_change import HardwareChange, with_hardware
 from agent.guest_model.nics import choose_nic_name, find_nic, list_nics, with_nic, with_ovs_ports
 from agent.guest_model.policy import GuestOperation
@@ -23,6 +29,7 @@ from agent.guests.power import VIRSH
 from agent.guests.vms import capabilities, cloud_init
 from agent.guests.vms.definition import Edit, VmState, plan_definition_change, read_vm
 from agent.guests.vms.details import list_pending_changes
+from agent.guests.vms.drives import prepare_drives_edit
 from agent.guests.vms.live import plan_live_changes
 from agent.guests.vms.model import NicSettings, SetRequest
 from agent.node.ovs import query as ovs
@@ -30,27 +37,74 @@ from agent.node.ovs import query as ovs
 
 def prepare_edit(request: SetRequest, vm: Vm) -> Edit:
     """Check a request against this node, and return its change of the definition."""
-    hardware, kind = request.hardware, vm.copy_root().get("type", "kvm")
+    hardware, devices = request.hardware, _prepare_devices(request.devices, vm)
+    kind = with_devices(vm, devices).copy_root().get("type", "kvm")
+    if kind != "kvm" and hardware.cpu == "host-passthrough":
+        # This is the nearest equivalent for an emulated CPU.
+        hardware = hardware.model_copy(update={"cpu": "maximum"})
     capabilities.check_hardware(hardware, kind)
     is_common = hardware.cpu == capabilities.CLUSTER_CPU
     cpu = capabilities.compute_cluster_cpu(kind) if is_common else ""
     flag = capabilities.find_nesting_flag() if hardware.nested else ""
     isos = None if request.isos is None else [find_iso(each) for each in request.isos]
-    values = cloud_init.prepare_values(request.cloud_init)
+    values = cloud_init.prepare_values(request.cloud_init, read_cloud_init(vm))
     if request.nic.addresses is not None and request.cloud_init.enabled is None:
         values["enabled"] = True
     first = next((nic.name for nic in list_nics(vm)), "net0")
     edit_nic = prepare_nic_edit(vm, first, request.nic) if request.nic != NicSettings() else None
+    nic_edits = [_prepare_named_nic(vm, *each) for each in request.nics.items()]
+    edit_drives = prepare_drives_edit(request.drives)
 
     def edit(definition: Vm) -> Vm:
         definition = request.apply_metadata(definition)
         if hardware != HardwareChange():
             definition = with_hardware(definition, hardware, cpu, flag)
         definition = definition if isos is None else with_isos(definition, isos)
+        for step in (partial(with_devices, change=devices), *nic_edits, edit_drives):
+            definition = step(definition)
         definition = cloud_init.with_values(definition, values)
+        for name, addresses in (request.cloud_init.networks or {}).items():
+            definition = cloud_init.with_addresses(definition, name, addresses)
+        if request.boot_order is not None:
+            definition = with_boot_order(definition, request.boot_order)
         return edit_nic(definition) if edit_nic else definition
 
     return edit
+
+
+def _prepare_devices(change: DeviceChange, vm: Vm) -> DeviceChange:
+    if change == DeviceChange():
+        return change
+    before = read_devices(vm)
+    if change.kvm and not before.kvm:
+        capabilities.require_kvm()
+    has_variables = firmware.VARIABLES in firmware.read_state(vm)
+    if has_variables and change.secure_boot not in (None, before.secure_boot):
+        raise SlipwayError(
+            f"the VM {vm.name} already has UEFI variables, so Secure Boot cannot be changed",
+            hint="Change it in the setup menu of the VM's firmware.",
+            code=ErrorCode.CONFLICT,
+        )
+    if change.chipset and change.chipset != before.chipset and not change.machine_version:
+        # libvirt would choose the version again at each start of an HA-managed VM.
+        version = capabilities.find_machine_version(change.chipset)
+        return change.model_copy(update={"machine_version": version})
+    return change
+
+
+def _prepare_named_nic(vm: Vm, name: str, settings: NicSettings | None) -> Edit:
+    if settings is None:
+        return lambda definition: with_nic(definition, name, None)
+    if any(nic.name == name for nic in list_nics(vm)):
+        return prepare_nic_edit(vm, name, settings)
+    models = [nic.model for nic in list_nics(vm)]
+    defaults = {
+        "mac": "52:54:00:" + secrets.token_bytes(3).hex(":"),
+        "bridge": DEFAULT_BRIDGE,
+        "model": next(filter(None, models), "virtio"),
+    }
+    settings = settings.model_copy(update=defaults | settings.model_dump(exclude_none=True))
+    return prepare_nic_edit(with_nic(vm, name, settings), name, settings)
 
 
 def prepare_nic_edit(vm: Vm, name: str, settings: NicSettings) -> Edit:
@@ -76,6 +130,10 @@ def prepare_nic_edit(vm: Vm, name: str, settings: NicSettings) -> Edit:
 
 def set_vm(vm: VmState, request: SetRequest) -> Plan:
     """Change a VM's settings."""
+    if request.revision not in ("", vm.revision):
+        raise SlipwayError(
+            f"the VM {vm.name} was changed after its settings were read", code=ErrorCode.CONFLICT
+        )
     if request.start_at_boot is not None and vm.resource:
         raise SlipwayError(
             f"the VM {vm.name} is HA-managed, so Pacemaker decides when it starts",
@@ -97,14 +155,7 @@ def plan_autostart(name: str, enabled: bool) -> Command:
 
 def add_nic(vm: VmState, settings: NicSettings, *, dry_run: bool) -> Plan:
     """Add a NIC, of the same model as the VM's first one."""
-    name, models = choose_nic_name(vm.stored), [nic.model for nic in list_nics(vm.stored)]
-    defaults = {
-        "mac": "52:54:00:" + secrets.token_bytes(3).hex(":"),
-        "bridge": DEFAULT_BRIDGE,
-        "model": next(filter(None, models), "virtio"),
-    }
-    settings = settings.model_copy(update=defaults | settings.model_dump(exclude_none=True))
-    edit = prepare_nic_edit(with_nic(vm.stored, name, settings), name, settings)
+    edit = _prepare_named_nic(vm.stored, choose_nic_name(vm.stored), settings)
     return _change(vm, edit, dry_run=dry_run)
 
 

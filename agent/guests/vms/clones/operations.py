@@ -13,6 +13,7 @@ from agent.core.operation import Plan, apply_plan, operation
 from agent.guest_model.metadata import read_metadata, with_metadata
 from agent.guest_model.vm import Vm
 from agent.guest_model.volume_record import read_volume_record
+from agent.guests.metadata import Description
 from agent.guests.numbers.holding import reserving_number
 from agent.guests.numbers.model import GuestNumber
 from agent.guests.vms.clones import plan
@@ -20,25 +21,26 @@ from agent.guests.vms.definition import VmState, check_name_unused, lock_vm, pla
 from agent.guests.vms.disks import checks
 from agent.guests.vms.disks.changes import apply_with_new_volumes
 from agent.guests.vms.disks.live import virsh_argv
-from agent.guests.vms.disks.model import StorageName
 from agent.guests.vms.disks.ownership import check_exclusive, list_owned_sources
-from agent.guests.vms.model import NewName, VmRequest, locate_vm
+from agent.guests.vms.model import NewName, StorageName, VmRequest, VolumeNaming, locate_vm
 from agent.node.guest_lock import lock_guests
 from agent.storages.volumes.query import read_storages
 
 
-class CloneRequest(VmRequest):
+class CloneRequest(VmRequest, VolumeNaming):
     """A clone of a VM.
 
     Attributes:
         linked: The clone of a template stores only its own changes.
         storage: The storage of a full clone's disks; by default, that of each original disk.
+        description: By default, the clone has that of the original.
         number: The new guest's number. By default, it gets a free one when one is needed.
     """
 
     new_name: NewName
     linked: bool = False
     storage: StorageName | None = None
+    description: Description | None = None
     number: GuestNumber | None = None
     pool: PoolName | None = None
 
@@ -68,9 +70,9 @@ def clone_vm(request: CloneRequest) -> Plan:
         check_name_unused(name)
         check_clone_source(vm.name, vm.stored)
         _check_original(vm, request)
-        copies = plan.choose_volumes(vm, name, request.storage, read_storages())
+        copies = plan.choose_volumes(vm, name, request.storage, read_storages(), request)
         create = tuple(plan.plan_volumes(vm, copies, linked=linked))
-        define = plan.plan_definition(vm, name, copies, linked=linked)
+        define = plan.plan_definition(vm, name, copies, request.description, linked=linked)
         steps = (*plan.plan_live_copy(vm, copies), *define)
         volumes = [each.new for each in copies.values()]
         with joining_pool("vm", name, request.pool, dry_run=dry_run):

@@ -21,6 +21,7 @@ from agent.guests.vms.definition import VmState, plan_new_definition
 from agent.guests.vms.disks import checks, live
 from agent.guests.vms.disks.ownership import is_managed, name_disk
 from agent.guests.vms.firmware import read_firmware_state
+from agent.guests.vms.model import VolumeNaming
 from agent.storages.volumes.model import UnsupportedError, Volume
 from agent.storages.volumes.query import DEFAULT_STORAGE, NodeStorages, inspect_existing
 
@@ -35,7 +36,7 @@ class DiskCopy:
 
 
 def choose_volumes(
-    vm: VmState, name: str, storage: str | None, storages: NodeStorages
+    vm: VmState, name: str, storage: str | None, storages: NodeStorages, naming: VolumeNaming
 ) -> dict[str, DiskCopy]:
     """Name the clone's volumes, by target. Both VMs use a read-only disk. Raises SlipwayError."""
     copies: dict[str, DiskCopy] = {}
@@ -44,7 +45,8 @@ def choose_volumes(
             checks.check_plain(disk)
             old = storages.find_volume(disk.source)
             place = storage or (old.storage if is_managed(old) else DEFAULT_STORAGE)
-            new = name_disk(storages, place, name, disk.target, (x.new for x in copies.values()))
+            planned = (each.new for each in copies.values())
+            new = name_disk(storages, place, name, disk.target, planned, naming)
             copies[disk.target] = DiskCopy(old, new, inspect_existing(old).size)
     return copies
 
@@ -79,7 +81,7 @@ def plan_live_copy(vm: VmState, copies: Mapping[str, DiskCopy]) -> Iterator[Comm
 
 
 def plan_definition(
-    vm: VmState, name: str, copies: Mapping[str, DiskCopy], *, linked: bool
+    vm: VmState, name: str, copies: Mapping[str, DiskCopy], description: str | None, *, linked: bool
 ) -> tuple[Command, ...]:
     """Define the clone, and warn about the parts that it lacks. Raises SlipwayError."""
     old = copy_disks_from_running_vm(vm.stored, vm.running) if vm.running else vm.stored
@@ -98,6 +100,8 @@ def plan_definition(
     new = new.as_clone(name, str(uuid4()))
     new = new.with_variables_at(firmware.get_default_nvram_path(new.uuid))
     ordinary = read_metadata(new).model_copy(update={"template": False, "protected": False})
+    if description is not None:
+        ordinary = ordinary.model_copy(update={"description": description})
     on_servers = [each for each in copies.values() if linked and each.new.source.protocol]
     links = tuple(Link(disk=each.new.source, base=each.old.source) for each in on_servers)
     new = update_volume_record(with_metadata(new, ordinary), links=links)

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass, replace
+
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import report_note
 from agent.guest_model import disks
 from agent.guest_model.disks import HOT_PLUG_BUSES, TARGET_PREFIXES, Bus, Disk
+from agent.guest_model.drives import DriveOptions, choose_place, list_drives, with_slot
 from agent.guest_model.vm import Vm
 from agent.guest_model.volume_record import with_detached
 from agent.guests.vms.definition import VmState, plan_definition_change
@@ -14,28 +17,57 @@ from agent.guests.vms.disks import live
 from agent.guests.vms.disks.changes import plan_later_change
 from agent.guests.vms.disks.ownership import list_attached_disks
 from agent.guests.vms.disks.query import is_open
+from agent.guests.vms.drives import with_owned_options
 from agent.storages.volumes.model import Volume
 
 
-def choose_drive(vm: VmState, bus: Bus | None) -> tuple[Bus, str]:
-    """Return the bus and target of a new disk. The guest has a driver for its first disk's bus."""
+@dataclass(frozen=True)
+class NewDrive:
+    """The drive of a disk that is being attached."""
+
+    bus: Bus
+    target: str
+    slot: str | None = None
+    options: DriveOptions | None = None
+
+    def add_to(self, vm: Vm, volume: Volume) -> Vm:
+        """Return the definition with this drive. Raises SlipwayError."""
+        vm = disks.with_new_disk(vm, volume.source, self.bus, self.target, shared=volume.shared)
+        vm = with_slot(vm, self.target, self.slot) if self.slot else vm
+        if self.options is None:
+            return vm
+        (chosen,) = (x.options.cache for x in list_drives(vm).values() if x.target == self.target)
+        options = self.options.model_copy(update={"cache": self.options.cache or chosen})
+        return with_owned_options(vm, self.target, options)
+
+
+def choose_drive(
+    vm: VmState, bus: Bus | None, slot: str | None = None, options: DriveOptions | None = None
+) -> NewDrive:
+    """Return the drive of a new disk. The guest has a driver for its first disk's bus."""
+    taken = disks.list_targets(vm.running) if vm.running else ()
+    if slot:
+        return NewDrive(*choose_place(vm.stored, slot, taken), slot, options)
     used = [
         each for disk in list_attached_disks(vm) for each in TARGET_PREFIXES if each == disk.bus
     ]
     chosen: Bus = bus or (used[0] if used else "virtio")
-    taken = disks.list_targets(vm.running) if vm.running else ()
-    return chosen, disks.find_free_target(vm.stored, chosen, taken)
+    return NewDrive(chosen, disks.find_free_target(vm.stored, chosen, taken), options=options)
 
 
-def plan_attach(vm: VmState, volume: Volume, bus: Bus, target: str) -> tuple[Command, ...]:
+def plan_attach(vm: VmState, volume: Volume, drive: NewDrive) -> tuple[Command, ...]:
     """Plan to attach a volume, live if the bus allows it. Raises SlipwayError."""
 
     def attach(stored: Vm) -> Vm:
-        new = disks.with_new_disk(stored, volume.source, bus, target, shared=volume.shared)
-        return with_detached(new, lambda source: not volume.is_at(source))
+        return drive.add_to(with_detached(stored, lambda source: not volume.is_at(source)), volume)
 
-    is_live = vm.running is not None and _can_hot_plug(vm, bus, target)
-    plug = live.plan_plug(vm.running, volume, bus, target) if vm.running and is_live else ()
+    if not vm.running or not _can_hot_plug(vm, drive.bus, drive.target):
+        return plan_definition_change(vm, attach)
+    now = drive
+    if drive.options and vm.running.copy_root().find("iothreads") is None:
+        # The VM gets its I/O thread at its next start.
+        now = replace(drive, options=drive.options.model_copy(update={"io_thread": False}))
+    plug = live.plan_plug(vm.running, now.add_to(vm.running, volume), drive.bus, drive.target)
     return *plug, *plan_definition_change(vm, attach)
 
 

@@ -28,12 +28,11 @@ def virsh_argv(verb: str, name: str, *options: str) -> tuple[str, ...]:
     return "virsh", verb, "--domain", name, *options
 
 
-def plan_plug(running: Vm, volume: Volume, bus: Bus, target: str) -> Iterator[Command]:
-    """Hot-plug a volume. Undo unplugs it, if the guest releases it."""
+def plan_plug(running: Vm, new: Vm, bus: Bus, target: str) -> Iterator[Command]:
+    """Hot-plug a drive of the definition `new`. Undo unplugs it, if the guest releases it."""
     attach = virsh_argv("attach-device", running.name, "--file", "/dev/stdin", "--live")
     if disks.needs_scsi_controller(running, bus):
         yield Command(attach, input=disks.SCSI_CONTROLLER)
-    new = disks.with_new_disk(running, volume.source, bus, target, shared=volume.shared)
     detach = _unplug_argv(running.name, target)
     yield Command(attach, undo=detach, input=disks.format_disk(new, target), makes=True)
 

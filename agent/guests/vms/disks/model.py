@@ -8,22 +8,17 @@ from pydantic import Field
 
 from agent.core.model import LenientModel
 from agent.guest_model.disks import Bus
-from agent.guests.vms.model import VmRequest
-from agent.storages.volumes.model import MIB
+from agent.guest_model.drives import DriveOptions, Slot
+from agent.guests.vms.model import DiskBytes, NewDisk, StorageName, VmRequest, VolumeNaming
 
-# ZFS, Ceph and qcow2 all support a volume of this size.
-MAX_DISK_BYTES = 1 << 50
-DiskBytes = Annotated[int, Field(ge=MIB, le=MAX_DISK_BYTES)]
-StorageName = Annotated[str, Field(pattern=r"^[^-/][^/]*$", max_length=255)]
 VolumeName = Annotated[str, Field(min_length=1, max_length=4096)]
 
 
-class AddRequest(VmRequest):
+class AddRequest(VmRequest, NewDisk):
     """A new disk. By default it has the storage and bus of the VM's first disk."""
 
-    size_bytes: DiskBytes
-    storage: StorageName | None = None
     bus: Bus | None = None
+    slot: Slot | None = None
 
 
 class VolumeRequest(VmRequest):
@@ -37,6 +32,8 @@ class AttachRequest(VolumeRequest):
 
     bus: Bus | None = None
     format: Literal["raw", "qcow2"] | None = None
+    slot: Slot | None = None
+    options: DriveOptions | None = None
 
 
 class DiskRequest(VmRequest):
@@ -52,7 +49,7 @@ class ResizeRequest(DiskRequest):
     relative: bool = False
 
 
-class MoveRequest(DiskRequest):
+class MoveRequest(DiskRequest, VolumeNaming):
     """The disk's new storage. With `keep_source`, the old volume stays as a detached disk."""
 
     storage: StorageName

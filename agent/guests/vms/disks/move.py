@@ -29,7 +29,7 @@ def move_disk(vm: VmState, request: MoveRequest) -> Plan:
     """Copy the disk, switch the VM to the copy, and only then delete the old volume."""
     storages, disk = read_storages(), find_disk(vm, request.disk)
     old = storages.find_volume(disk.source)
-    new = name_disk(storages, request.storage, vm.name, disk.target)
+    new = name_disk(storages, request.storage, vm.name, disk.target, naming=request)
     seen = inspect_existing(old)
     _check_movable(vm, disk, old)
     keeps = request.keep_source or not is_managed(old)

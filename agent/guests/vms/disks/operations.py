@@ -15,6 +15,7 @@ from agent.guest_model.volume_record import with_detached
 from agent.guests.metadata import check_unprotected
 from agent.guests.vms.definition import VmState, lock_vm, plan_definition_change, read_vm
 from agent.guests.vms.disks import checks, model, query
+from agent.guests.vms.disks.allocation import plan_allocation
 from agent.guests.vms.disks.attachment import choose_drive, plan_attach, plan_detach
 from agent.guests.vms.disks.changes import apply_with_new_volumes
 from agent.guests.vms.disks.ha import apply_disk_change
@@ -25,7 +26,6 @@ from agent.guests.vms.disks.ownership import (
     is_managed,
     list_attached_disks,
     list_owned_sources,
-    name_disk,
     plan_delete_or_keep,
 )
 from agent.guests.vms.model import VmQuery, locate_vm
@@ -49,14 +49,15 @@ def list_vm_disks(request: VmQuery) -> tuple[model.DiskRow, ...]:
 
 @operation("vm.disk.add", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM)
 def add_disk(request: model.AddRequest) -> Plan:
-    """Give a VM a new, empty disk."""
+    """Give a VM a new disk, which is empty or a copy of a cloud image."""
     with lock_vm(request.name, "vm disk add", skip=request.dry_run) as vm:
         checks.check_settled(vm, libvirt_snapshots=True)
-        storages, (bus, target) = read_storages(), choose_drive(vm, request.bus)
+        storages = read_storages()
+        drive = choose_drive(vm, request.bus, request.slot, request.options)
         storage = request.storage or _choose_storage(vm, storages)
-        volume = name_disk(storages, storage, vm.name, target)
-        create = volume.plan_allocate(request.size_bytes)
-        attach, dry_run = plan_attach(vm, volume, bus, target), request.dry_run
+        new = plan_allocation(storages, storage, request, vm.name, drive.target)
+        volume, create = new.volume, new.commands
+        attach, dry_run = plan_attach(vm, volume, drive), request.dry_run
         add = partial(apply_with_new_volumes, [vm.name], [volume], create, attach, dry_run=dry_run)
         return apply_disk_change(vm, add, gained=[volume], dry_run=dry_run)
 
@@ -75,7 +76,8 @@ def attach_disk(request: model.AttachRequest) -> Plan:
         volume = _find_free_volume(vm, request, storages)
         inspect_existing(volume)
         check_exclusive(vm, [volume])
-        plan = (*volume.plan_open(), *plan_attach(vm, volume, *choose_drive(vm, request.bus)))
+        drive = choose_drive(vm, request.bus, request.slot, request.options)
+        plan = (*volume.plan_open(), *plan_attach(vm, volume, drive))
         attach = partial(apply_plan, plan, dry_run=request.dry_run, undo=True)
         return apply_disk_change(vm, attach, gained=[volume], dry_run=request.dry_run)
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
+from itertools import count
 
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
@@ -13,9 +15,10 @@ from agent.guest_model.parts import DeviceSource
 from agent.guest_model.volume_record import list_recorded_sources, read_volume_record
 from agent.guests.definitions.disk_dependencies import DiskUsers, list_vm_sources
 from agent.guests.vms.definition import VmState
+from agent.guests.vms.model import VolumeNaming
 from agent.guests.vms.snapshots.files import get_work_directory, plan_delete_work_directory
 from agent.storages.volumes.devices import ExternalVolume
-from agent.storages.volumes.model import Volume
+from agent.storages.volumes.model import RAW, UnsupportedError, Volume
 from agent.storages.volumes.query import NodeStorages, read_storages
 from agent.storages.volumes.zfs import ZfsVolume
 
@@ -35,7 +38,12 @@ def list_owned_sources(vm: VmState) -> tuple[DeviceSource, ...]:
 
 
 def name_disk(
-    storages: NodeStorages, storage: str, vm: str, target: str, planned: Iterable[Volume] = ()
+    storages: NodeStorages,
+    storage: str,
+    vm: str,
+    target: str,
+    planned: Iterable[Volume] = (),
+    naming: VolumeNaming | None = None,
 ) -> Volume:
     """Return a volume for a new disk, with a name that no VM of the cluster uses.
 
@@ -43,7 +51,16 @@ def name_disk(
     depend on the other's disk, and neither could migrate to the other's node.
     """
     taken = (*(volume.source for volume in planned), *list_vm_sources())
-    return storages.name_volume(storage, f"{vm}-{target}", taken=taken)
+    prefix, form = (naming.volume_prefix, naming.format) if naming else (None, None)
+    for number in count():
+        stem = f"{prefix}-{number}" if prefix else f"{vm}-{target}"
+        volume = storages.name_volume(storage, stem, raw=form == RAW, taken=taken)
+        # A name that is taken gets a further number.
+        if not prefix or not re.search(rf"{re.escape(stem)}-\d+", volume.name):
+            break
+    if form not in (None, volume.format):
+        raise UnsupportedError(f"the storage {storage} has only {volume.format} volumes")
+    return volume
 
 
 def check_exclusive(vm: VmState, volumes: Iterable[Volume], users: DiskUsers | None = None) -> None:

@@ -11,8 +11,7 @@ from agent.core.model import LenientModel
 from agent.guest_model.volume_record import Snapshot, SnapshotName, read_volume_record
 from agent.guests.metadata import Description
 from agent.guests.vms.definition import VmState
-from agent.guests.vms.disks.model import StorageName
-from agent.guests.vms.model import VmRequest
+from agent.guests.vms.model import StorageName, VmRequest
 
 # The record is part of the definition, whose size is limited in a cluster.
 MAX_SNAPSHOTS = 32
