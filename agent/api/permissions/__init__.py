@@ -1,0 +1,1 @@
+"""The routes for pools of guests, grants and privileges."""
