@@ -5,7 +5,6 @@ An abandoned reading ends with its process, so only short-lived processes may us
 
 from __future__ import annotations
 
-import logging
 import time
 from collections.abc import Callable
 from contextvars import copy_context
@@ -15,7 +14,6 @@ from typing import Generic, TypeVar
 from agent.core.errors import SlipwayError
 
 T = TypeVar("T")
-log = logging.getLogger(__name__)
 
 
 class Reading(Generic[T]):
@@ -24,6 +22,7 @@ class Reading(Generic[T]):
     def __init__(self, read: Callable[[], T], seconds: float) -> None:
         self._deadline = time.monotonic() + seconds
         self._value: T | None = None
+        self.error: SlipwayError | OSError | None = None
         # The context holds the caller.
         self._thread = Thread(target=copy_context().run, args=(self._run, read), daemon=True)
         self._thread.start()
@@ -37,4 +36,4 @@ class Reading(Generic[T]):
         try:
             self._value = read()
         except (SlipwayError, OSError) as error:
-            log.debug("a part of the inventory is unknown: %s", error)
+            self.error = error

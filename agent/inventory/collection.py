@@ -12,7 +12,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.cluster.pacemaker.cib import read_section
 from agent.cluster.pacemaker.corosync_conf import CorosyncConf
-from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError
+from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError, TransientError
 from agent.core.operation import Request
 from agent.core.process import run
 from agent.dispatch import router
@@ -24,13 +24,19 @@ from agent.inventory.background import Reading
 from agent.inventory.model import (
     GuestEntry,
     GuestSettings,
+    GuestState,
     GuestUsage,
     Inventory,
     NodeEntry,
     NodeUsage,
 )
 from agent.inventory.node import network
-from agent.inventory.node.operations import invalidate_inventory, read_node_usage
+from agent.inventory.node.operations import (
+    GuestRequest,
+    invalidate_inventory,
+    read_guest_usage,
+    read_node_usage,
+)
 from agent.inventory.node.usage import read_owned_definitions
 
 # Clients of the REST API wait for five seconds.
@@ -56,7 +62,7 @@ def collect_inventory() -> Inventory:
         if seen.claims is None:
             summaries = settings.summarize_local(read_owned_definitions())
         else:
-            summaries, ha_states = settings.summarize_claimed(seen.claims), read_ha_states()
+            summaries, ha_states = settings.summarize_claimed(seen.claims), _read_ha_states()
         guests = table.list_numbered_guests(seen)
     usage = {node: found for node, reading in readings.items() if (found := reading.wait())}
     if conf:
@@ -76,6 +82,22 @@ def collect_inventory() -> Inventory:
         nodes=nodes,
         guests=None if guests is None else describe_guests(guests, summaries, usage, ha_states),
     )
+
+
+def collect_guest(guest: NumberedGuest) -> GuestState:
+    """Read one guest. Raises SlipwayError, also if its node does not respond in time."""
+    deadline, conf = time.monotonic() + COLLECTION_SECONDS, corosync_conf.read_corosync_conf()
+    request = GuestRequest(kind=guest.kind, name=guest.name)
+    if guest.node not in _read_membership(conf)[0]:
+        raise TransientError(f"node {guest.node} is offline", hint="See: slipway cluster status")
+    ask = partial(router.call, read_guest_usage, request, guest.node)
+    reading = Reading(ask, deadline - time.monotonic())
+    ha_states = _read_ha_states() if conf else {}
+    if (found := reading.wait()) is None:
+        raise reading.error or TransientError(f"node {guest.node} does not respond in time")
+    usage = {guest.node: found.node}
+    (entry,) = describe_guests([guest], {guest.key: found.settings}, usage, ha_states)
+    return GuestState(entry=entry, host=found.node.host)
 
 
 def describe_guests(
@@ -107,7 +129,7 @@ def describe_guests(
     return tuple(entries)
 
 
-def read_ha_states() -> dict[str, str]:
+def _read_ha_states() -> dict[str, str]:
     """Return Pacemaker's state of each HA-managed guest, by key. Raises SlipwayError."""
     cib = ElementTree.Element("cib")
     ElementTree.SubElement(cib, "configuration").append(read_section("resources"))

@@ -100,7 +100,8 @@ class NetworkInterface(LenientModel):
     """An interface of a node.
 
     Attributes:
-        kind: The kernel's name for it, such as "bridge"; empty for a NIC.
+        kind: The kernel's name for it, such as "bridge"; empty for a NIC. A bridge of Open
+            vSwitch is "ovs-bridge".
         addresses: Its global addresses with their prefixes, and those of them that are `dynamic`.
         gateways: The default routes through it.
         ports: The interfaces of a bridge or bond, without those of guests.
@@ -145,6 +146,13 @@ class GuestEntry(LenientModel):
     usage: GuestUsage = GuestUsage()
     disk_bytes: int = 0
     ha_state: str = ""
+
+
+class GuestState(LenientModel):
+    """One guest, and the node that has it."""
+
+    entry: GuestEntry
+    host: HostUsage
 
 
 class Inventory(LenientModel):

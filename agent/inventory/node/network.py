@@ -9,6 +9,7 @@ from typing import Any
 
 from agent.core.process import run
 from agent.inventory.model import NetworkInterface
+from agent.node.ovs import query as ovs
 
 # The loopback interface, Open vSwitch's datapath, and the ports of guests.
 _HIDDEN = re.compile(r"lo|ovs-system|(vnet|macvtap|tap)[0-9].*|veth.*")
@@ -21,7 +22,11 @@ def read_interfaces() -> tuple[NetworkInterface, ...]:
         return json.loads(run(["ip", "-json", *words], timeout=30).stdout or "[]")
 
     routes = [x for family in ("-4", "-6") for x in query(family, "route", "show", "default")]
-    return parse_interfaces(query("-details", "address", "show"), routes)
+    found = parse_interfaces(query("-details", "address", "show"), routes)
+    bridges = ovs.list_bridges() if any(x.kind == "openvswitch" for x in found) else ()
+    return tuple(
+        x.model_copy(update={"kind": "ovs-bridge"}) if x.name in bridges else x for x in found
+    )
 
 
 def parse_interfaces(

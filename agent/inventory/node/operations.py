@@ -33,7 +33,7 @@ def read_node_usage(_request: Request) -> NodeUsage:
     return usage.read_node_usage()
 
 
-@operation("inventory.guest", role=Role.VIEWER, changes=False)
+@operation("inventory.node.guest", role=Role.VIEWER, changes=False)
 def read_guest_usage(request: GuestRequest) -> GuestReading:
     """Read the usage of one guest of this node."""
     key = make_guest_key(request.kind, request.name)

@@ -94,7 +94,7 @@ def read_guest_usage(
 
 
 def _read_active_guests(only: str) -> dict[str, GuestUsage]:
-    found = {}
+    found: dict[str, GuestUsage] = {}
     if not only or parse_guest_key(only)[0] == "vm":
         found |= {make_guest_key("vm", name): x for name, x in vms.read_active_vms().items()}
     if not only or parse_guest_key(only)[0] == "container":
