@@ -27,6 +27,7 @@ usage: ./build.sh [COMMAND] [OPTIONS]
   try [--nodes N] [--keep] ...
                           install the ISO image on emulated servers
   serve --site FILE       install servers over the network (PXE)
+  bench api               measure the REST API with 1,000 guests and a dead node
   bench build             measure a cold build beside the bare tools
   bench import            measure the extraction of a Proxmox VE backup
   bench serve|guests      measure the netboot server, or a cluster with 1,000 guests
@@ -165,7 +166,9 @@ HELP
         ;;
     bench)
         cat <<HELP
-usage: ./build.sh bench serve|guests|import|build [zfs]
+usage: ./build.sh bench api|serve|guests|import|build [zfs]
+
+api measures /cluster/resources beside a static file, on three nodes in namespaces.
 
 import compares the extraction of a VMA archive with zstd and a sparse copy.
 
@@ -460,8 +463,8 @@ parse_arguments() {
     done
     case $command in
     bench)
-        [[ ${arguments[0]-} == cluster || ${arguments[*]-} =~ ^(serve|guests|import|build( zfs)?)$ ]] ||
-            fail "the benchmarks are: ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench import, ./build.sh bench serve, and ./build.sh bench guests"
+        [[ ${arguments[0]-} == cluster || ${arguments[*]-} =~ ^(api|serve|guests|import|build( zfs)?)$ ]] ||
+            fail "the benchmarks are: ./build.sh bench api, ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench import, ./build.sh bench serve, and ./build.sh bench guests"
         ;;
     clean)
         [[ " ${arguments[*]-}" =~ ^(\ (--all|--yes)?)+$ ]] ||
