@@ -5,18 +5,24 @@ from __future__ import annotations
 import hmac
 import re
 import time
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from dataclasses import replace
+from functools import lru_cache
+from pathlib import Path
 from urllib.parse import unquote
 
 from agent.access.identity import identify_account
+from agent.access.rights import read_rights
 from agent.api.authentication import accounts, records, tickets
 from agent.api.authentication.failure_log import log_failure
+from agent.api.authentication.file_cache import identify_version
 from agent.api.authentication.model import hash_text
 from agent.api.authentication.user_ids import format_user_id, parse_user_id
 from agent.api.errors import ApiError
 from agent.core.caller import Caller, Role
 
+ACCOUNT_FILES = (Path("/etc/passwd"), Path("/etc/group"))
+CACHE_SECONDS = 2.0
 READING_METHODS = ("GET", "HEAD")
 # Clients separate the scheme with "=" or a space, and the secret with "=" or ":".
 TOKEN_HEADER = re.compile(r"PVEAPIToken[= ]([^!]{1,300})!([\w.-]{1,64})[=:](.*)")
@@ -55,9 +61,10 @@ def _check_token(header: str, address: str) -> Caller:
         raise ApiError(401, "invalid API token")
     if token.is_expired(time.time()):
         raise _reject(subject, address, "the API token has expired")
-    if reason := accounts.find_obstacle(token.user, with_password=False):
-        raise _reject(subject, address, reason)
-    return replace(identify_account(token.user, Role[token.role.upper()]), token=token.name)
+    caller, obstacle = _resolve_account(token.user, Role[token.role.upper()], token.name, _stamp())
+    if obstacle:
+        raise _reject(subject, address, obstacle)
+    return caller
 
 
 def _check_ticket(text: str, csrf_token: str | None, address: str) -> Caller:
@@ -66,9 +73,23 @@ def _check_ticket(text: str, csrf_token: str | None, address: str) -> Caller:
         raise _reject("a ticket", address, "invalid or expired ticket")
     if csrf_token is not None and not _is_equal(csrf_token, ticket.csrf_token):
         raise _reject(ticket.user, address, "the header CSRFPreventionToken is missing or wrong")
-    if reason := accounts.find_obstacle(ticket.user, with_password=True):
-        raise _reject(ticket.user, address, reason)
-    return identify_account(ticket.user, Role.ADMINISTRATOR)
+    caller, obstacle = _resolve_account(ticket.user, Role.ADMINISTRATOR, "", _stamp())
+    if obstacle:
+        raise _reject(ticket.user, address, obstacle)
+    return caller
+
+
+@lru_cache(maxsize=256)
+def _resolve_account(user: str, limit: Role, token: str, _version: Hashable) -> tuple[Caller, str]:
+    """Return the caller, and the reason why the account is blocked, if it is."""
+    obstacle = accounts.find_obstacle(user, with_password=not token)
+    return replace(identify_account(user, limit), token=token), obstacle
+
+
+def _stamp() -> Hashable:
+    """Changes at once with the grants and the local accounts, and soon for the directory."""
+    versions = tuple(map(identify_version, (accounts.SHADOW, *ACCOUNT_FILES)))
+    return read_rights(), versions, time.monotonic() // CACHE_SECONDS
 
 
 def _is_equal(one: str, other: str) -> bool:

@@ -19,12 +19,13 @@ def cached_until_changed(read: Callable[..., T]) -> Callable[..., T]:
         return read(*paths)
 
     def read_current(*paths: Path) -> T:
-        return read_version(paths, tuple(map(_identify_version, paths)))
+        return read_version(paths, tuple(map(identify_version, paths)))
 
     return read_current
 
 
-def _identify_version(path: Path) -> tuple[int, int, int] | None:
+def identify_version(path: Path) -> tuple[int, int, int] | None:
+    """Return a value that changes when a file is written, replaced or deleted."""
     try:
         found = os.stat(path)
     except FileNotFoundError:

@@ -29,8 +29,8 @@ WINDOW_SECONDS = 300
 PER_ADDRESS_AND_ACCOUNT, PER_NETWORK, PER_ACCOUNT, IN_TOTAL = 5, 20, 20, 1000
 MAX_KNOWN_CLIENTS = 1000
 # An attempt that has been running for this long was killed, and counts as failed.
-RUNNING_SECONDS = 40
-WAIT_SECONDS, POLL_SECONDS = 4, 0.05
+RUNNING_SECONDS = 60
+WAIT_SECONDS, POLL_SECONDS = 20, 0.05
 
 
 class _Attempt(BaseModel):

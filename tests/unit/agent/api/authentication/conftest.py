@@ -10,7 +10,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from agent.api.authentication import accounts, failure_log, pam, paths, records
+from agent.api.authentication import accounts, credentials, failure_log, pam, paths, records
 from agent.cluster import view
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker import cib, corosync_conf, guard
@@ -143,6 +143,8 @@ def node(tmp_path, monkeypatch):
     monkeypatch.setattr(paths, "STATE", tmp_path / "state")
     monkeypatch.setattr(paths, "RUNTIME", tmp_path / "run")
     monkeypatch.setattr(records, "CLUSTER", ClusterStateDir(tmp_path / "standalone"))
+    # Most changes of these accounts touch no file.
+    monkeypatch.setattr(credentials, "CACHE_SECONDS", 1e-9)
     failure_log._recent.clear()
     return Accounts(tmp_path / "etc", monkeypatch)
 

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from agent.__main__ import main
-from agent.api.authentication import authenticate, operations, paths
+from agent.api.authentication import authenticate, credentials, operations, paths
 from agent.api.errors import ApiError
 from agent.core import event_log
 from agent.core.caller import Caller, Role
@@ -65,6 +65,16 @@ def test_a_token_follows_its_account(create, node):
     del node.users["anna"]
     assert identify(token) == "the account does not exist on this node"
     assert main(["api", "token", "revoke", "ci", "--user", "anna"]) == 0
+
+
+def test_a_cached_account_follows_grants_and_local_files_at_once(create, node, monkeypatch):
+    monkeypatch.setattr(credentials, "CACHE_SECONDS", 1e9)
+    token = create("carl", "--role", "operator")
+    assert identify(token) is identify(token)
+    assert main(["acl", "grant", "administrator", "--user", "carl", "--cluster"]) == 0
+    assert identify(token).role is Role.OPERATOR
+    node.set_shadow("carl", expiry_day="1")
+    assert identify(token) == "the account has expired"
 
 
 def test_a_directory_user_must_stay_in_a_group_that_may_log_in(create, node):
