@@ -22,7 +22,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cache, cached_property
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any, BinaryIO, Literal, TypeVar, get_type_hints
@@ -151,6 +151,7 @@ def _rank(segment: str) -> int:
     return segment.startswith("{") + segment.endswith(":path}")
 
 
+@cache
 def _compile_path(path: str) -> re.Pattern[str]:
     def translate(segment: str) -> str:
         name = segment.strip("{}").removesuffix(":path")

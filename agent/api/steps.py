@@ -14,15 +14,17 @@ from agent.access.fields import check_fields
 from agent.core import audit
 from agent.core.caller import Caller, Role, acting_as, current_caller
 from agent.core.cancellation import raise_if_cancelled
-from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import ChangeRequest, Operation, Request, Secret, load_operations
 from agent.core.progress import listening, report_note, warn
 from agent.dispatch import router
 from agent.tasks import runner
-from agent.tasks.files import TaskFiles
+from agent.tasks.files import TaskFiles, load_tasks
 from agent.tasks.model import Task
 
 Step = tuple[Operation[Any, Any], Request]
+# Each task is a process, so only the cluster's administrators may start any number.
+TASKS_PER_USER = 32
 
 
 class StepsRequest(Request):
@@ -68,6 +70,7 @@ def start_steps(request: StepsRequest, run: Operation[RunStepsRequest, None]) ->
     changes = [(operation, values) for operation, values in steps if operation.is_change(values)]
     if not changes:
         raise SlipwayError("a task needs a step that changes something", code=ErrorCode.INVALID)
+    _check_task_limit(caller)
     _check_steps(steps, caller, dry_run=not request.keep_going)
     description = "; ".join(audit.describe_call(*each, caller) for each in changes)
     task = runner.make_task(*changes[0], caller).model_copy(
@@ -82,6 +85,16 @@ def start_steps(request: StepsRequest, run: Operation[RunStepsRequest, None]) ->
     with suppress(SlipwayError, OSError):
         runner.run_task_here(run, checked, caller, task)
     return TaskFiles(task.id).load()
+
+
+def _check_task_limit(caller: Caller) -> None:
+    if caller.role >= Role.ADMINISTRATOR:
+        return
+    if sum(x.owner == caller.name and x.state == "running" for x in load_tasks()) >= TASKS_PER_USER:
+        raise TransientError(
+            f"{caller.name} already has {TASKS_PER_USER} running tasks on this node",
+            hint="Repeat the request when one has ended.",
+        )
 
 
 def _check_steps(steps: Sequence[Step], caller: Caller, *, dry_run: bool) -> None:

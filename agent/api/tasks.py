@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from agent.api.authentication.user_ids import format_user_id
 from agent.api.errors import invalid
 from agent.api.operations import start_steps_here
 from agent.api.steps import Step, StepsRequest, encode_steps
@@ -47,8 +48,7 @@ def split_label(task: Task) -> tuple[str, str]:
 
 def format_task_user(task: Task) -> str:
     """Return a task's owner with a realm. Slipway's own tasks run as root."""
-    owner = _clean(task.owner) or "root"
-    return owner if "@" in owner else f"{owner}@pam"
+    return format_user_id(_clean(task.owner) or "root")
 
 
 def format_upid(task: Task) -> str:

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import argparse
+from typing import TypeVar
 
 from agent.core.cli_progress import printing_messages
 from agent.core.cli_terminal import TaskStarted
 from agent.core.operation import Operation, Plan, RequestT, ResultT
 from agent.dispatch import router
+
+PlanT = TypeVar("PlanT", bound=Plan)
 
 
 def add_node_option(parser: argparse.ArgumentParser) -> None:
@@ -39,7 +42,7 @@ def call_operation(
 
 
 def call_change(
-    options: argparse.Namespace, operation: Operation[RequestT, Plan], request: RequestT
+    options: argparse.Namespace, operation: Operation[RequestT, PlanT], request: RequestT
 ) -> int:
     """Call an operation that changes something, print a dry run's plan, and return status 0."""
     for line in call_operation(options, operation, request).commands:

@@ -48,7 +48,8 @@ def call(operation: Operation[RequestT, ResultT], request: RequestT, node: str =
     `node` names the member that must run it; by default, the operation chooses. Ctrl-C cancels a
     task that the call has started. Raises SlipwayError or OSError.
     """
-    return _wait_for_result(operation, submit(operation, request, node, waiting=True))
+    outcome = submit(operation, request, node, waiting=True)
+    return _wait_for_result(operation, outcome)
 
 
 def call_as_step(operation: Operation[RequestT, ResultT], request: RequestT) -> ResultT:

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from agent.api import application, operations
+from agent.api import application, operations, steps
 from agent.api.operations import start_steps_here
 from agent.api.steps import StepsRequest
 from agent.cluster.names import local_node_name
@@ -88,6 +88,14 @@ def test_a_change_is_announced_before_its_client_sees_the_end(api, write, monkey
     assert states == [[], ["running"]]
 
 
+def test_only_administrators_start_any_number_of_tasks(api, write, units, monkeypatch):
+    monkeypatch.setattr(steps, "TASKS_PER_USER", 1)
+    bob = api.as_caller(Caller("bob", Role.OPERATOR))
+    assert [write("a", client).status for client in (api, api, bob, bob)] == [200, 200, 200, 500]
+    runner.run_pending_task(units[-1])
+    assert write("a", bob).status == 200
+
+
 def test_a_failed_step_ends_the_task(api, write, words):
     answer = write("fails,b")
     assert api.exit_status(answer) == "the word fails. Use another."
@@ -112,7 +120,7 @@ def test_every_step_is_authorized_before_the_first_runs(api, write, words):
 
 
 @pytest.mark.parametrize(
-    "steps",
+    "given",
     [
         "[",
         [],
@@ -121,8 +129,8 @@ def test_every_step_is_authorized_before_the_first_runs(api, write, words):
         [["api-sample.write", {"path": "/dev/null", "word": "a"}]],
     ],
 )
-def test_an_account_without_a_role_starts_no_task(steps):
-    request = StepsRequest(label="a:", steps=json.dumps(steps))
+def test_an_account_without_a_role_starts_no_task(given):
+    request = StepsRequest(label="a:", steps=json.dumps(given))
     with acting_as(Caller("eve", Role.ANYONE)), pytest.raises(SlipwayError):
         call(start_steps_here, request)
     assert files.load_tasks() == [] and read_audit_log() == []
