@@ -6,11 +6,12 @@ neither part of the table may have only its default value. Classes are named wit
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from pydantic import BaseModel
+from pydantic import BaseModel, SecretStr
 
 from agent.core.errors import ErrorCode, SlipwayError
 
@@ -126,6 +127,11 @@ class Restriction:
     is_refused: Callable[[Any], bool] = bool
 
 
+def _is_path_or_url(image: SecretStr) -> bool:
+    """A stored image is [STORAGE:]NAME, and one of the template sources is named like debian/13."""
+    return not re.fullmatch(r"[^/]+|\w[\w.+-]*(/\w[\w.+-]*)+", image.get_secret_value())
+
+
 RESTRICTED_FIELDS = {
     "guest_model.device_change.DeviceChange": {
         "cpu_weight": Restriction("a CPU weight above that of other guests", lambda x: x > 100)
@@ -142,9 +148,8 @@ RESTRICTED_FIELDS = {
         "start_order": Restriction("a start order"),
         "start_delay": Restriction("a start delay"),
     },
-    # The name of a stored image has no slash.
     "guests.vms.model.CreateRequest": {
-        "image": Restriction("a path or a URL as the image", lambda x: "/" in x.get_secret_value())
+        "image": Restriction("a path or a URL as the image", _is_path_or_url)
     },
     "guests.vms.model.SetRequest": {
         "isos": Restriction("a path as an ISO", lambda names: any("/" in x for x in names))

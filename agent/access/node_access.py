@@ -13,10 +13,12 @@ from agent.access.rights import read_rights
 from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.disks import Disk, list_disks
 from agent.guest_model.metadata import read_metadata
 from agent.guest_model.parts import DeviceKind, DeviceOrSetting
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import read_volume_record
 from agent.guests.definitions.model import make_guest_key
 
 # Every other kind of part gives a guest access to the node.
@@ -58,12 +60,25 @@ def check_clone_source(name: str, definition: Vm | ContainerConfig) -> None:
         )
     carried = group_devices_by_action(definition.parts, GuestOperation.CLONE).carried
     _refuse_parts("cloning a guest that has", carried)
+    if isinstance(definition, Vm) and any(disk.shareable for disk in list_disks(definition)):
+        raise refusal_error("cloning a VM that has a shareable disk")
+
+
+def check_own_disk(vm: Vm, disk: Disk, action: str) -> None:
+    """Raise SlipwayError for a disk that the VM only uses, such as another guest's volume."""
+    if not disk.is_own and disk.source not in read_volume_record(vm).detached:
+        require_cluster_administrator(f"{action} the read-only or shareable disk {disk.target}")
 
 
 def check_rollback(current: Vm, saved: Vm) -> None:
     """Raise SlipwayError if a rollback would restore access to the node that has been removed."""
     kept = {str(part) for part in current.parts}
     _refuse_parts("a rollback that restores", (x for x in saved.parts if str(x) not in kept))
+    now = {(disk.source, disk.read_only) for disk in list_disks(current)}
+    owned = {disk.source for disk in list_disks(current) if disk.is_own}
+    for disk in list_disks(saved):
+        if (disk.source, disk.read_only) not in now and disk.source not in owned:
+            check_own_disk(current, disk, "a rollback that restores")
 
 
 def _refuse_parts(action: str, parts: Iterable[DeviceOrSetting]) -> None:

@@ -140,11 +140,11 @@ def _require_role(
     """Return the caller's role on a guest. The error does not reveal whether the guest exists."""
     keys = [make_guest_key(each, name) for each in SUFFIXES if kind in (None, each)]
     roles = {key: rights.role_for_guest(caller, key) for key in keys}
-    role = max(roles.values())
-    if role >= needed:
+    meant = [key for key in keys if roles[key] >= needed]
+    if meant:
         # If a VM and a container have the name, the operation may choose either.
-        meant = [x for x in keys if roles[x] >= needed or read_definition(x) is not None]
-        role = min(roles[key] for key in meant)
+        meant += [key for key in keys if key not in meant and read_definition(key) is not None]
+    role = min((roles[key] for key in meant), default=Role.ANYONE)
     if role < needed:
         raise SlipwayError(
             f"{caller.name} lacks the role {needed.name.lower()} on the guest {name}",

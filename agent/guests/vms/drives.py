@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import partial
 
+from agent.access.node_access import check_own_disk
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.cloud_init import with_cloud_init
 from agent.guest_model.disks import list_disks, without_disk
@@ -59,7 +60,10 @@ def _apply(
 
 def with_owned_options(vm: Vm, target: str, options: DriveOptions) -> Vm:
     """Replace a drive's options. A disk that becomes read-only still belongs to the VM."""
-    own = [disk.source for disk in list_disks(vm) if disk.target == target and disk.is_own]
+    disks = [disk for disk in list_disks(vm) if disk.target == target]
+    if disks and disks[0].read_only and not options.read_only:
+        check_own_disk(vm, disks[0], "permitting writes to")
+    own = [disk.source for disk in disks if disk.is_own]
     vm = with_drive_options(vm, target, options)
     return with_detached(vm, lambda _: True, *own) if options.read_only else vm
 

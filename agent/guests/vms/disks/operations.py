@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from agent.access.node_access import require_cluster_administrator
+from agent.access.node_access import check_own_disk, require_cluster_administrator
 from agent.access.scopes import VM
 from agent.core.caller import Role
 from agent.core.command_plan import Command
@@ -104,6 +104,7 @@ def resize_disk(request: model.ResizeRequest) -> Plan:
         disk = query.find_disk(vm, request.disk)
         checks.check_settled(vm, libvirt_snapshots=True)
         checks.check_plain(disk)
+        check_own_disk(vm.stored, disk, "resizing")
         volume = read_storages().find_volume(disk.source)
         seen = inspect_existing(volume)
         usable = seen.unzeroed or seen.size

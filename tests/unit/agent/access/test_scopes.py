@@ -130,6 +130,7 @@ def test_stored_images_and_neutral_values_are_permitted(accounts):
     hardware = {"cores": 2, "pci": [], "hugepages": "none"}
     values = {"image": "nas:debian.qcow2", "isos": ["a.iso"], "hardware": hardware}
     assert not refusal(accounts("ann"), "vm.create", **NEW_VM, **values, start_order=0)
+    assert not refusal(accounts("ann"), "vm.create", **NEW_VM, image="debian/13")
     assert refusal(accounts("olga"), "vm.create", **NEW_VM)
     assert refusal(accounts("ann"), "vm.set", name="web", isos=["/dev/sda"])
     assert refusal(accounts("ann"), "vm.rename", name="web", new="7")
