@@ -6,15 +6,18 @@ from http import HTTPStatus
 from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field
+from pydantic_core import from_json
 
 from agent.access import operations
 from agent.access.model import Comment, PoolName
 from agent.access.operations import PoolRow
 from agent.access.references import format_reference
 from agent.api.errors import ApiError, invalid
-from agent.api.guests import GuestRef, find_guest, list_guests
+from agent.api.guests import find_guest, list_guests
+from agent.api.inventory.view import CACHE
 from agent.api.parameters import Flag, Parameters, Vmid, Words, split_words
 from agent.api.routing import route
+from agent.api.workers import run_in_worker
 from agent.core.caller import Role, current_caller
 from agent.core.operation import Request
 from agent.dispatch.router import call
@@ -65,22 +68,22 @@ class ChangeParameters(PoolParameters):
 
 
 @route("GET", "/pools")
-def list_pools(params: ListParameters) -> list[dict[str, Any]]:
+async def list_pools(params: ListParameters) -> list[dict[str, Any]]:
     """List the pools that the caller may see. With `poolid`, list that pool with its members."""
     if params.poolid:
-        return [read_pool(ReadParameters(poolid=params.poolid, type=params.type))]
+        return [await read_pool(ReadParameters(poolid=params.poolid, type=params.type))]
     if params.type:
         raise invalid("type", "it needs poolid")
-    return [_describe(pool) for pool in call(operations.list_pools, Request())]
+    pools = await run_in_worker(lambda: call(operations.list_pools, Request()))
+    return [_describe(pool) for pool in pools]
 
 
 @route("GET", "/pools/{poolid}")
-def read_pool(params: ReadParameters) -> dict[str, Any]:
-    """Return a pool with its members."""
-    pool = _find_pool(params.poolid)
-    names = set(pool.guests)
-    guests = [x for x in (list_guests() if names else ()) if format_reference(x.key) in names]
-    members = [_describe_member(guest) for guest in guests if params.type in (None, guest.type)]
+async def read_pool(params: ReadParameters) -> dict[str, Any]:
+    """Return a pool with its members, which have the same fields as in `/cluster/resources`."""
+    pool = await run_in_worker(lambda: _find_pool(params.poolid))
+    guests = from_json((await CACHE.read()).list_resources("vm")) if pool.guests else ()
+    members = [x for x in guests if x.get("pool") == pool.name and params.type in (None, x["type"])]
     return {**_describe(pool), "members": members}
 
 
@@ -134,13 +137,3 @@ def _find_pool(name: str, prefix: str = "") -> PoolRow:
 
 def _describe(pool: PoolRow) -> dict[str, Any]:
     return {"poolid": pool.name, **({"comment": pool.comment} if pool.comment else {})}
-
-
-def _describe_member(guest: GuestRef) -> dict[str, Any]:
-    return {
-        "id": f"{guest.type}/{guest.vmid}",
-        "type": guest.type,
-        "vmid": guest.vmid,
-        "name": guest.name,
-        "node": guest.node,
-    }

@@ -2,8 +2,11 @@
 
 import pytest
 
+from agent.api.inventory import view
 from agent.core.caller import Caller, Role
 from agent.guests.numbers import local
+from agent.guests.numbers.model import NumberedGuest
+from agent.inventory.model import GuestEntry, Inventory
 from tests.unit.agent.access.conftest import accounts, node  # noqa: F401
 
 # The fixture's guests get their VMIDs in the order of their keys.
@@ -15,10 +18,21 @@ VM.Config.Disk VM.Config.HWType VM.Config.Memory VM.Config.Network VM.Config.Opt
 VM.Monitor VM.PowerMgmt""".split()
 
 
+async def read_view():
+    keys = ("container-db", "container-mail", "vm-payroll", "vm-web")
+    guests = (
+        GuestEntry(guest=NumberedGuest(number, key, "node1"), state="stopped", settings={})
+        for number, key in enumerate(keys, DB)
+    )
+    inventory = Inventory(node="node1", cluster="", quorate=True, nodes=(), guests=tuple(guests))
+    return view.encode_inventory(inventory)
+
+
 @pytest.fixture(autouse=True)
 def as_user(api, node, accounts, monkeypatch, tmp_path):  # noqa: F811
     monkeypatch.setattr(local, "STORE", local.LocalRecordStore(tmp_path / "numbers"))
     monkeypatch.setattr(local, "LOCKS", tmp_path / "locks")
+    monkeypatch.setattr(view.CACHE, "read", read_view)
     return lambda *arguments: api.as_caller(accounts(*arguments))
 
 
@@ -40,6 +54,7 @@ def test_a_pool_is_managed_in_both_forms(api):
     assert pool == api.get("/pools/lab").data and "comment" not in pool
     (member,) = pool["members"]
     assert member.items() >= {"id": "qemu/103", "type": "qemu", "vmid": WEB, "name": "web"}.items()
+    assert member["status"] == "stopped"
     assert api.get("/pools/lab", type="lxc").data["members"] == []
     assert api.delete("/pools/lab").message == "delete pool failed: pool 'lab' is not empty"
     assert api.put("/pools?poolid=lab", vms=WEB, delete=1).data is None
