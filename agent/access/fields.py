@@ -36,7 +36,7 @@ OPEN_FIELDS = {
     "guests.container_lifecycle.disks.operations.MoveRequest": "storage delete_snapshots",
     "guests.container_lifecycle.disks.operations.ResizeRequest": "size",
     "guests.container_lifecycle.migration.departure.MigrateRequest": (
-        "node storage delete_snapshots"
+        "node storage delete_snapshots timeout"
     ),
     "guests.container_lifecycle.model.CloneRequest": (
         "name new linked storage number pool description"

@@ -11,7 +11,8 @@ from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.guest_model.vm import Vm
 from agent.guests import power, query, seed, shutdown
-from agent.guests.definitions.model import GuestKind
+from agent.guests.definitions.model import GuestKind, make_guest_key
+from agent.guests.definitions.query import read_active_guests
 from agent.guests.definitions.running import save_stopped_vm_state
 from agent.guests.definitions.start_guard import authorize_start, transfer_claim
 from agent.guests.ha import handover
@@ -31,6 +32,21 @@ class GuestOwnerList(LenientModel):
     """The cluster's guests."""
 
     guests: tuple[GuestOwner, ...]
+
+
+class ActivityQuery(Request):
+    """Names a guest."""
+
+    name: GuestName
+    kind: GuestKind
+
+
+class GuestActivity(LenientModel):
+    """Whether a guest is running or suspended on `node`, which is the node that can stop it."""
+
+    node: str
+    is_active: bool
+    is_ha_managed: bool
 
 
 class StartRequest(ChangeRequest):
@@ -88,7 +104,7 @@ class MigrationOptionsRequest(Request):
     options: tuple[str, ...]
 
 
-def _locate(request: StartRequest) -> str:
+def _locate(request: StartRequest | ActivityQuery) -> str:
     return power.choose_power_node(request.name, request.kind)
 
 
@@ -102,6 +118,17 @@ def list_local_guests(_request: Request) -> GuestList:
 def list_cluster_guests(_request: Request) -> GuestOwnerList:
     """List the guests of all members with their owners."""
     return GuestOwnerList(guests=query.list_guest_owners())
+
+
+@operation("guest.activity", role=Role.VIEWER, changes=False, locate=_locate)
+def read_guest_activity(request: ActivityQuery) -> GuestActivity:
+    """Return whether a guest is active. Neither its storage nor its agent can delay the answer."""
+    key = make_guest_key(request.kind, request.name)
+    return GuestActivity(
+        node=local_node_name(),
+        is_active=key in read_active_guests([key]),
+        is_ha_managed=bool(power.find_resource(request.kind, request.name)),
+    )
 
 
 @operation("guest.start", role=Role.OPERATOR, changes=True, locate=_locate, scope=GuestScope(None))

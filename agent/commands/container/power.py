@@ -65,6 +65,7 @@ def add_parsers(actions: Subcommands) -> None:
     parser.add_argument(
         "--delete-snapshots", action="store_true", help="delete the snapshots of copied disks"
     )
+    _add_timeout_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, migrate_container, report="Migrated container {name} to {node}.")
     _add_hooks(actions)
@@ -141,6 +142,7 @@ def migrate_container(options: argparse.Namespace) -> int:
         node=options.node,
         storage=options.storage,
         delete_snapshots=options.delete_snapshots,
+        timeout=options.timeout,
     )
     return call_change(options, migrate_to_node, request)
 

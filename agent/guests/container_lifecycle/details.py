@@ -5,6 +5,7 @@ from __future__ import annotations
 from agent.cluster.names import local_node_name
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.metadata import read_metadata
+from agent.guest_model.spellings import read_spellings
 from agent.guests.container_lifecycle.definition import Container
 from agent.guests.container_lifecycle.model import (
     ContainerDetails,
@@ -34,6 +35,7 @@ def describe_container(container: Container) -> ContainerDetails:
         template=seen.record.template,
         metadata=read_metadata(config),
         disks=tuple(map(_describe_disk, container.disks)),
+        spellings=read_spellings(config),
         dns=read_dns(config),
         snapshots=seen.snapshots,
         pending=running.list_pending(current, config),
@@ -61,6 +63,7 @@ def _describe_disk(state: DiskState) -> DiskDetails:
         location=state.volumes.disk(state.name),
         size_bytes=state.disk.size_bytes,
         shared=state.disk.is_shared,
+        can_link=state.volumes.copies_live,
     )
 
 

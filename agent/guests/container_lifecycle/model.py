@@ -205,6 +205,7 @@ class DiskDetails(LenientModel):
     """A container's disk. Commands call it `id`. `path` is empty if it is detached.
 
     `storage_name` is the name for --storage, or empty if the node no longer has the storage.
+    `can_link` says whether it can have linked clones.
     """
 
     id: str
@@ -214,6 +215,7 @@ class DiskDetails(LenientModel):
     location: str
     size_bytes: int
     shared: bool
+    can_link: bool
 
 
 class RunningSettings(LenientModel):
@@ -242,6 +244,7 @@ class ContainerDetails(RunningSettings):
     template: str
     metadata: GuestMetadata
     disks: tuple[DiskDetails, ...]
+    spellings: dict[str, str]
     dns: DnsSettings
     snapshots: tuple[str, ...]
     pending: tuple[str, ...]

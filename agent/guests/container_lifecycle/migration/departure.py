@@ -60,12 +60,14 @@ from agent.guests.transfers.query import find_route
 class MigrateRequest(ContainerRequest):
     """A container's destination, and the storage there for its local disks.
 
-    Snapshots of copied disks cannot move, so deleting them needs consent.
+    Snapshots of copied disks cannot move, so deleting them needs consent. `timeout` is the time to
+    shut down, unless the container is HA-managed.
     """
 
     node: Annotated[str, Field(pattern=f"^{NODE_NAME}$")]
     storage: str | None = None
     delete_snapshots: bool = False
+    timeout: Annotated[int, Field(ge=1, le=86400)] | None = None
 
 
 def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> Plan:
@@ -104,7 +106,17 @@ def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> P
         record = router.call(target.check_arrival, check, request.node)
         keys = {disk.disk.id: stack.enter_context(make_session_key()) for disk in copied}
         route = find_route("migration", request.node) if copied else Route()
-        move = _Move(container, request.node, record, copied, keys, bool(job), stopped, route)
+        move = _Move(
+            container,
+            request.node,
+            record,
+            copied,
+            keys,
+            bool(job),
+            stopped,
+            route,
+            request.timeout,
+        )
         if resource := container.read_ha_resource():
             ha_move = plan_ha_move(read_migrating_guest(request.name), resource, move.node, members)
             steps = (*move.plan_replication(final=False), replace(ha_move, final=True))
@@ -178,6 +190,7 @@ class _Move:
     is_replicated: bool
     stopped: Path | None
     route: Route
+    timeout: int | None
     may_restart: bool = field(default=True, init=False)
 
     def plan_handover(self, stack: ExitStack) -> Iterator[Command]:
@@ -188,7 +201,10 @@ class _Move:
         if runs:
             yield from self._plan_copies(self.copied, final=False)
             yield from self.plan_replication(final=False)
-            stop = replace(lxc.plan_lxc_stop(name, force=False), undo_call=self._restart)
+            stop = lxc.plan_lxc_stop(name, force=False)
+            if self.timeout:
+                stop = lxc.plan_lxc_shutdown(name, self.timeout, kill=True)
+            stop = replace(stop, undo_call=self._restart)
             yield replace(stop, call=self._shut_down) if self.stopped else stop
         release = plan_call(
             partial(attachment.release_disks, name, self.container.seen.record),

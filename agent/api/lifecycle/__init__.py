@@ -1,0 +1,1 @@
+"""The routes that VMs and containers share: power, snapshots and migration."""

@@ -1,0 +1,78 @@
+"""The routes that migrate guests."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from pydantic import Field
+
+from agent.api.lifecycle.guest import GuestParameters, Off, read_activity, refuse, start_guest_task
+from agent.api.parameters import Flag
+from agent.api.routing import route
+from agent.api.tasks import start_task
+from agent.api.volume_ids import STORAGE_NAME, resolve_storage
+from agent.core.caller import Role
+from agent.core.field_types import NodeName
+from agent.guests.container_lifecycle.migration import departure
+from agent.guests.container_lifecycle.migration.operations import migrate_to_node
+from agent.guests.migration import operations as vms
+
+
+class MigrateParameters(GuestParameters):
+    """The destination of a guest of either kind."""
+
+    target: NodeName = Field(description="The destination node.")
+    online: Flag = Field(False, description="Allow the live migration of a running VM.")
+    with_local_disks: Flag = Field(
+        False, alias="with-local-disks", description="Local disks are copied in any case."
+    )
+    bwlimit: Off = Field(False, description="The cluster's limit for migrations applies.")
+
+
+class VmParameters(MigrateParameters):
+    """The destination of a VM."""
+
+    type: Literal["qemu"] = "qemu"
+    force: Off = False
+    migration_type: Literal["secure"] = "secure"
+    targetstorage: Literal["", "1"] = Field("1", description="Each disk keeps its storage.")
+
+
+class ContainerParameters(MigrateParameters):
+    """The destination of a container."""
+
+    type: Literal["lxc"] = "lxc"
+    restart: Flag = Field(False, description="Allow the restart of a running container.")
+    timeout: int | None = Field(
+        None, ge=1, le=86400, description="The seconds that it has to shut down for the restart."
+    )
+    target_storage: str = Field(
+        "1",
+        alias="target-storage",
+        pattern=f"^{STORAGE_NAME}$",
+        description="The storage for its local disks; with 1, each keeps its storage.",
+    )
+
+
+@route("POST", "/nodes/{node}/qemu/{vmid}/migrate", Role.OPERATOR)
+def migrate_vm(params: VmParameters) -> str:
+    """Migrate a VM to another node, with its local disks."""
+    guest = params.find_guest()
+    if not params.online and read_activity(guest).is_active:
+        raise refuse(guest, "is running, so its migration needs online=1")
+    request = vms.MigrateRequest(guest=guest.name, node=params.target)
+    return start_task("qmigrate", guest.vmid, guest.node, [(vms.migrate_vm, request)])
+
+
+@route("POST", "/nodes/{node}/lxc/{vmid}/migrate", Role.OPERATOR)
+def migrate_container(params: ContainerParameters) -> str:
+    """Migrate a container to another node. A running container is restarted there."""
+    guest, storage = params.find_guest(), None
+    if not params.restart and read_activity(guest).is_active:
+        raise refuse(guest, "is running and cannot migrate live, so it needs restart=1")
+    if params.target_storage != "1":
+        storage = resolve_storage(params.target_storage, params.target)
+    request = departure.MigrateRequest(
+        name=guest.name, node=params.target, storage=storage, timeout=params.timeout
+    )
+    return start_guest_task(guest, "migrate", (migrate_to_node, request))

@@ -1,0 +1,1 @@
+"""The routes that create, configure and delete containers."""

@@ -1,0 +1,175 @@
+"""The options of a container, and the translation of those that are neither NICs nor disks."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Annotated, Any
+
+from pydantic import Field
+
+from agent.api.errors import ApiError, invalid
+from agent.api.guest_config import (
+    Config,
+    MetadataOptions,
+    blaming,
+    format_metadata,
+    parse_integer,
+    parse_metadata,
+)
+from agent.api.parameters import Flag, Numbered, split_words
+from agent.api.properties import parse_flag_property, parse_properties
+from agent.guests.container_lifecycle.model import ContainerDetails, DnsRequest, RunningSettings
+from agent.guests.containers.model import (
+    MAX_NICS,
+    MIN_MEMORY_BYTES,
+    ContainerError,
+    check_name,
+    parse_cores,
+    parse_size,
+)
+
+DEFAULT_MEMORY_MIB = 512
+MAX_MOUNT_POINTS = 256
+OS_TYPES = (
+    *("alpine", "archlinux", "centos", "debian", "devuan", "fedora", "gentoo", "nixos"),
+    *("opensuse", "ubuntu", "unmanaged"),
+)
+# The options that change nothing in Slipway, with the values that they may have.
+NEUTRAL_VALUES = {
+    "arch": ("amd64",),
+    "cmode": ("tty", "console"),
+    "console": ("1",),
+    "cpuunits": ("100", "1024"),
+    "hookscript": (),
+    "ostype": OS_TYPES,
+    "tty": ("2",),
+    "unprivileged": ("1",),
+}
+NUMERIC_KEYS = ("console", "cpuunits", "tty")
+# Whether each feature is on. The kernel's keyring is available, which clients need not ask for.
+FEATURES = {"nesting": True, "keyctl": None, "fuse": False, "mknod": False, "force_rw_sys": False}
+CPU_KEYS = ("cores", "cpulimit")
+DNS_FIELDS = {"nameserver": "nameservers", "searchdomain": "search_domains"}
+
+
+class ContainerOptions(MetadataOptions):
+    """The keys of a container's configuration."""
+
+    hostname: str | None = Field(None, description="The container's name, which has no dots.")
+    memory: int | None = Field(None, ge=16, description="The RAM limit in MiB; 512 by default.")
+    swap: int | None = Field(None, ge=0, description="The swap limit in MiB; 0 by default.")
+    cores: int | None = Field(None, ge=1, description="The CPU time quota in whole cores.")
+    cpulimit: str | None = Field(None, description="A lower quota, such as 0.5; 0 means none.")
+    onboot: Flag | None = Field(None, description="Start the container when its node boots.")
+    template: Flag | None = Field(None, description="Make the container a template.")
+    nameserver: str | None = Field(None, description="DNS servers, separated by blanks.")
+    searchdomain: str | None = Field(None, description="DNS search domains.")
+    rootfs: str | None = Field(None, description="The root disk: STORAGE:GIBIBYTES.")
+    mp: Annotated[dict[int, str], Numbered(MAX_MOUNT_POINTS)] = Field(
+        {}, description="A volume: STORAGE:GIBIBYTES,mp=PATH."
+    )
+    net: Annotated[dict[int, str], Numbered(MAX_NICS)] = Field(
+        {}, description="A NIC: name, bridge, ip, gw, ip6, gw6, hwaddr, tag, rate and mtu."
+    )
+    features: str | None = Field(None, description="nesting and keyctl are always on.")
+    ostype: str | None = Field(None, description="A label; all distributions are set up alike.")
+    unprivileged: Flag | None = Field(None, description="Only 1.")
+    arch: str | None = Field(None, description="Only amd64.")
+    cmode: str | None = Field(None, description="Only tty or console.")
+    console: Flag | None = Field(None, description="Only 1.")
+    cpuunits: int | None = Field(None, description="Only 100 or 1024; all weights are equal.")
+    hookscript: str | None = Field(None, description="Only an empty value.")
+    tty: int | None = Field(None, description="Only 2.")
+
+
+def parse_hostname(text: str) -> str:
+    """Return the container's name. Raises ApiError."""
+    with suppress(ContainerError):
+        return check_name(text)
+    raise invalid("hostname", "use up to 63 of a-z, 0-9 and -, without dots")
+
+
+def parse_settings(texts: Mapping[str, str], before: Config) -> dict[str, Any]:
+    """Return the request's fields for a change of the configuration `before`. Raises ApiError."""
+    _check_neutral(texts)
+    fields = parse_metadata(texts)
+    spelled = [key for key in (*NEUTRAL_VALUES, "features") if key in texts]
+    fields["spellings"] |= {key: texts[key] or None for key in spelled}
+    if "memory" in texts:
+        fields["memory"] = _parse_limit("memory", texts["memory"] or str(DEFAULT_MEMORY_MIB))
+    if "swap" in texts:
+        fields["swap"] = _parse_limit("swap", texts["swap"] or "0")
+    if "onboot" in texts:
+        fields["start_at_boot"] = texts["onboot"] == "1"
+    if texts.keys() & CPU_KEYS:
+        cpu = {key: texts.get(key, str(before.get(key, ""))) for key in CPU_KEYS}
+        fields["cores"] = str(_compute_quota(cpu) or "all")
+        fields["spellings"] |= {key: text or None for key, text in cpu.items()}
+    for key, field in DNS_FIELDS.items():
+        if key in texts:
+            with blaming(key):
+                fields[field] = getattr(
+                    DnsRequest.model_validate({field: split_words(texts[key])}), field
+                )
+    return fields
+
+
+def _check_neutral(texts: Mapping[str, str]) -> None:
+    if texts.get("unprivileged") == "0":
+        raise invalid("unprivileged", "all containers are unprivileged; set unprivileged=1")
+    for key, values in NEUTRAL_VALUES.items():
+        if texts.get(key) and texts[key] not in values:
+            raise invalid(key, f"Slipway supports only: {', '.join(values) or 'an empty value'}")
+    features = parse_properties("features", texts.get("features", ""), allowed=FEATURES)
+    for key in features:
+        is_on = parse_flag_property("features", features, key, False)
+        if FEATURES[key] not in (None, is_on):
+            raise invalid("features", f"Slipway supports only {key}={int(not is_on)}")
+
+
+def _parse_limit(key: str, mebibytes: str) -> str:
+    with blaming(key):
+        parse_size(f"{mebibytes}M", MIN_MEMORY_BYTES if key == "memory" else 0)
+    return f"{mebibytes}M"
+
+
+def _compute_quota(texts: Mapping[str, str]) -> float:
+    """Return the lower of the two limits, or 0 without any."""
+    limits = []
+    for key in CPU_KEYS:
+        if not re.fullmatch(r"0*\.?0*", text := texts.get(key, "")):
+            with blaming(key):
+                limits.append(parse_cores(text))
+    return min(limits, default=0)
+
+
+def format_settings(details: ContainerDetails, settings: RunningSettings) -> Config:
+    """Return the keys that are neither NICs nor disks, with the limits of `settings`."""
+    spellings = details.spellings
+    config: Config = {"arch": "amd64", "hostname": details.name, "unprivileged": 1}
+    config |= format_metadata(details.metadata, spellings)
+    config["onboot"] = int(details.start_at_boot)
+    for key in spellings.keys() & {*NEUTRAL_VALUES, "features"} - {"unprivileged"}:
+        with suppress(ValueError):
+            config[key] = parse_integer(spellings[key]) if key in NUMERIC_KEYS else spellings[key]
+    if settings.memory_bytes:
+        config["memory"] = settings.memory_bytes >> 20
+    if settings.swap_bytes is not None:
+        config["swap"] = settings.swap_bytes >> 20
+    for key, field in DNS_FIELDS.items():
+        if words := getattr(details.dns, field):
+            config[key] = " ".join(words)
+    return config | _format_cpu(settings.cores, spellings)
+
+
+def _format_cpu(quota: float, spellings: Mapping[str, str]) -> Config:
+    """Clients expect `cpulimit` as a string."""
+    spelled = {key: spellings[key] for key in CPU_KEYS if key in spellings}
+    with suppress(ApiError, ValueError):
+        if round(_compute_quota(spelled), 4) == round(quota, 4):
+            return {key: int(text) if key == "cores" else text for key, text in spelled.items()}
+    if quota == int(quota):
+        return {"cores": int(quota)} if quota else {}
+    return {"cpulimit": f"{quota:g}"}

@@ -1,0 +1,198 @@
+"""The routes that create, clone and delete containers."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from http import HTTPStatus
+from typing import Annotated, Any, Literal
+
+from pydantic import BeforeValidator, Field, SecretStr
+
+from agent.access.model import PoolName
+from agent.api.errors import ApiError, invalid
+from agent.api.guest_config import blaming, collect_texts
+from agent.api.guests import require_free
+from agent.api.lifecycle.guest import Off, read_activity, start_guest_task
+from agent.api.lxc import disks, nics
+from agent.api.lxc.config import check_firewall, select_keys
+from agent.api.lxc.config_routes import CONTAINER, ContainerParameters, read_details
+from agent.api.lxc.options import ContainerOptions, parse_hostname, parse_settings
+from agent.api.parameters import Flag, NodeParameters, Vmid
+from agent.api.routing import route
+from agent.api.steps import Step
+from agent.api.tasks import start_task
+from agent.api.volume_ids import STORAGE_NAME, resolve_storage, to_template_name
+from agent.core.caller import Role
+from agent.core.field_types import NodeName
+from agent.dispatch.router import call
+from agent.guests.container_lifecycle import model, operations
+from agent.guests.container_lifecycle.migration.departure import MigrateRequest
+from agent.guests.container_lifecycle.migration.operations import migrate_to_node
+from agent.guests.containers.query import LOCAL_STORAGE
+from agent.guests.metadata import Description
+from agent.guests.networking import SshKeys
+
+DEFAULT_DISK_GIB = "4"
+StorageName = Annotated[str, Field(pattern=f"^({STORAGE_NAME})?$")]
+
+
+def _split_keys(text: object) -> list[str]:
+    lines = (line.strip() for line in str(text).splitlines())
+    return [line for line in lines if line and not line.startswith("#")]
+
+
+class CreateParameters(NodeParameters, ContainerOptions):
+    """A new container."""
+
+    vmid: Vmid
+    ostemplate: str = Field(description="The volume ID of a template, or with restore a backup.")
+    storage: StorageName = Field("", description="The storage for disks that name none.")
+    password: SecretStr = Field(SecretStr(""), description="The password of root.")
+    ssh_public_keys: Annotated[SshKeys, BeforeValidator(_split_keys)] = Field(
+        (), alias="ssh-public-keys", description="The keys of root, one on each line."
+    )
+    pool: Literal[""] | PoolName = Field("", description="The pool that the container joins.")
+    start: Flag = Field(False, description="Start the container afterwards.")
+    restore: Off = False
+    force: Flag = Field(False, description="An existing container is never overwritten.")
+    unique: Off = False
+    bwlimit: Off = False
+    ignore_unpack_errors: Off = Field(False, alias="ignore-unpack-errors")
+
+
+class CloneParameters(ContainerParameters):
+    """A new clone."""
+
+    newid: Vmid
+    hostname: str = Field("", description="The clone's name; by default, ct-NEWID.")
+    description: Description | None = None
+    full: Flag | None = Field(None, description="Copy all data. 0 makes a linked clone.")
+    storage: StorageName = Field("", description="The storage for the disks of a full clone.")
+    target: NodeName | None = Field(None, description="The node to which the clone then moves.")
+    pool: Literal[""] | PoolName = Field("", description="The pool that the clone joins.")
+    bwlimit: Off = False
+
+
+class DeleteParameters(ContainerParameters):
+    """A container to delete."""
+
+    force: Flag = Field(False, description="Kill the container if it runs.")
+    purge: Flag = Field(False, description="The HA resource is removed in any case.")
+    destroy_unreferenced_disks: Flag = Field(
+        False,
+        alias="destroy-unreferenced-disks",
+        description="A container knows all of its disks, and they are deleted in any case.",
+    )
+
+
+@route("POST", "/nodes/{node}/lxc", Role.ADMINISTRATOR)
+def create_container(params: CreateParameters) -> str:
+    """Create a container from a template or a backup. A failed creation leaves nothing behind."""
+    texts = collect_texts(params, ContainerOptions)
+    name = parse_hostname(params.hostname or f"ct-{params.vmid}")
+    if params.template and params.start:
+        raise invalid("start", "a template cannot start")
+    steps = [_plan_creation(params, name, texts)]
+    require_free(params.vmid)
+    if params.template:
+        steps.append((operations.convert_to_template, model.TemplateRequest(name=name)))
+    return start_task("vzcreate", params.vmid, params.node, steps)
+
+
+def _plan_creation(params: CreateParameters, name: str, texts: Mapping[str, str]) -> Step:
+    texts = {key: text for key, text in texts.items() if text}
+    with blaming("ostemplate"):
+        template = to_template_name(params.ostemplate)
+    check_firewall(name, texts)
+    fields = {"cores": "all"} | parse_settings(texts, {})
+    networks = select_keys(texts, r"net\d+")
+    disk_fields, disk_spellings = _parse_new_disks(params, texts)
+    spellings = fields.pop("spellings") | networks | disk_spellings
+    request = model.CreateRequest(
+        **fields,
+        **disk_fields,
+        name=name,
+        number=params.vmid,
+        template=template,
+        spellings=spellings,
+        no_default_nic=True,
+        nics=[
+            nics.parse_nic(key, text).model_dump() | {"index": int(key.removeprefix("net"))}
+            for key, text in networks.items()
+        ],
+        password=params.password,
+        ssh_keys=params.ssh_public_keys,
+        start=params.start,
+        pool=params.pool or None,
+    )
+    return operations.create_from_template, request
+
+
+def _parse_new_disks(
+    params: CreateParameters, texts: Mapping[str, str]
+) -> tuple[dict[str, Any], dict[str, str]]:
+    """Return the request's fields for the disks, and their spellings."""
+    volumes, spellings = [], {}
+    for key, text in ({"rootfs": DEFAULT_DISK_GIB} | select_keys(texts, r"rootfs|mp\d+")).items():
+        option = disks.parse_disk(key, text, params.storage or LOCAL_STORAGE)
+        if option.volume:
+            raise invalid(key, "a new container gets new disks; use STORAGE:GIBIBYTES")
+        storage = resolve_storage(option.storage, params.node)
+        size = disks.format_request_size(option.size)
+        volumes.append({"path": option.path, "size": size, "storage": storage})
+        spellings[key] = str(option)
+    root, *others = volumes
+    return {"disk": root["size"], "storage": root["storage"], "volumes": others}, spellings
+
+
+@route("POST", f"{CONTAINER}/clone", Role.ADMINISTRATOR)
+def clone_container(params: CloneParameters) -> str:
+    """Clone a container. The clone's NICs get new MAC addresses, and use DHCP."""
+    guest, new = params.find_guest(), parse_hostname(params.hostname or f"ct-{params.newid}")
+    require_free(params.newid)
+    moves = params.target not in (None, guest.node)
+    storage = resolve_storage(params.storage, guest.node) if params.storage else None
+    if params.full is False and storage:
+        raise invalid("storage", "only a full clone can have another storage")
+    request = model.CloneRequest(
+        name=guest.name,
+        new=new,
+        number=params.newid,
+        linked=params.full is False and not moves and _can_link(read_details(guest)),
+        storage=storage,
+        description=params.description,
+        pool=params.pool or None,
+    )
+    steps: list[Step] = [(operations.create_clone, request)]
+    if moves:
+        steps.append((migrate_to_node, MigrateRequest(name=new, node=params.target)))
+    return start_guest_task(guest, "clone", *steps)
+
+
+def _can_link(source: model.ContainerDetails) -> bool:
+    """Clients ask for a linked clone of every template, so other storages make a full one."""
+    return all(disk.can_link for disk in source.disks if disk.path)
+
+
+@route("POST", f"{CONTAINER}/template", Role.ADMINISTRATOR)
+def convert_to_template(params: ContainerParameters) -> None:
+    """Make a stopped container a template, which can be cloned but not started."""
+    call(operations.convert_to_template, model.TemplateRequest(name=params.find_guest().name))
+
+
+@route("DELETE", CONTAINER, Role.ADMINISTRATOR)
+def delete_container(params: DeleteParameters) -> str:
+    """Delete a container with its disks, snapshots and HA resource. Its backups are kept."""
+    guest = params.find_guest()
+    activity = read_activity(guest)
+    steps: list[Step] = [(operations.remove_container, model.ContainerRequest(name=guest.name))]
+    refusal = f"CT {guest.vmid} cannot be deleted, because"
+    if activity.is_active and not params.force:
+        # Clients match the end of this text.
+        raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, f"{refusal} it is running")
+    if params.force and (activity.is_active or activity.is_ha_managed):
+        if read_details(guest).metadata.protected:
+            raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, f"{refusal} it has protection=1")
+        stop = model.StopRequest(name=guest.name, force=True)
+        steps.insert(0, (operations.shut_down_container, stop))
+    return start_guest_task(guest, "destroy", *steps)
