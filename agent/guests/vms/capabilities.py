@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from pathlib import Path
 
 from agent.cluster import local_daemons
@@ -19,6 +20,7 @@ from agent.guests.power import VIRSH
 
 CLUSTER_CPU = "cluster"
 PCI_DEVICES = Path("/sys/bus/pci/devices")
+CPU_FEATURES = Path("/usr/share/libvirt/cpu_map/x86_features.xml")
 NESTING = {
     "vmx": Path("/sys/module/kvm_intel/parameters/nested"),
     "svm": Path("/sys/module/kvm_amd/parameters/nested"),
@@ -79,6 +81,13 @@ def check_hardware(change: HardwareChange, kind: str) -> None:
                 hint="Enable VT-d or AMD-Vi in the firmware, and check with: virt-host-validate",
                 code=ErrorCode.UNAVAILABLE,
             )
+
+
+def check_cpu_flags(names: Collection[str]) -> None:
+    """Raise SlipwayError for a flag that libvirt would refuse only when the VM starts."""
+    known = {each.get("name") for each in parse(CPU_FEATURES.read_text(), "cpus").iter("feature")}
+    if unknown := [name for name in names if name not in known]:
+        raise SlipwayError(f"libvirt knows no CPU flag {unknown[0]}", code=ErrorCode.INVALID)
 
 
 def find_nesting_flag() -> str:

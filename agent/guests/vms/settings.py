@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import secrets
-from functools import partial
 
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
@@ -60,7 +59,8 @@ def prepare_edit(request: SetRequest, vm: Vm) -> Edit:
         if hardware != HardwareChange():
             definition = with_hardware(definition, hardware, cpu, flag)
         definition = definition if isos is None else with_isos(definition, isos)
-        for step in (partial(with_devices, change=devices), *nic_edits, edit_drives):
+        definition = with_devices(definition, devices)
+        for step in (*nic_edits, edit_drives):
             definition = step(definition)
         definition = cloud_init.with_values(definition, values)
         for name, addresses in (request.cloud_init.networks or {}).items():
@@ -76,6 +76,8 @@ def _prepare_devices(change: DeviceChange, vm: Vm) -> DeviceChange:
     if change == DeviceChange():
         return change
     before = read_devices(vm)
+    if change.cpu_flags:
+        capabilities.check_cpu_flags(change.cpu_flags)
     if change.kvm and not before.kvm:
         capabilities.require_kvm()
     has_variables = firmware.VARIABLES in firmware.read_state(vm)

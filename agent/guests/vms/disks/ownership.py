@@ -52,12 +52,12 @@ def name_disk(
     """
     taken = (*(volume.source for volume in planned), *list_vm_sources())
     prefix, form = (naming.volume_prefix, naming.format) if naming else (None, None)
-    for number in count():
-        stem = f"{prefix}-{number}" if prefix else f"{vm}-{target}"
-        volume = storages.name_volume(storage, stem, raw=form == RAW, taken=taken)
-        # A name that is taken gets a further number.
-        if not prefix or not re.search(rf"{re.escape(stem)}-\d+", volume.name):
-            break
+    stems = (f"{prefix}-{number}" if prefix else f"{vm}-{target}" for number in count())
+    volumes = (storages.name_volume(storage, x, raw=form == RAW, taken=taken) for x in stems)
+    # A name that is taken comes back with a second number.
+    volume = next(
+        x for x in volumes if not (prefix and re.match(rf"{re.escape(prefix)}-\d+-\d", x.name))
+    )
     if form not in (None, volume.format):
         raise UnsupportedError(f"the storage {storage} has only {volume.format} volumes")
     return volume

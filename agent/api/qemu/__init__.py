@@ -1,0 +1,1 @@
+"""The routes of VMs: creation, settings, disks, clones and the guest agent."""

@@ -1,0 +1,152 @@
+"""Translates the keys of drives and detached disks into the operations on them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+
+from agent.api.errors import invalid
+from agent.api.guest_config import blaming
+from agent.api.qemu.drive_options import parse_options
+from agent.api.qemu.drives import DriveText, format_volume, list_unused, parse_drive
+from agent.api.sizes import parse_allocation
+from agent.api.steps import Step
+from agent.api.volume_ids import parse_volume_id, resolve_storage, to_image_reference
+from agent.guest_model.drives import SLOT, split_slot
+from agent.guests.vms.configuration import VmConfiguration, VolumeSummary
+from agent.guests.vms.disks import model, operations
+from agent.guests.vms.model import DriveChange, NewDisk
+
+
+def name_volumes(vmid: int) -> str:
+    """Return the prefix of a VM's volumes. By it, Terraform recognizes the VM's own disks."""
+    return f"vm-{vmid}-disk"
+
+
+class DrivesChange:
+    """The change of a VM's drives, or with `vm` None the drives of a new one. Raises ApiError.
+
+    Args:
+        force: Delete the disks that the change detaches.
+
+    Attributes:
+        kinds: The kind of each drive afterwards.
+        vacated: The change of the CD drives whose slots the disks need.
+        new_disks: The disks to create.
+        changes: The change of the CD drives, the seed, and the options of existing disks.
+    """
+
+    def __init__(
+        self,
+        texts: Mapping[str, str],
+        vm: VmConfiguration | None,
+        vmid: int,
+        node: str,
+        *,
+        force: bool = False,
+    ) -> None:
+        self._vm, self._vmid, self._node = vm, vmid, node
+        self._drives, self._volumes = (vm.next.drives, vm.next.volumes) if vm else ({}, {})
+        unused = list_unused(vm) if vm else {}
+        self.kinds: dict[str, str] = {slot: drive.kind for slot, drive in self._drives.items()}
+        self.spellings: dict[str, str | None] = {key: str(each) for key, each in unused.items()}
+        self.vacated: dict[str, DriveChange | None] = {}
+        self.new_disks: dict[str, NewDisk] = {}
+        self.changes: dict[str, DriveChange | None] = {}
+        self.detached: list[str] = []
+        self._attached: list[model.AttachRequest] = []
+        for slot in sorted((key for key in texts if re.fullmatch(SLOT, key)), key=split_slot):
+            with blaming(slot):
+                self._change(slot, parse_drive(slot, texts[slot]) if texts[slot] else None)
+        if self.vacated:
+            self.vacated |= {x: y for x, y in self.changes.items() if y and y.seed}
+        deleted = [unused[key] for key in texts if key in unused]
+        deleted += [self._volumes[x] for x in self.detached if force and not texts[x]]
+        self._deleted = [str(each) for each in deleted]
+        if {each.volume for each in self._attached} & set(self._deleted):
+            raise invalid("delete", "a disk cannot be both attached and deleted")
+
+    def list_steps(self, name: str) -> list[Step]:
+        """Return the steps for the disks that an existing VM gains or loses."""
+        targets = (self._drives[slot].target for slot in self.detached)
+        added = (model.AddRequest(name=name, slot=x, **dict(y)) for x, y in self.new_disks.items())
+        return [
+            *((operations.detach_disk, model.DiskRequest(name=name, disk=x)) for x in targets),
+            *((operations.attach_disk, request) for request in self._attached),
+            *((operations.add_disk, request) for request in added),
+        ]
+
+    def list_deletions(self, name: str) -> list[Step]:
+        """Return the steps that delete detached disks."""
+        requests = (model.VolumeRequest(name=name, volume=each) for each in self._deleted)
+        return [(operations.delete_disk, request) for request in requests]
+
+    def _change(self, slot: str, text: DriveText | None) -> None:
+        before, volume = self._drives.get(slot), self._volumes.get(slot)
+        self.spellings[slot] = text.spelling if text else None
+        if text and before and text.kind == before.kind == "disk" and self._names(text, volume):
+            options = parse_options(slot, text.options, before.options)
+            if options != before.options:
+                self.changes[slot] = DriveChange(options=options)
+            return
+        if before and before.kind == "disk":
+            self.detached.append(slot)
+        elif before and (text is None or text.kind == "disk"):
+            (self.vacated if text else self.changes)[slot] = None
+        self.kinds.pop(slot, None)
+        if text is None:
+            return
+        if text.kind == "seed":
+            self.kinds = {x: kind for x, kind in self.kinds.items() if kind != "seed"}
+            self.changes[slot] = DriveChange(seed=True)
+        elif text.kind == "cdrom":
+            self._set_medium(slot, text, volume)
+        else:
+            self._add_disk(slot, text)
+        self.kinds[slot] = text.kind
+
+    def _names(self, text: DriveText, volume: VolumeSummary | None) -> bool:
+        if volume is None or parse_allocation(text.volume):
+            return False
+        with suppress(ValueError):
+            return self._resolve(text.volume) == str(volume)
+        return text.volume == format_volume(volume, self._vmid)
+
+    def _resolve(self, text: str) -> str:
+        volume = parse_volume_id(text)
+        if volume.content != "images":
+            raise ValueError("to copy an image into a disk, use STORAGE:0,import-from=VOLUME")
+        return f"{resolve_storage(volume.storage, self._node)}/{volume.name}"
+
+    def _set_medium(self, slot: str, text: DriveText, volume: VolumeSummary | None) -> None:
+        if text.volume == "cdrom":
+            raise ValueError("a VM cannot use the node's CD drive; use none for an empty drive")
+        if volume and not volume.storage and text.volume == volume.name:
+            return
+        iso = "" if text.volume == "none" else to_image_reference(text.volume, "iso", self._node)
+        self.changes[slot] = DriveChange(iso=iso)
+
+    def _add_disk(self, slot: str, text: DriveText) -> None:
+        values = {
+            "format": text.options.get("format"),
+            "options": parse_options(slot, text.options, None),
+        }
+        if allocation := parse_allocation(text.volume):
+            image = text.image and to_image_reference(text.image, "import", self._node)
+            values |= {
+                "storage": resolve_storage(allocation[0], self._node),
+                "image": image or None,
+            }
+            naming = {
+                "size_bytes": allocation[1] or None,
+                "volume_prefix": name_volumes(self._vmid),
+            }
+            self.new_disks[slot] = NewDisk.model_validate(values | naming)
+            return
+        volume = self._resolve(text.volume)
+        if self._vm is None:
+            raise ValueError("a new VM has only new disks; attach an existing volume afterwards")
+        self._attached.append(
+            model.AttachRequest(name=self._vm.name, volume=volume, slot=slot, **values)
+        )

@@ -1,0 +1,72 @@
+"""The routes to a running VM's guest agent and keyboard."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from http import HTTPStatus
+from typing import Literal, get_args
+
+from pydantic import Field, JsonValue, SecretStr
+
+from agent.api.errors import ApiError, invalid
+from agent.api.guests import find_guest
+from agent.api.qemu.options import VM_PATH, VmParameters
+from agent.api.routing import route
+from agent.core.caller import Role
+from agent.core.errors import SlipwayError
+from agent.dispatch.router import call
+from agent.guests.vms.interaction import KEYS
+from agent.guests.vms.model import AgentQuery, AgentQueryName, KeysRequest
+from agent.guests.vms.operations import query_vm_agent, send_vm_keys
+
+POSTED_QUERIES = ("ping", "fsfreeze-status")
+READ_QUERIES = tuple(name for name in get_args(AgentQueryName) if name not in POSTED_QUERIES)
+
+
+class AgentParameters(VmParameters):
+    """A query of the guest agent."""
+
+    command: AgentQueryName
+
+
+class KeyParameters(VmParameters):
+    """Keys to press together."""
+
+    key: SecretStr = Field(description="QEMU's names of the keys, such as ctrl-alt-delete.")
+    skiplock: Literal["0"] = Field("0", description="Only 0.")
+
+
+@contextmanager
+def _using_client_words(vmid: int) -> Iterator[None]:
+    """Clients wait for a guest while they get exactly these errors."""
+    try:
+        yield
+    except SlipwayError as error:
+        if re.fullmatch("the VM .* is not running", error.message):
+            raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, f"VM {vmid} is not running") from None
+        if re.fullmatch("the guest agent .* (is not running|does not answer)", error.message):
+            message = "QEMU guest agent is not running"
+            raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, message) from None
+        raise
+
+
+@route("GET", f"{VM_PATH}/agent/{{command:{'|'.join(READ_QUERIES)}}}")
+@route("POST", f"{VM_PATH}/agent/{{command:{'|'.join(POSTED_QUERIES)}}}")
+@route("POST", f"{VM_PATH}/agent")
+def query_agent(params: AgentParameters) -> dict[str, JsonValue]:
+    """Return the guest agent's answer to a query."""
+    guest = find_guest(params.vmid, "vm", params.node)
+    with _using_client_words(params.vmid):
+        return {"result": call(query_vm_agent, AgentQuery(name=guest.name, query=params.command))}
+
+
+@route("PUT", f"{VM_PATH}/sendkey", Role.ADMINISTRATOR)
+def send_key(params: KeyParameters) -> None:
+    """Press keys on the VM's keyboard."""
+    if not re.fullmatch(KEYS, params.key.get_secret_value()):
+        raise invalid("key", "name keys such as a, ret or ctrl-alt-delete")
+    guest = find_guest(params.vmid, "vm", params.node)
+    with _using_client_words(params.vmid):
+        call(send_vm_keys, KeysRequest(name=guest.name, keys=params.key))

@@ -1,0 +1,84 @@
+"""The keys net0, net1 and so on. A NIC's spelling is its text as the client has sent it."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from typing import Any
+
+from agent.api.errors import ApiError
+from agent.api.guest_config import check_firewall_flag, parse_integer
+from agent.api.parameters import parse_flag
+from agent.api.properties import format_properties, parse_properties
+from agent.api.qemu.keys import choose
+from agent.api.sizes import DECIMAL
+from agent.guest_model.nics import KILOBYTES_PER_MEGABIT, Nic
+from agent.guests.vms.model import NicSettings
+
+MODELS = {name: name for name in ("virtio", "e1000", "e1000e", "rtl8139", "vmxnet3")}
+OPTIONS = ("bridge", "firewall", "link_down", "mtu", "queues", "rate", "tag")
+
+
+def _split(key: str, text: str) -> tuple[str, str, dict[str, str]]:
+    """Return the model, the MAC address and the other options."""
+    values = parse_properties(key, text, implied="model", allowed=(*MODELS, *OPTIONS, "macaddr"))
+    model, mac = values.pop("model", ""), values.pop("macaddr", "")
+    for name in MODELS.keys() & values.keys():
+        if model:
+            raise ValueError("name only one model")
+        model, mac = name, values.pop(name) or mac
+    return choose(model, MODELS), mac, values
+
+
+def _parse_options(values: dict[str, str]) -> dict[str, Any]:
+    if not values.get("bridge"):
+        raise ValueError("name a bridge, as in virtio,bridge=vmbr0")
+    if not re.fullmatch(DECIMAL, rate := values.get("rate", "0")):
+        raise ValueError("the rate is a number of megabytes per second")
+    mtu = parse_integer(values.get("mtu", "0"))
+    queues = parse_integer(values.get("queues", "0"))
+    return {
+        "bridge": values["bridge"],
+        "vlan": parse_integer(values.get("tag", "0")),
+        "rate": round(float(rate) * 1000) / KILOBYTES_PER_MEGABIT,
+        # This value asks for the MTU of the bridge.
+        "mtu": 0 if mtu == 1 else mtu,
+        "queues": 0 if queues == 1 else queues,
+        "connected": not parse_flag(values.get("link_down", "0")),
+    }
+
+
+def asks_for_firewall(key: str, text: str) -> bool:
+    """Return whether a NIC's text has firewall=1. Raises ValueError or ApiError."""
+    return parse_flag(_split(key, text)[2].get("firewall", "0"))
+
+
+def parse_nic(key: str, text: str, before: Nic | None, *, is_filtered: bool) -> NicSettings:
+    """Return what a text changes. A NIC keeps its MAC address. Raises ValueError or ApiError."""
+    model, mac, values = _split(key, text)
+    if asks_for_firewall(key, text):
+        check_firewall_flag(key, is_filtered=is_filtered)
+    wanted = {"model": model, **_parse_options(values), **({"mac": mac.lower()} if mac else {})}
+    now = dict(before) if before else {"connected": True}
+    return NicSettings(**{name: x for name, x in wanted.items() if now.get(name, 0) != x})
+
+
+def format_nic(nic: Nic, spelled: str | None, *, is_filtered: bool) -> str:
+    """Return a NIC's text, which claims a firewall only while that is in force."""
+    mac = nic.mac.upper()
+    options: dict[str, Any] = {
+        "bridge": nic.bridge or None,
+        "firewall": is_filtered or None,
+        "link_down": not nic.connected or None,
+        "mtu": nic.mtu or None,
+        "queues": nic.queues or None,
+        "rate": f"{nic.rate / 8:g}" if nic.rate else None,
+        "tag": nic.vlan or None,
+    }
+    with suppress(ApiError, ValueError):
+        _, spelled_mac, values = _split(nic.name, spelled or "")
+        mac = spelled_mac if spelled_mac.lower() == nic.mac else mac
+        if _parse_options(values).items() <= dict(nic).items():
+            is_false_claim = parse_flag(values.get("firewall", "0")) and not is_filtered
+            options = values | ({"firewall": None} if is_false_claim else {})
+    return format_properties({nic.model or "rtl8139": mac, **options})

@@ -1,0 +1,124 @@
+"""The routes that create, clone and delete VMs."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import Literal
+
+from pydantic import Field
+
+from agent.api.errors import ApiError, invalid
+from agent.api.guest_config import blaming, collect_texts
+from agent.api.guests import find_guest, require_free
+from agent.api.parameters import Flag, NodeName, Vmid
+from agent.api.qemu.changes import choose_name, translate_creation
+from agent.api.qemu.drives_change import name_volumes
+from agent.api.qemu.options import VM_PATH, VmOptions, VmParameters
+from agent.api.qemu.query import read_vm
+from agent.api.routing import route
+from agent.api.steps import Step
+from agent.api.tasks import start_task
+from agent.api.volume_ids import resolve_storage
+from agent.core.caller import Role
+from agent.guests.migration.operations import MigrateRequest, migrate_vm
+from agent.guests.vms.clones.operations import CloneRequest, TemplateRequest, clone_vm, set_template
+from agent.guests.vms.model import VmRequest
+from agent.guests.vms.operations import delete_stopped_vm
+
+
+class CreateParameters(VmParameters, VmOptions):
+    """A new VM, or the backup to restore."""
+
+    pool: str | None = Field(None, description="The resource pool that it joins.")
+    start: Flag = Field(False, description="Start it afterwards.")
+    storage: str | None = Field(None, description="The storage of the restored disks.")
+    unique: Flag = Field(False, description="Give the restored VM new MAC addresses.")
+    force: Flag = Field(False, description="Let the backup replace an existing VM.")
+
+
+class CloneParameters(VmParameters):
+    """A clone."""
+
+    newid: Vmid
+    name: str = Field("", description="The clone's name; by default, vm-NEWID.")
+    description: str | None = Field(None, description="Notes about the clone.")
+    full: Flag | None = Field(None, description="Copy the disks. A template is linked by default.")
+    storage: str | None = Field(None, description="The storage of a full clone's disks.")
+    format: Literal["raw", "qcow2"] | None = Field(None, description="A full clone's format.")
+    target: NodeName | None = Field(None, description="The node to which the clone migrates.")
+    pool: str | None = Field(None, description="The resource pool that it joins.")
+
+
+class DeleteParameters(VmParameters):
+    """A VM to delete."""
+
+    purge: Flag = Field(False, description="Also delete an HA-managed VM.")
+    destroy_unreferenced_disks: Flag = Field(
+        False,
+        alias="destroy-unreferenced-disks",
+        description="Each volume of a VM is attached or unused, and is always deleted.",
+    )
+    skiplock: Literal["0"] = Field("0", description="Only 0.")
+
+
+@route("POST", "/nodes/{node}/qemu", Role.ADMINISTRATOR)
+def create_vm(params: CreateParameters) -> str:
+    """Create a VM."""
+    texts = collect_texts(params, VmOptions)
+    for name in ("storage", "unique", "force"):
+        if getattr(params, name):
+            raise invalid(name, "it needs archive")
+    require_free(params.vmid)
+    steps = translate_creation(
+        texts, params.vmid, params.node, pool=params.pool, start=params.start
+    )
+    return start_task("qmcreate", params.vmid, params.node, steps)
+
+
+@route("POST", f"{VM_PATH}/clone", Role.ADMINISTRATOR)
+def clone(params: CloneParameters) -> str:
+    """Create a stopped copy of a VM or template."""
+    vm = read_vm(params)
+    require_free(params.newid)
+    name = choose_name({"name": params.name}, params.newid)
+    linked = vm.metadata.template and not params.full
+    for key in ("storage", "format") if linked else ():
+        if getattr(params, key):
+            raise invalid(key, "it needs full=1")
+    storage = params.storage and resolve_storage(params.storage, params.node)
+    values = {
+        "description": params.description,
+        "storage": storage or None,
+        "pool": params.pool or None,
+    }
+    for key, value in values.items():
+        with blaming(key):
+            CloneRequest(name=vm.name, new_name=name, **{key: value})
+    naming = {"volume_prefix": name_volumes(params.newid), "format": params.format}
+    request = CloneRequest(
+        name=vm.name, new_name=name, linked=linked, number=params.newid, **values, **naming
+    )
+    steps: list[Step] = [(clone_vm, request)]
+    if params.target and params.target != params.node:
+        steps.append((migrate_vm, MigrateRequest(guest=name, node=params.target)))
+    return start_task("qmclone", params.vmid, params.node, steps)
+
+
+@route("POST", f"{VM_PATH}/template", Role.ADMINISTRATOR)
+def make_template(params: VmParameters) -> str:
+    """Make a stopped VM a template."""
+    request = TemplateRequest(name=find_guest(params.vmid, "vm", params.node).name)
+    return start_task("qmtemplate", params.vmid, params.node, [(set_template, request)])
+
+
+@route("DELETE", VM_PATH, Role.ADMINISTRATOR)
+def delete_vm(params: DeleteParameters) -> str:
+    """Delete a stopped VM and its disks."""
+    vm = read_vm(params)
+    problem = (
+        "is HA-managed; to delete it, set purge=1" if vm.ha_managed and not params.purge else ""
+    )
+    if problem := "is running" if vm.running else problem:
+        raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, f"VM {params.vmid} {problem}")
+    steps = [(delete_stopped_vm, VmRequest(name=vm.name))]
+    return start_task("qmdestroy", params.vmid, params.node, steps)
