@@ -13,9 +13,12 @@ import requests
 
 from agent.__main__ import main
 from agent.access import identity
+from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.trust import authority
 from agent.cluster.trust.identity import ensure_node_key
 from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.configuration.model import StoredSection
+from agent.configuration.records import SECTIONS
 from agent.core import event_log, ports
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError, TransientError
@@ -34,6 +37,7 @@ from tests.unit.agent.service.samples import GATE, WORK, Copy, Login
 pytestmark = pytest.mark.usefixtures("service")
 
 NOBODY = 65534
+RECORDS = Path("/var/lib/slipway/configuration/records")
 LOGIN = {"name": "a", "password": "hunter2"}
 ALICE = Caller("alice", Role.OPERATOR)
 
@@ -101,6 +105,18 @@ def test_the_role_follows_from_the_peers_groups(groups, role, capsys):
     reply = send(connect_as(NOBODY, *groups), "sample.whoami", caller=forged)
     assert reply.result == ["nobody", role, ""]
     assert capsys.readouterr().err == "warning: a warning\n"
+
+
+def test_a_grant_applies_to_the_peers_group_as_soon_as_it_is_stored():
+    store, record = LocalRecordStore(RECORDS), SECTIONS["access"]
+    grants = [{"group": "slipway-viewers", "role": "operator"}]
+    record.write(store, StoredSection(value={"grants": grants}))
+    try:
+        assert send(connect_as(NOBODY, "slipway-viewers"), "sample.whoami").result[1] == "OPERATOR"
+        assert send(connect_as(NOBODY), "sample.whoami").result[1] == "ANYONE"
+    finally:
+        record.delete(store)
+    assert send(connect_as(NOBODY, "slipway-viewers"), "sample.whoami").result[1] == "VIEWER"
 
 
 def test_changes_and_refusals_are_audited_without_secrets():
