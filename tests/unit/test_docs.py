@@ -16,7 +16,7 @@ from image.packaging.manpages import list_subcommands
 from installer.__main__ import make_parser as installer
 from tests.places import TOP
 
-PAGES = (TOP / "README.md", *sorted((TOP / "docs").glob("*.md")))
+PAGES = (TOP / "README.md", *sorted((TOP / "docs").rglob("*.md")))
 SOURCES = ("agent", "installer", "image", "config-templates", "tests")
 PARSERS = {"agent": slipway(), "image": image(), "installer": installer()}
 # What follows a command of build.sh is for another program; `run` and `test` take any.
