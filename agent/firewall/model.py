@@ -14,6 +14,7 @@ from agent.core.model import Model
 
 MAX_RULES = 256
 MAX_ADDRESSES = 1024
+MAX_GUEST_SETS = 8
 MAX_COMMENT_CHARACTERS = 200
 ANYWHERE = ("0.0.0.0/0", "::/0")
 
@@ -59,9 +60,8 @@ def _check_guest_name(name: str) -> str:
     return name
 
 
-Networks = Annotated[
-    tuple[Annotated[str, AfterValidator(_check_network)], ...], Field(max_length=MAX_ADDRESSES)
-]
+Network = Annotated[str, AfterValidator(_check_network)]
+Networks = Annotated[tuple[Network, ...], Field(max_length=MAX_ADDRESSES)]
 # IP addresses, networks, and the names of address sets in the form @NAME.
 Addresses = Annotated[
     tuple[Annotated[str, AfterValidator(_check_address)], ...], Field(max_length=MAX_ADDRESSES)
@@ -71,6 +71,8 @@ Ports = Annotated[
 ]
 Comment = Annotated[str, Field(max_length=MAX_COMMENT_CHARACTERS), AfterValidator(_check_comment)]
 GuestName = Annotated[str, AfterValidator(_check_guest_name)]
+# How a client of the REST API has written settings, by its names for them. It has no effect.
+Spellings = Annotated[dict[Name, Comment], Field(max_length=16)]
 
 
 class Table(Model):
@@ -101,13 +103,14 @@ class Rule(Table):
     log: bool = False
     enabled: bool = True
     comment: Comment = ""
+    spellings: Spellings = {}
 
     @model_validator(mode="after")
     def _check(self) -> Self:
         if (self.action is None) == (self.group is None):
             raise ValueError("a rule needs either an action or a group")
         given = self.model_dump(exclude_defaults=True).keys()
-        if self.group and given - {"group", "interface", "enabled", "comment"}:
+        if self.group and given - {"group", "interface", "enabled", "comment", "spellings"}:
             raise ValueError("a rule that uses a group can have no condition except the interface")
         if (self.ports or self.source_ports) and self.protocol not in ("tcp", "udp", "sctp"):
             raise ValueError("a rule with ports needs the protocol tcp, udp or sctp")
@@ -140,16 +143,18 @@ NodeRules = Annotated[tuple[Annotated[Rule, AfterValidator(_check_node_rule)], .
 
 
 class AddressSet(Table):
-    """Addresses and networks with a name."""
+    """Addresses and networks with a name. `comments` describes single addresses."""
 
     addresses: Networks = ()
     comment: Comment = ""
+    comments: Annotated[dict[Network, Comment], Field(max_length=MAX_ADDRESSES)] = {}
 
 
 class SecurityGroup(Table):
     """Rules with a name, which nodes and guests can use."""
 
     rule: Annotated[tuple[Annotated[Rule, AfterValidator(_check_group_rule)], ...], _LIMIT] = ()
+    comment: Comment = ""
 
 
 class NodeFirewall(Table):
@@ -167,6 +172,7 @@ class GuestFirewall(Table):
         addresses: The only IP addresses from which the guest may send; empty for all.
         router: The guest may send DHCP replies and router advertisements.
         stateful: Connections are tracked, so replies need no rules.
+        address_set: Sets that only its own rules can use. They hide the cluster's of that name.
     """
 
     enabled: bool = True
@@ -177,6 +183,8 @@ class GuestFirewall(Table):
     router: bool = False
     stateful: bool = True
     rule: Annotated[tuple[Annotated[Rule, AfterValidator(_check_guest_rule)], ...], _LIMIT] = ()
+    address_set: Annotated[dict[Name, AddressSet], Field(max_length=MAX_GUEST_SETS)] = {}
+    spellings: Spellings = {}
 
 
 class FirewallConfig(Table):
@@ -196,17 +204,21 @@ class FirewallConfig(Table):
     group: dict[Name, SecurityGroup] = {}
     address_set: dict[Name, AddressSet] = {}
     guest: dict[GuestName, GuestFirewall] = {}
+    spellings: Spellings = {}
 
     @model_validator(mode="after")
     def _check_references(self) -> Self:
         addresses = [("management", self.management)]
         addresses += [(f"the guest {name}", x.addresses) for name, x in self.guest.items()]
+        own_sets = {f"the guest {name}": x.address_set for name, x in self.guest.items()}
         for owner, rules in self.list_rule_lists():
             for number, rule in enumerate(rules, 1):
                 where = f"rule {number} of {owner}"
                 if rule.group and rule.group not in self.group:
                     raise ValueError(f"{where} needs the security group {rule.group}")
-                addresses.append((where, (*rule.source, *rule.destination)))
+                own = {f"@{name}" for name in own_sets.get(owner, ())}
+                words = (*rule.source, *rule.destination)
+                addresses.append((where, tuple(word for word in words if word not in own)))
         for where, words in addresses:
             for word in words:
                 if word.startswith("@") and word[1:] not in self.address_set:

@@ -5,15 +5,23 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Callable
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.corosync_conf import read_corosync_conf
-from agent.configuration import Change, change_section, confirm_section, read_deadline, read_section
+from agent.configuration import (
+    Change,
+    change_section,
+    confirm_section,
+    paths,
+    read_deadline,
+    read_section,
+)
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.lock import file_lock
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Request, Secret, operation
 from agent.core.progress import warn
@@ -70,6 +78,17 @@ class RemoveRuleRequest(RulesRequest):
     """The number of a rule, counted from 1."""
 
     number: int
+
+
+class ReplaceRequest(EntryRequest):
+    """New values for the fields of an entry, such as all of its rules; None removes the entry.
+
+    Attributes:
+        digest: The entry's state from which the values were derived; see `plan.digest_entry`.
+    """
+
+    values: dict[str, Any] | None
+    digest: str
 
 
 class SetRequest(ChangeRequest):
@@ -178,6 +197,25 @@ def remove_firewall_rule(request: RemoveRuleRequest) -> Change:
     """Remove a rule."""
     level, name = request.level, request.name
     return _change(request, level, name, lambda x: plan.remove_rule(x, level, name, request.number))
+
+
+@operation("firewall.replace", role=ADMINISTRATOR, changes=True)
+def replace_firewall_entry(request: ReplaceRequest) -> Change:
+    """Change an entry unless it has changed meanwhile, and confirm that change at once.
+
+    This is for programs, which cannot log in again to verify their access.
+    """
+    level, name = request.level, request.name
+
+    def edit(old: FirewallConfig) -> FirewallConfig:
+        return plan.replace_entry(old, level, name, request.values, request.digest)
+
+    # Until a change is confirmed, the section would refuse that of a parallel caller.
+    with file_lock(paths.RUNTIME / "firewall.lock"):
+        change = _change(request, level, name, edit)
+        if change.confirm_within and not request.dry_run and not confirm_section(SECTION):
+            raise SlipwayError("the change was reverted before it could be confirmed")
+    return change.model_copy(update={"confirm_within": 0})
 
 
 def _update(request: ChangeRequest, level: plan.Level, name: str) -> Change:

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import hashlib
+import json
 from collections.abc import Mapping
 from typing import Any, Literal
+
+from pydantic import ValidationError
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.firewall.model import (
@@ -65,6 +69,35 @@ def remove_rule(config: FirewallConfig, level: Level, name: str, number: int) ->
         raise _not_found_error(f"{describe_entry(level, name)} has no rule {number}")
     del rules[number - 1]
     return update(config, level, name, {"rule": tuple(rules)})
+
+
+def digest_entry(config: FirewallConfig, level: Level, name: str) -> str:
+    """Identify the state of an entry. That of the cluster does not include the other entries."""
+    entry = getattr(config, level).get(name) if level != "cluster" else config
+    others = set[str](_EMPTY) if level == "cluster" else set()
+    text = json.dumps(entry and entry.model_dump(exclude=others), sort_keys=True)
+    return hashlib.sha256(text.encode()).hexdigest()[:40]
+
+
+def replace_entry(
+    config: FirewallConfig, level: Level, name: str, values: Mapping[str, Any] | None, digest: str
+) -> FirewallConfig:
+    """Give an entry's fields values in JSON form, or remove it. Raises SlipwayError."""
+    if digest != digest_entry(config, level, name):
+        raise SlipwayError(
+            f"the firewall of {describe_entry(level, name)} has changed meanwhile",
+            hint="Read it again, and repeat the change.",
+            code=ErrorCode.CONFLICT,
+        )
+    if values is None and level != "cluster":
+        return remove(config, level, name)
+    before = _find(config, level, name)
+    try:
+        entry = type(before).model_validate({**dict(before), **(values or {})})
+    except ValidationError as error:
+        reason = error.errors()[0]["msg"].removeprefix("Value error, ")
+        raise SlipwayError(reason, code=ErrorCode.INVALID) from None
+    return update(config, level, name, dict(entry))
 
 
 def copy_guest(config: FirewallConfig, old: str, new: str) -> FirewallConfig:
