@@ -24,7 +24,10 @@ from agent.guests.ha.operations import (
     GroupRequest,
     HaGuestRequest,
     SetGroupRequest,
+    SetGuestRequest,
 )
+
+RESTARTS_HELP = "fail over once it has been restarted this often on its node"
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -73,8 +76,28 @@ def _add_guests(actions: Subcommands) -> None:
         action="store_true",
         help="add it even if a node on which it may run lacks one of its networks",
     )
+    parser.add_argument("--max-restarts", type=int, metavar="N", help=RESTARTS_HELP)
     add_dry_run_option(parser)
     set_handler(parser, add_guest, report="Added guest {guest} to HA.")
+
+    parser = add_command(
+        actions,
+        "set",
+        "change the settings of an HA-managed guest",
+        "Change a guest's HA group, failback or restart limit. The guest moves if its new group "
+        "requires that.",
+        "slipway ha set db --group rack2 --no-failback",
+    )
+    parser.add_argument("guest", metavar="GUEST", help="name of the guest")
+    parser.add_argument("--group", metavar="GROUP", help='HA group; "" for none')
+    parser.add_argument(
+        "--failback",
+        action=argparse.BooleanOptionalAction,
+        help="fail back to the preferred node when it returns",
+    )
+    parser.add_argument("--max-restarts", metavar="N|unlimited", help=RESTARTS_HELP)
+    add_dry_run_option(parser)
+    set_handler(parser, change_guest, report="Changed the HA settings of guest {guest}.")
 
     parser = add_command(
         actions,
@@ -163,9 +186,22 @@ def add_guest(options: argparse.Namespace) -> int:
         group=options.group,
         failback=options.failback,
         ignore_networks=options.ignore_networks,
+        max_restarts=getattr(options, "max_restarts", None),
         dry_run=options.explain,
     )
     return call_change(options, operations.add_ha_guest, request)
+
+
+def change_guest(options: argparse.Namespace) -> int:
+    """Change the settings of an HA-managed guest."""
+    request = SetGuestRequest(
+        guest=options.guest,
+        group=options.group,
+        failback=options.failback,
+        max_restarts=options.max_restarts,
+        dry_run=options.explain,
+    )
+    return call_change(options, operations.change_ha_guest, request)
 
 
 def remove_guest(options: argparse.Namespace) -> int:
@@ -231,6 +267,7 @@ def _guest_line(one: HaGuest) -> str:
     words = [f"  {one.kind:9} {one.name:24} {one.state:10} {one.node or '-':16}"]
     words += [f"group {one.group}"] if one.group else []
     words += ["fails back"] if one.failback else []
+    words += [] if one.max_restarts is None else [f"restart limit {one.max_restarts}"]
     words += ["requested state: stopped"] if one.wanted == "stopped" else []
     return "  ".join(words)
 

@@ -9,8 +9,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 from xml.etree.ElementTree import Element
+
+from pydantic import SerializerFunctionWrapHandler, model_serializer
 
 from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker import crm_mon
@@ -26,6 +28,8 @@ DEFAULT_STICKINESS, FAILBACK_STICKINESS = 1000, 0
 COPY_STORAGE = "--copy-storage-all"
 # The meta attribute of a container whose disks are all on shared storage.
 SHARED_DISKS_META = "slipway-shared-disks"
+# The meta attribute with the number of failures after which a guest leaves its node.
+FAILURE_THRESHOLD_META = "migration-threshold"
 
 
 class HaGroup(Model):
@@ -45,7 +49,12 @@ class HaGroup(Model):
 
 
 class HaGuest(Model):
-    """An HA-managed guest and its node. state is Pacemaker's name for the state, or "failed"."""
+    """An HA-managed guest and its node.
+
+    Attributes:
+        state: Pacemaker's name for the state, or "failed".
+        max_restarts: How often it is restarted on a node before it fails over; None for always.
+    """
 
     name: str
     kind: JsonGuestKind
@@ -54,6 +63,12 @@ class HaGuest(Model):
     node: str | None
     wanted: Literal["started", "stopped"]
     failback: bool
+    max_restarts: int | None = None
+
+    @model_serializer(mode="wrap")
+    def _omit_unset_limit(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        values = serialize(self).items()
+        return {key: value for key, value in values if (key, value) != ("max_restarts", None)}
 
 
 class HaOverview(Model):
@@ -74,6 +89,7 @@ class HaResource:
     wanted: Literal["started", "stopped"]
     failback: bool
     local: bool
+    max_restarts: int | None = None
 
 
 @dataclass(frozen=True)
@@ -121,6 +137,7 @@ def _resource(cib: Element, element: Element, options: Mapping[str, str]) -> HaR
     meta = parse_nvpairs(element, "meta_attributes")
     name = element.get("id", "")
     stopped = meta.get("target-role", "Started").lower() == "stopped"
+    threshold = meta.get(FAILURE_THRESHOLD_META, "")
     return HaResource(
         id=name,
         group=_group_of(cib, name),
@@ -128,6 +145,7 @@ def _resource(cib: Element, element: Element, options: Mapping[str, str]) -> HaR
         failback=meta.get("resource-stickiness") == str(FAILBACK_STICKINESS),
         local=(element.get("type") == "lxc" and meta.get(SHARED_DISKS_META) != "true")
         or COPY_STORAGE in options.get("migrate_options", ""),
+        max_restarts=int(threshold) - 1 if threshold.isdecimal() and int(threshold) else None,
     )
 
 
@@ -156,4 +174,5 @@ def _shown(key: str, resource: HaResource, seen: crm_mon.ResourceState | None) -
         node=seen.node or None if seen else None,
         wanted=resource.wanted,
         failback=resource.failback,
+        max_restarts=resource.max_restarts,
     )

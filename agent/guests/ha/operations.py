@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from typing import Annotated, Literal
+
+from pydantic import Field
+
 from agent.access.scopes import GuestScope, ListScope, keep_guests
 from agent.cluster import ha, status
 from agent.cluster.names import local_node_name
@@ -13,9 +18,11 @@ from agent.guests.definitions.owner import locate_guest
 from agent.guests.definitions.sync import sync_definitions
 from agent.guests.ha import handover, plan, query
 from agent.guests.ha.lock import lock_ha_configuration
-from agent.guests.ha.model import HaGroup, HaOverview
+from agent.guests.ha.model import HaGroup, HaOverview, HaResource
 from agent.guests.networks.members import check_networks_on_members, read_ha_network_needs
 from agent.guests.networks.needs import list_network_needs
+
+Restarts = Annotated[int, Field(ge=0, le=1000)]
 
 
 class HaGuestRequest(ChangeRequest):
@@ -35,6 +42,16 @@ class AddGuestRequest(HaGuestRequest):
     failback: bool = False
     stopped: bool = False
     ignore_networks: bool = False
+    max_restarts: Restarts | None = None
+
+
+class SetGuestRequest(HaGuestRequest):
+    """New settings of an HA-managed guest. None leaves one unchanged, and "" removes the group."""
+
+    group: str | None = None
+    failback: bool | None = None
+    stopped: bool | None = None
+    max_restarts: Restarts | Literal["unlimited"] | None = None
 
 
 class GroupRequest(ChangeRequest):
@@ -79,7 +96,12 @@ def add_ha_guest(request: AddGuestRequest) -> Plan:
             sync_definitions()
         candidate = query.read_ha_candidate(request.guest)
         commands = plan.plan_ha_add(
-            candidate, request.group, situation, failback=request.failback, stopped=request.stopped
+            candidate,
+            request.group,
+            situation,
+            failback=request.failback,
+            stopped=request.stopped,
+            max_restarts=request.max_restarts,
         )
         if not request.ignore_networks:
             text = definitions.read_local_definition(candidate.key) or ""
@@ -89,6 +111,37 @@ def add_ha_guest(request: AddGuestRequest) -> Plan:
         if not request.dry_run:
             handover.send_firmware_to_members(candidate.key)
         return apply_plan(commands, dry_run=request.dry_run, undo=True)
+
+
+@operation("ha.set", role=Role.ADMINISTRATOR, changes=True, scope=GuestScope(None, "guest"))
+def change_ha_guest(request: SetGuestRequest) -> Plan:
+    """Change the settings of an HA-managed guest. Any member can do that."""
+    with lock_ha_configuration("ha set", request.guest, skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name())
+        key, _ = query.find_guest_claim(request.guest)
+        old = plan.find_ha_resource(key, situation)
+        new = _apply_settings(old, request)
+        commands = plan.plan_ha_change(key, new, situation)
+        before, after = (
+            plan.select_allowed_nodes(situation.groups.get(each.group or ""), situation)
+            for each in (old, new)
+        )
+        if added := after - before:
+            check_networks_on_members(key, read_ha_network_needs(key), added)
+        return apply_plan(commands, dry_run=request.dry_run, undo=True)
+
+
+def _apply_settings(resource: HaResource, request: SetGuestRequest) -> HaResource:
+    if request.group is not None:
+        failback = resource.failback and bool(request.group)
+        resource = replace(resource, group=request.group or None, failback=failback)
+    if request.failback is not None:
+        resource = replace(resource, failback=request.failback)
+    if request.stopped is not None:
+        resource = replace(resource, wanted="stopped" if request.stopped else "started")
+    if (restarts := request.max_restarts) is not None:
+        resource = replace(resource, max_restarts=None if restarts == "unlimited" else restarts)
+    return resource
 
 
 @operation(

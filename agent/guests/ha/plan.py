@@ -26,6 +26,7 @@ from agent.guests.ha.model import (
     COPY_STORAGE,
     DEFAULT_STICKINESS,
     FAILBACK_STICKINESS,
+    FAILURE_THRESHOLD_META,
     SHARED_DISKS_META,
     HaGroup,
     HaResource,
@@ -118,6 +119,7 @@ def plan_ha_add(
     *,
     failback: bool,
     stopped: bool = False,
+    max_restarts: int | None = None,
 ) -> tuple[Command, ...]:
     """Plan adding a guest to HA. Pacemaker keeps it running, or with `stopped` stopped."""
     if situation.why_off:
@@ -127,19 +129,17 @@ def plan_ha_add(
             code=ErrorCode.CONFLICT,
         )
     _check_new(candidate, situation)
-    if failback and group is None:
-        raise SlipwayError(
-            "--failback requires an HA group", hint="name one with --group", code=ErrorCode.INVALID
-        )
+    _check_failback(failback, group)
     chosen = None if group is None else _group(group, situation)
     if candidate.local:
         _check_disks(candidate.key, f": {', '.join(candidate.local)}", chosen, situation)
         for node in sorted(select_allowed_nodes(chosen, situation) - {situation.own}):
             _check_replica(candidate, node, situation)
     stickiness = FAILBACK_STICKINESS if failback else DEFAULT_STICKINESS
+    threshold = () if max_restarts is None else (_format_threshold(max_restarts),)
     changes = [
         *_policy(situation.properties),
-        (*_create(candidate, stickiness), *(("--disabled",) if stopped else ())),
+        (*_create(candidate, stickiness), *threshold, *(("--disabled",) if stopped else ())),
         *_rules(candidate.key, chosen),
     ]
     kind, name = parse_guest_key(candidate.key)
@@ -157,6 +157,54 @@ def plan_ha_add(
         *((undefine,) if kind == "vm" and candidate.defined else ()),
         *((_plan_undefine_container(candidate.key),) if candidate.shared else ()),
     )
+
+
+def find_ha_resource(key: str, situation: HaClusterState) -> HaResource:
+    """Return a guest's resource. Raises SlipwayError if it is not HA-managed."""
+    if key not in situation.resources:
+        raise SlipwayError(
+            f"{format_guest_key(key)} is not HA-managed",
+            hint="see: slipway ha list",
+            code=ErrorCode.CONFLICT,
+        )
+    return situation.resources[key]
+
+
+def plan_ha_change(key: str, new: HaResource, situation: HaClusterState) -> tuple[Command, ...]:
+    """Plan new settings for an HA-managed guest. It moves if its new group requires that."""
+    old = find_ha_resource(key, situation)
+    _check_failback(new.failback, new.group)
+    changes: list[tuple[str, ...]] = []
+    if new.group != old.group:
+        chosen = None if new.group is None else _group(new.group, situation)
+        if old.local:
+            _check_disks(key, "", chosen, situation)
+        if old.group is not None:
+            before = situation.groups.get(old.group)
+            only = [f"{key}-only"] if before and before.restricted else []
+            changes.append(("constraint", "delete", f"{key}-group", *only))
+        changes += _rules(key, chosen)
+    stickiness = FAILBACK_STICKINESS if new.failback else DEFAULT_STICKINESS
+    meta = {
+        f"resource-stickiness={stickiness}": new.failback != old.failback,
+        f"target-role={new.wanted.title()}": new.wanted != old.wanted,
+        _format_threshold(new.max_restarts): new.max_restarts != old.max_restarts,
+    }
+    if changed := [word for word, is_changed in meta.items() if is_changed]:
+        changes.append(("resource", "meta", old.id, *changed))
+    return plan_cib_transaction(changes) if changes else ()
+
+
+def _format_threshold(max_restarts: int | None) -> str:
+    """pcs removes an attribute whose value is empty."""
+    return f"{FAILURE_THRESHOLD_META}={'' if max_restarts is None else max_restarts + 1}"
+
+
+def _check_failback(failback: bool, group: str | None) -> None:
+    if failback and group is None:
+        raise SlipwayError(
+            "--failback requires an HA group", hint="name one with --group", code=ErrorCode.INVALID
+        )
 
 
 def _plan_undefine_container(key: str) -> Command:
@@ -184,8 +232,7 @@ def _check_new(candidate: HaCandidate, situation: HaClusterState) -> None:
     if candidate.key in situation.resources:
         raise SlipwayError(
             f"{what} is already HA-managed",
-            hint=f"to change its group: slipway ha remove {parse_guest_key(candidate.key)[1]}, "
-            "then add it",
+            hint=f"to change its settings: slipway ha set {parse_guest_key(candidate.key)[1]}",
             code=ErrorCode.CONFLICT,
         )
     if claim is None:
@@ -335,12 +382,7 @@ def plan_ha_remove(
         node: The node where the guest runs; None if it is stopped.
         copied: Whether this node has a copy of the definition.
     """
-    if key not in situation.resources:
-        raise SlipwayError(
-            f"{format_guest_key(key)} is not HA-managed",
-            hint="see: slipway ha list",
-            code=ErrorCode.CONFLICT,
-        )
+    resource = find_ha_resource(key, situation).id
     if node is not None and node != situation.own:
         raise SlipwayError(
             f"{format_guest_key(key)} runs on {node}",
@@ -354,7 +396,6 @@ def plan_ha_remove(
             code=ErrorCode.CONFLICT,
         )
     kind, _ = parse_guest_key(key)
-    resource = situation.resources[key].id
     # By default Pacemaker stops a running resource that is missing from its configuration.
     usual = ("pcs", "property", "set", f"{STOP_ORPHANS_PROPERTY}=")
     keep = plan_pcs_cib_write("property", "set", f"{STOP_ORPHANS_PROPERTY}=false", undo=usual)

@@ -100,7 +100,7 @@ def test_no_ha_without_fencing() -> None:
 
 def test_what_is_under_ha_already() -> None:
     said = refusal(WEB, replace(HERE, resources={"vm-web": UNDER_HA}))
-    assert "vm web is already HA-managed" in said and "slipway ha remove web" in said
+    assert "vm web is already HA-managed" in said and "slipway ha set web" in said
 
 
 def test_a_guest_that_nobody_knows_or_that_is_elsewhere() -> None:
