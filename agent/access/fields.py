@@ -17,6 +17,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 
 # No value of these fields reaches a file or a device of the node, or another guest's volume.
 OPEN_FIELDS = {
+    "api.spellings.operations.WriteGuestRequest": "kind name texts",
     "core.operation.ChangeRequest": "dry_run",
     # The source of random numbers is only /dev/urandom or /dev/random.
     "guest_model.device_change.DeviceChange": (
@@ -31,6 +32,9 @@ OPEN_FIELDS = {
         "memory_bytes balloon_bytes cores max_cores sockets cpu nested numa display boot"
     ),
     "guest_model.nics.NicChange": "mac bridge model vlan rate mtu connected queues",
+    "guests.backup.operations.BackupRequest": "guests keep here forward notes",
+    "guests.backup.operations.DeleteRequest": "guest time kind",
+    "guests.backup.operations.RestoreRequest": "guest time name storage number pool",
     "guests.container_lifecycle.disks.operations.AttachRequest": "path",
     "guests.container_lifecycle.disks.operations.DiskRequest": "disk",
     "guests.container_lifecycle.disks.operations.MoveRequest": "storage delete_snapshots",
@@ -65,8 +69,10 @@ OPEN_FIELDS = {
     "guests.container_lifecycle.nics.operations.NicRequest": "nic",
     "guests.container_lifecycle.sessions.operations.ConsoleRequest": "key",
     "guests.container_lifecycle.sessions.operations.ExecRequest": "command",
-    "guests.ha.operations.AddGuestRequest": "group failback stopped ignore_networks",
+    "guests.contents.operations.ContentsRequest": "storage kinds guest",
+    "guests.ha.operations.AddGuestRequest": "group failback stopped ignore_networks max_restarts",
     "guests.ha.operations.HaGuestRequest": "guest",
+    "guests.ha.operations.SetGuestRequest": "group failback stopped max_restarts",
     "guests.images.operations.ListRequest": "storage",
     "guests.maintenance.operations.DrainPlanRequest": "node",
     "guests.metadata.MetadataRequest": "tags description protected spellings",
@@ -132,6 +138,7 @@ def _is_path_or_url(image: SecretStr) -> bool:
     return not re.fullmatch(r"[^/]+|\w[\w.+-]*(/\w[\w.+-]*)+", image.get_secret_value())
 
 
+_BACKUP_TARGET = {"target": Restriction("a directory as the backup target", lambda x: "/" in x)}
 RESTRICTED_FIELDS = {
     "guest_model.device_change.DeviceChange": {
         "cpu_weight": Restriction("a CPU weight above that of other guests", lambda x: x > 100)
@@ -143,6 +150,13 @@ RESTRICTED_FIELDS = {
         "numa_nodes": Restriction("pinning a VM to NUMA nodes"),
         "hugepages": Restriction("using the node's hugepages", lambda size: size != "none"),
     },
+    "guests.backup.operations.BackupRequest": {
+        **_BACKUP_TARGET,
+        "all": Restriction("backing up all guests"),
+        "cluster": Restriction("backing up the cluster's settings"),
+    },
+    "guests.backup.operations.DeleteRequest": _BACKUP_TARGET,
+    "guests.backup.operations.RestoreRequest": _BACKUP_TARGET,
     # These delay the other guests when the node boots.
     "guests.metadata.MetadataRequest": {
         "start_order": Restriction("a start order"),

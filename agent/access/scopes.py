@@ -51,6 +51,18 @@ class GuestScope(Scope):
         return _delegate(caller, own)
 
 
+class GuestsScope(Scope):
+    """A request that concerns the existing guests in its field `guests`."""
+
+    def admit(self, role: Role, request: Any, caller: Caller) -> Caller:
+        """Require the role on each guest."""
+        check_fields(request)
+        rights = read_rights()
+        for name in request.guests:
+            _require_role(rights, caller, None, name, role)
+        return _delegate(caller, role)
+
+
 @dataclass(frozen=True)
 class CreationScope(Scope):
     """A request that creates a guest in the pool that its field `pool` names.

@@ -39,6 +39,7 @@ def add_parser(commands: Subcommands) -> None:
     _add_run(actions)
     _add_schedule(actions)
     _add_restore(actions)
+    _add_delete(actions)
     _add_disaster_recovery(actions)
     parser = add_command(
         actions,
@@ -145,6 +146,27 @@ def _add_restore(actions: Subcommands) -> None:
         parser,
         restore_guest,
         report=lambda options: "Restored guest {guest}" + (" as {name}." if options.name else "."),
+    )
+
+
+def _add_delete(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "delete",
+        "delete one backup",
+        "Delete one backup of a guest from a backup target.",
+        "slipway backup delete web 20260301T010000Z --from nas",
+    )
+    parser.add_argument("guest", metavar="GUEST", help="name of the guest in the backup")
+    parser.add_argument("time", metavar="TIME", help="time of the backup, as `list` shows it")
+    _add_source(parser)
+    add_node_option(parser)
+    add_dry_run_option(parser)
+    set_handler(
+        parser,
+        delete_backup,
+        question="Delete backup {time} of guest {guest}?",
+        report="Deleted backup {time} of guest {guest}.",
     )
 
 
@@ -274,6 +296,14 @@ def restore_guest(options: argparse.Namespace) -> int:
         dry_run=options.explain,
     )
     return call_change(options, operations.restore_backup, request)
+
+
+def delete_backup(options: argparse.Namespace) -> int:
+    """Delete one backup."""
+    request = operations.DeleteRequest(
+        guest=options.guest, target=options.place, time=options.time, dry_run=options.explain
+    )
+    return call_change(options, operations.delete_backup, request)
 
 
 def change_schedule(options: argparse.Namespace) -> int:

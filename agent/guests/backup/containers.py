@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -41,7 +41,7 @@ from agent.guests.containers.plan import (
     plan_undo_interrupted_rollback,
 )
 from agent.guests.containers.record import is_disk_line, with_disks
-from agent.guests.containers.rootfs import plan_extract_backup
+from agent.guests.containers.rootfs import plan_extract_backup, plan_write_files
 from agent.guests.containers.state import RUNNING, ContainerState, DiskState
 from agent.guests.containers.volumes import VolumeBackend
 from agent.storages.volumes.meters import meter_reading
@@ -137,14 +137,27 @@ def restore_config(text: str, name: str, record: ContainerMetadata) -> tuple[str
     return config.text, [line for line in left if line not in known]
 
 
+def make_copy_config(text: str, generate_mac: Callable[[], str]) -> str:
+    """Return the configuration of a copy: it has new MAC addresses, and no autostart."""
+    config = ContainerConfig(text)
+    macs = {key: (generate_mac(),) for key in config.values if key.endswith(".hwaddr")}
+    return config.with_values({**macs, lxc.AUTOSTART_KEY: ("0",)}).text
+
+
 def plan_container_restore(
-    backup: Backup, record: ContainerMetadata, volumes: VolumeBackend, configuration: str = ""
+    backup: Backup,
+    record: ContainerMetadata,
+    volumes: VolumeBackend,
+    configuration: str = "",
+    *,
+    name: str = "",
 ) -> tuple[Command, ...]:
     """Plan to restore a container. LXC lists it only when it is complete.
 
-    The default for `configuration` is the safe part of the saved configuration.
+    The default for `configuration` is the safe part of the saved configuration, and for `name` the
+    saved name.
     """
-    name = backup.guest
+    name = name or backup.guest
     if not configuration:
         configuration, _ = restore_config((backup.path / CONFIG_FILE).read_text(), name, record)
     commands = list(plan_container_dir(name, record, volumes))
@@ -153,5 +166,7 @@ def plan_container_restore(
         commands += disk.volumes.create(disk.name, disk.disk.size_bytes)
         for step in plan_extract_backup(archive, disk.path):
             commands.append(meter_reading(step, f"restoring {name}", archive, "zstd"))
+        if name != backup.guest and disk.disk.path == ROOT_PATH:
+            commands.append(plan_write_files({"etc/hostname": f"{name}\n"}, disk.path))
         commands += plan_finish_disk(disk)
     return *commands, plan_write_file(container_dir(name) / CONFIG_FILE, configuration)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -13,14 +13,14 @@ from agent.cluster import local_daemons
 from agent.core import schema_version
 from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import Command, run_plan
-from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
+from agent.core.errors import CommandFailed, ErrorCode, SlipwayError, TransientError
 from agent.core.lock import file_lock
 from agent.core.operation import Plan, apply_plan
 from agent.core.process import run
 from agent.core.progress import report_note, warn
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.guests.backup import containers, files, local_guests, plan, vms
+from agent.guests.backup import containers, files, labels, local_guests, permissions, plan, vms
 from agent.guests.backup.model import (
     KINDS,
     Backup,
@@ -34,6 +34,7 @@ from agent.guests.backup.model import (
 from agent.guests.containers import query as containers_query
 from agent.guests.containers.attachment import plan_release
 from agent.guests.containers.model import CONFIG_FILE, ImageStorage, RbdStorage
+from agent.guests.containers.model import check_name as check_container_name
 from agent.guests.containers.model import container_dir as container_folder
 from agent.guests.containers.volumes import make_volume_backend
 from agent.guests.definitions.ha_containers import read_owned_container
@@ -63,19 +64,32 @@ def resolve_backup_target(word: str) -> Path:
             )
         return Path(word)
     storage = registry.load().get(word)
-    if storage is None:
-        raise _make_unknown_storage_error(word)
-    root = storage.folder(word)
+    root = storage.folder(word) if storage else _find_pool_folder(word)
     if root is None:
         raise SlipwayError(
             "this storage cannot hold backup files", where=f"storage {word}", code=ErrorCode.INVALID
         )
-    if storage.MOUNTED and not root.is_mount():
+    if storage and storage.MOUNTED and not root.is_mount():
         raise SlipwayError(
             "the storage is not mounted", where=f"storage {word}", code=ErrorCode.UNAVAILABLE
         )
     files.check_inside_target(root / BACKUP_DIR_NAME, root)
     return root / BACKUP_DIR_NAME
+
+
+def _find_pool_folder(name: str) -> Path | None:
+    """Return the directory of a pool that was not added as a storage, such as `local`."""
+    try:
+        pool = next((each for each in hypervisor.list_pools() if each.name == name), None)
+    except TransientError as error:
+        raise _make_unknown_storage_error(name) from error
+    if pool is None:
+        raise _make_unknown_storage_error(name)
+    if not pool.active:
+        raise SlipwayError(
+            "the storage is not active", where=f"storage {name}", code=ErrorCode.UNAVAILABLE
+        )
+    return Path(pool.path) if pool.path else None
 
 
 def _make_unknown_storage_error(name: str) -> SlipwayError:
@@ -97,7 +111,12 @@ def _report_busy() -> None:
 
 
 def back_up_guests(
-    names: Sequence[str], place: Path, keep: int, *, lock: Path = LOCK
+    names: Sequence[str],
+    place: Path,
+    keep: int,
+    *,
+    lock: Path = LOCK,
+    notes: Mapping[str, str] | None = None,
 ) -> tuple[str, ...]:
     """Back up the guests one after the other, and return a message for each failure.
 
@@ -106,7 +125,8 @@ def back_up_guests(
 
     def back_up(name: str, kind: BackupKind) -> None:
         with lock_guest(name, "backup"):
-            run_plan(_plan(name, kind, place))
+            label = labels.make_label(make_guest_key(kind, name), (notes or {}).get(name, ""))
+            run_plan(labels.with_label(_plan(name, kind, place), label))
         # A partly deleted backup would look complete.
         with uninterruptible():
             run_plan(plan.plan_prune(_outdated(name, kind, place, keep)))
@@ -179,6 +199,17 @@ def _plan(name: str, kind: BackupKind, place: Path) -> tuple[Command, ...]:
     return *release, *leftovers, *backup
 
 
+def find_backup(
+    guest: str, place: Path, time: str | None, kind: BackupKind | None = None
+) -> Backup:
+    """Return one of the caller's backups, by default the newest. Raises SlipwayError."""
+    kinds = (kind,) if kind else KINDS
+    found = [each for one in kinds for each in list_backups(place, one, check_name(guest))]
+    backup = select_backup(permissions.select_own_backups(found), guest, time)
+    files.check_inside_target(backup.path, place)
+    return backup
+
+
 def restore_guest(
     guest: str,
     place: Path,
@@ -194,8 +225,7 @@ def restore_guest(
 
     `storage` is the pool for its disks; the default is the node's guest storage.
     """
-    found = [each for kind in KINDS for each in list_backups(place, kind, check_name(guest))]
-    backup = select_backup(found, guest, time)
+    backup = find_backup(guest, place, time)
     files.check_regular_files(backup.path, place)
     if (version := backup.path / schema_version.KEY).exists():
         schema_version.check_schema_version(files.read_text(version), backup.path)
@@ -278,14 +308,7 @@ def _images() -> Path:
 
 
 def _restore_container(backup: Backup, name: str, storage: str | None) -> tuple[Command, ...]:
-    if name != backup.guest:
-        raise SlipwayError(
-            "--as is not supported for containers",
-            hint=f"restore it without --as, then run: "
-            f"slipway container clone {backup.guest} {name}",
-            code=ErrorCode.INVALID,
-        )
-    if containers_query.is_name_used(name):
+    if containers_query.is_name_used(name if name == backup.guest else check_container_name(name)):
         raise SlipwayError(
             "the container's directory already exists",
             where=str(container_folder(name)),
@@ -312,4 +335,6 @@ def _restore_container(backup: Backup, name: str, storage: str | None) -> tuple[
         lines = [f"  {line}" for line in left]
         for line in ("these configuration lines were not restored; review them:", *lines):
             warn(line)
-    return containers.plan_container_restore(backup, record, volumes, text)
+    if name != backup.guest:
+        text = containers.make_copy_config(text, containers_query.generate_mac)
+    return containers.plan_container_restore(backup, record, volumes, text, name=name)

@@ -7,13 +7,15 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Annotated
 
-from pydantic import PositiveInt
+from pydantic import Field, PositiveInt
 
 from agent.access.model import PoolName
-from agent.access.scopes import ListScope, Visibility
+from agent.access.scopes import SHARED, GuestsScope, ListScope, Visibility
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
+from agent.configuration import read_section
 from agent.core.caller import Role, current_caller
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError
@@ -23,6 +25,9 @@ from agent.core.progress import report_output
 from agent.dispatch import router
 from agent.guests.backup import disaster_recovery, executor, failures, schedule, status
 from agent.guests.backup.model import DEFAULT_RETENTION, BackupKind, list_all_backups
+from agent.guests.backup.permissions import RestoreScope
+from agent.guests.backup.plan import plan_delete_backup
+from agent.guests.backup.section import SECTION, BackupJob
 from agent.guests.definitions.owner import locate_guest
 from agent.guests.numbers.model import GuestNumber
 
@@ -36,6 +41,7 @@ class BackupRequest(ChangeRequest):
         cluster: Also back up the settings of this node and its cluster.
         here: Skip the guests of other nodes.
         forward: If false, a guest of another node fails instead of being backed up there.
+        notes: The notes for a guest's backup, by its name.
     """
 
     target: str
@@ -45,6 +51,7 @@ class BackupRequest(ChangeRequest):
     cluster: bool = False
     here: bool = False
     forward: bool = True
+    notes: dict[str, Annotated[str, Field(max_length=1024)]] = {}
 
 
 class RestoreRequest(ChangeRequest):
@@ -57,6 +64,15 @@ class RestoreRequest(ChangeRequest):
     storage: str | None = None
     number: GuestNumber | None = None
     pool: PoolName | None = None
+
+
+class DeleteRequest(ChangeRequest):
+    """One backup. `kind` is needed only if a VM and a container have the name."""
+
+    guest: str
+    target: str
+    time: str
+    kind: BackupKind | None = None
 
 
 class TargetRequest(Request):
@@ -102,6 +118,15 @@ class ListedBackup:
     guest: str
 
 
+@dataclass(frozen=True)
+class ListedSchedule:
+    """A schedule, and the time of its next run; 0 if it will not run again."""
+
+    name: str
+    job: BackupJob
+    next_run: int
+
+
 def _group_by_node(request: BackupRequest) -> dict[str, list[str]]:
     """Return the named guests by the member that backs them up; "" is this node."""
     caller = current_caller()
@@ -122,7 +147,14 @@ def _locate_backup(request: BackupRequest) -> str:
     return nodes[0] if len(nodes) == 1 else ""
 
 
-@operation("backup.run", role=Role.ADMINISTRATOR, changes=True, task=True, locate=_locate_backup)
+@operation(
+    "backup.run",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    task=True,
+    locate=_locate_backup,
+    scope=GuestsScope(),
+)
 def create_backups(request: BackupRequest) -> Plan:
     """Back up each guest on its node. Raises SlipwayError at the end if any backup failed."""
     if bool(request.guests) is request.all and (request.guests or not request.cluster):
@@ -155,7 +187,7 @@ def _back_up_here(request: BackupRequest) -> Plan:
         return _return_unless_failed(*executor.plan_backups(names, place, request.keep))
     try:
         place = executor.resolve_backup_target(request.target)
-        failed = executor.back_up_guests(names, place, request.keep)
+        failed = executor.back_up_guests(names, place, request.keep, notes=request.notes)
     except (SlipwayError, OSError) as error:
         reason = describe_error_with_remedy(error).what
         _record_result(request.target, names, dict.fromkeys(names, reason))
@@ -183,7 +215,9 @@ def _record_result(target: str, tried: Sequence[str], failed: Mapping[str, str])
         failures.record_results(target, tried, failed)
 
 
-@operation("backup.restore", role=Role.ADMINISTRATOR, changes=True, task=True)
+@operation(
+    "backup.restore", role=Role.ADMINISTRATOR, changes=True, task=True, scope=RestoreScope("vm")
+)
 def restore_backup(request: RestoreRequest) -> Plan:
     """Restore a guest; it is not started."""
     place, name = executor.resolve_backup_target(request.target), request.name or request.guest
@@ -197,6 +231,16 @@ def restore_backup(request: RestoreRequest) -> Plan:
         number=request.number,
         pool=request.pool,
     )
+
+
+# The executor finds only the caller's own backups.
+@operation("backup.delete", role=Role.ADMINISTRATOR, changes=True, scope=SHARED)
+def delete_backup(request: DeleteRequest) -> Plan:
+    """Delete one backup."""
+    place = executor.resolve_backup_target(request.target)
+    backup = executor.find_backup(request.guest, place, request.time, request.kind)
+    with uninterruptible():
+        return apply_plan(plan_delete_backup(backup), dry_run=request.dry_run)
 
 
 @operation("backup.list", role=Role.ADMINISTRATOR, changes=False)
@@ -231,6 +275,13 @@ def list_recovery_commands(request: RecoveryRequest) -> tuple[str, ...]:
             "the directory does not exist", where=str(request.folder), code=ErrorCode.NOT_FOUND
         )
     return disaster_recovery.build_recovery_commands(request.folder, request.target)
+
+
+@operation("backup.schedule.list", role=Role.VIEWER, changes=False)
+def list_schedules(_request: Request) -> tuple[ListedSchedule, ...]:
+    """List the schedules."""
+    jobs = read_section(SECTION).items()
+    return tuple(ListedSchedule(name, job, schedule.find_next_run(job.on)) for name, job in jobs)
 
 
 @operation("backup.schedule", role=Role.ADMINISTRATOR, changes=True)

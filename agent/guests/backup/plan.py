@@ -206,6 +206,15 @@ def plan_prune(backups: Sequence[Backup]) -> tuple[Command, ...]:
     )
 
 
+def plan_delete_backup(backup: Backup) -> tuple[Command, ...]:
+    """Plan to delete one backup. It first becomes a partial one, so that no rest looks complete."""
+    partial = backup.path.with_name(f"{backup.time}.{local_node_name()}{PARTIAL_SUFFIX}")
+    return (
+        command("mv", "--no-target-directory", backup.path, partial),
+        destructive_command(*delete_tree_argv(partial), proofs=()),
+    )
+
+
 @dataclass(frozen=True)
 class RestoreVolume:
     """A volume to restore a disk to. `pool` is a libvirt pool, and `size` is in bytes."""

@@ -10,6 +10,7 @@ import logging
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from pathlib import Path
 
 from agent.cluster import local_daemons
@@ -90,6 +91,15 @@ def check_calendar(calendar: str) -> None:
             hint=hint,
             code=ErrorCode.INVALID,
         )
+
+
+def find_next_run(calendar: str) -> int:
+    """Return the next time of a calendar expression, or 0 if it has none."""
+    answer = run(["systemd-analyze", "calendar", "--", calendar], check=False).stdout
+    found = re.search(
+        r"^ *(?:Next elapse|\(in UTC\)): \w+ ([0-9: -]{19}) UTC$", answer, re.MULTILINE
+    )
+    return int(datetime.fromisoformat(f"{found[1]}Z").timestamp()) if found else 0
 
 
 def plan_add_schedule(

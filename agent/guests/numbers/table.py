@@ -64,6 +64,13 @@ def read_snapshot() -> Snapshot:
     return Snapshot(texts, claims, {key: claim.node for key, claim in claims.items()}, members)
 
 
+def read_number(key: str) -> int | None:
+    """Return a guest's stored number, and assign none. Raises SlipwayError or OSError."""
+    store: RecordStore = Cib() if local_daemons.is_cluster_configured() else local.STORE
+    entries = (TABLE.read(store.texts()) or NumberTable()).entries
+    return next((entry.number for entry in entries if entry.key == key), None)
+
+
 def plan_entries(seen: Snapshot) -> tuple[Entry, ...]:
     """Return the entries with a number for every guest, without storing them."""
     entries, cipher = seen.table.entries, DefinitionCipher()

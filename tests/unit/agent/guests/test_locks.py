@@ -45,6 +45,7 @@ CHANGING = {
     "guest stop": "container web",
     "ha add": "web",
     "ha remove": "web",
+    "ha set": "web --failback",
     "migrate": "web node2",
     "replicate add": "web node2",
     "replicate remove": "web",
@@ -87,6 +88,7 @@ UNLOCKED = {
         "vm show",
     ),
     "it changes no single guest": (
+        "backup delete",
         "backup key",
         "backup recover",
         "backup schedule",

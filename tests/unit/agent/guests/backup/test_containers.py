@@ -256,10 +256,10 @@ def test_a_backup_that_others_changed_makes_nobody_root(
     assert FIRST_ID <= min(owners) and max(owners) < FIRST_ID + 65536
 
 
-def test_a_container_keeps_its_name(mail: Path, tmp_path: Path) -> None:
+def test_a_copy_needs_a_valid_name(mail: Path, tmp_path: Path) -> None:
     assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
-    with pytest.raises(SlipwayError, match="--as is not supported for containers"):
-        executor.restore_guest("mail", tmp_path, None, "post")
+    with pytest.raises(SlipwayError, match="name"):
+        executor.restore_guest("mail", tmp_path, None, "post_1")
 
 
 def test_what_would_be_done_is_only_told(

@@ -38,7 +38,7 @@ def backed_up(monkeypatch):
     monkeypatch.setattr(operations, "local_node_name", lambda: "node1")
     monkeypatch.setattr(operations, "current_caller", lambda: Caller("root", Role.ROOT))
     monkeypatch.setattr(operations.router, "call", call)
-    monkeypatch.setattr(executor, "back_up_guests", lambda x, *_: done.update(node1=x) or ())
+    monkeypatch.setattr(executor, "back_up_guests", lambda x, *_, notes: done.update(node1=x) or ())
     return done
 
 

@@ -1,0 +1,55 @@
+"""The label of a backup: what the cluster knew about the guest, which its definition lacks."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from pydantic import ValidationError
+
+from agent.access.rights import pool_of
+from agent.core.bounded import read_bounded
+from agent.core.command_plan import Command, plan_write_file
+from agent.core.errors import SlipwayError
+from agent.core.model import LenientModel
+from agent.guests.backup.plan import get_partial_path
+from agent.guests.numbers.model import GuestNumber
+from agent.guests.numbers.table import read_number
+
+LABEL_FILE = "label.json"
+MAX_LABEL_BYTES = 1 << 16
+
+
+class BackupLabel(LenientModel):
+    """The guest's number and pool at the time of the backup, and the user's notes."""
+
+    number: GuestNumber | None = None
+    pool: str = ""
+    notes: str = ""
+
+
+def make_label(key: str, notes: str) -> BackupLabel:
+    """Return the label for a new backup. A backup does not depend on the cluster store."""
+    number = None
+    with suppress(SlipwayError, OSError):
+        number = read_number(key)
+    return BackupLabel(number=number, pool=pool_of(key), notes=notes)
+
+
+def with_label(commands: Sequence[Command], label: BackupLabel) -> tuple[Command, ...]:
+    """Add the label to the plan of a backup, which ends by flushing and renaming it."""
+    *steps, flush, end = commands
+    if label != BackupLabel():
+        text = label.model_dump_json(exclude_defaults=True)
+        steps.append(plan_write_file(Path(get_partial_path(end), LABEL_FILE), f"{text}\n"))
+    return *steps, flush, end
+
+
+def read_label(folder: Path) -> BackupLabel:
+    """Return a backup's label, which is empty if it is missing or damaged."""
+    path = folder / LABEL_FILE
+    with suppress(SlipwayError, OSError, ValidationError):
+        if path.is_file() and not path.is_symlink():
+            return BackupLabel.model_validate_json(read_bounded(path, MAX_LABEL_BYTES))
+    return BackupLabel()

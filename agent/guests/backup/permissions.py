@@ -1,0 +1,73 @@
+"""Decides which backups belong to a caller who has roles only on pools or guests.
+
+A name proves nothing, because another user can give a deleted guest's name to a new guest.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+from agent.access.references import read_definition
+from agent.access.rights import read_rights
+from agent.access.scopes import CreationScope
+from agent.core.caller import Caller, Role, current_caller
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.vm import Vm
+from agent.guests.backup.labels import BackupLabel, read_label
+from agent.guests.backup.model import Backup
+from agent.guests.definitions.model import make_guest_key, parse_guest_key
+
+
+class RestoreScope(CreationScope):
+    """A restore into a pool. The operation must also call `select_own_backups`."""
+
+    def admit(self, role: Role, request: Any, caller: Caller) -> Caller:
+        """Require the role on the pool."""
+        named = request.model_copy(update={"name": request.name or request.guest})
+        return super().admit(role, named, caller)
+
+
+def role_for_backup(caller: Caller, key: str, label: BackupLabel, owner: str) -> Role:
+    """Return the role that grants give a caller on a backup; see `Backup` for `owner`.
+
+    A backup belongs to the pool that its guest was in, and to that guest while it exists.
+    """
+    rights, limited = read_rights(), replace(caller, role=Role.ANYONE)
+    role, on_guest = rights.role_for_pool(limited, label.pool), rights.granted_role(limited, key)
+    # Unlike a UUID, a container's MAC address can be chosen.
+    is_traceable = parse_guest_key(key)[0] == "vm" or label.pool == rights.pool_of(key)
+    is_same = on_guest > role and is_traceable and owner and owner == _read_owner(key)
+    return on_guest if is_same else role
+
+
+def _read_owner(key: str) -> str:
+    with suppress(SlipwayError):
+        if text := read_definition(key):
+            return Vm(text).uuid if parse_guest_key(key)[0] == "vm" else ContainerConfig(text).mac
+    return ""
+
+
+def select_own_backups(backups: list[Backup]) -> list[Backup]:
+    """Return the backups that the caller may restore or delete.
+
+    Raises SlipwayError for a limited caller who has none, whether or not any exist.
+    """
+    caller = current_caller()
+    if not caller.is_delegated:
+        return backups
+    own = [
+        x
+        for x in backups
+        if role_for_backup(caller, make_guest_key(x.kind, x.guest), read_label(x.path), x.owner)
+        >= Role.ADMINISTRATOR
+    ]
+    if not own:
+        raise SlipwayError(
+            f"{caller.name} has the role administrator on no backup of this guest",
+            hint="To see your permissions, run: slipway acl show",
+            code=ErrorCode.FORBIDDEN,
+        )
+    return own
