@@ -70,7 +70,7 @@ class DiskUsers:
     @cached_property
     def _on_servers(self) -> dict[tuple[str, str], set[str]]:
         users = defaultdict(set)
-        for key, vm in _read_vms():
+        for key, vm in read_vms():
             for source in _list_sources(vm):
                 users[source.protocol, source.name].add(key)
         return users
@@ -78,7 +78,7 @@ class DiskUsers:
 
 def list_vm_sources() -> list[DeviceSource]:
     """Return the sources that the VMs of all members name, whether this node has them or not."""
-    return [source for _, vm in _read_vms() for source in _list_sources(vm)]
+    return [source for _, vm in read_vms() for source in _list_sources(vm)]
 
 
 def list_vms_on_storage(name: str, storage: Storage) -> list[str]:
@@ -86,7 +86,7 @@ def list_vms_on_storage(name: str, storage: Storage) -> list[str]:
     return sorted(
         {
             parse_guest_key(key)[1]
-            for key, vm in _read_vms()
+            for key, vm in read_vms()
             if any(is_stored_on(name, storage, source) for source in _list_sources(vm))
         }
     )
@@ -101,7 +101,7 @@ def _list_sources(vm: Vm) -> list[DeviceSource]:
     return sources
 
 
-def _read_vms() -> Iterator[tuple[str, Vm]]:
+def read_vms() -> Iterator[tuple[str, Vm]]:
     """Yield the key and the definitions of every VM known to this node."""
     known = hypervisor.list_domain_definitions()
     for one in known:
@@ -118,15 +118,15 @@ def _read_vms() -> Iterator[tuple[str, Vm]]:
 
 def _disks() -> Iterator[tuple[str, str]]:
     """Yield the guest key and path of every guest disk known to this node."""
-    places = {(key, str(source)) for key, vm in _read_vms() for source in _list_sources(vm)}
+    places = {(key, str(source)) for key, vm in read_vms() for source in _list_sources(vm)}
     for key, place in places:
         if path := resolve_disk_path(place):
             yield key, path
-    for name, each in _list_container_disks():
+    for name, each in list_container_disks():
         yield f"container-{name}", make_volume_backend(each.storage).disk(each.name_for(name))
 
 
-def _list_container_disks() -> Iterator[tuple[str, ContainerDisk]]:
+def list_container_disks() -> Iterator[tuple[str, ContainerDisk]]:
     """Yield the disks of this node's containers. An HA-managed one's copy may name more."""
     for name in containers_query.list_containers():
         own = containers_query.find_metadata(name, containers_query.read_configuration(name))
@@ -140,7 +140,7 @@ def _list_container_disks() -> Iterator[tuple[str, ContainerDisk]]:
 def list_containers_on_storage(name: str, storage: Storage) -> list[str]:
     """Return this node's containers with a disk on a configured storage, even an inactive one."""
     wanted = containers_query.describe_storage(name, storage)
-    return sorted({owner for owner, disk in _list_container_disks() if disk.storage == wanted})
+    return sorted({owner for owner, disk in list_container_disks() if disk.storage == wanted})
 
 
 def resolve_disk_path(place: str) -> str:

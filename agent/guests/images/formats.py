@@ -144,6 +144,17 @@ def is_iso(path: Path) -> bool:
         return file.read(5) in ISO_MAGIC_NUMBERS
 
 
+def read_format(path: Path) -> str:
+    """Return the format that a file's header shows, without verifying the file."""
+    with path.open("rb") as file:
+        return _match_format(file.read(SECTOR_BYTES))
+
+
+def _match_format(head: bytes) -> str:
+    found = (name for name, (at, magic) in MAGIC_NUMBERS.items() if head.startswith(magic, at))
+    return next(found, "raw")
+
+
 def is_vmdk_descriptor(head: bytes) -> bool:
     """Return whether a file that begins like this is a list of a VMDK's files."""
     if head.startswith(MAGIC_NUMBERS["vmdk"][1]):
@@ -174,8 +185,7 @@ def _identify_format(head: bytes, where: str) -> str:
     for magic, reason in UNSUPPORTED.items():
         if head.startswith(magic):
             raise ImageError(reason, where=where)
-    found = (name for name, (at, magic) in MAGIC_NUMBERS.items() if head.startswith(magic, at))
-    image_format = next(found, "raw")
+    image_format = _match_format(head)
     if is_vmdk_descriptor(head):
         raise ImageError("the file is a VMDK descriptor, which names other files", where=where)
     # QEMU ignores the parent of a differencing VHD, so most of the disk would be missing.

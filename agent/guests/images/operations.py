@@ -10,7 +10,7 @@ from pydantic import AfterValidator, Field
 
 from agent.access.scopes import SHARED
 from agent.core.caller import Role
-from agent.core.command_plan import Command, destructive_command, plan_call
+from agent.core.command_plan import destructive_command, plan_call
 from agent.core.errors import SlipwayError
 from agent.core.field_types import check_absolute
 from agent.core.model import LenientModel
@@ -112,7 +112,10 @@ def delete_image(request: DeleteRequest) -> Plan:
     check_unused_by_guests(image.path)
     inode = f"inode {image.path.stat().st_ino}."
     same = require_output("stat", "--format=inode %i.", image.path, says=inode)
-    commands = (destructive_command("rm", image.path, proofs=[same]), _plan_refresh(image.storage))
+    commands = (
+        destructive_command("rm", image.path, proofs=[same]),
+        store.plan_refresh(image.storage),
+    )
     return apply_plan(commands, dry_run=request.dry_run)
 
 
@@ -121,12 +124,7 @@ def _add_image(request: AddRequest, name: str, origin: transfer.Origin, *words: 
     store.require_unused_name(path)
     options = ("--storage", request.storage, "--name", path.name)
     add = plan_call(lambda: transfer.transfer_image(origin, path), "image", *words, *options)
-    plan = apply_plan((add, _plan_refresh(request.storage)), dry_run=request.dry_run)
+    plan = apply_plan((add, store.plan_refresh(request.storage)), dry_run=request.dry_run)
     if not request.dry_run:
         report_output(f"Stored {request.storage}:{path.name}.")
     return plan
-
-
-def _plan_refresh(storage: str) -> Command:
-    """Update libvirt's list of volumes. libvirt refuses while it creates one in the same pool."""
-    return Command(("virsh", "pool-refresh", "--pool", storage), may_fail=True)

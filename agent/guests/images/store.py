@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
+from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path
 from agent.core.process import run
@@ -119,16 +120,11 @@ def add_image(path: Path, write: Callable[[Path], None], origin: str) -> None:
     """
     require_unused_name(path)
     path.parent.mkdir(mode=0o755, exist_ok=True)
-    _delete_abandoned_files(path.parent)
+    delete_abandoned_files(path.parent)
     partial = temporary_path(path.with_name("image"))
     try:
         write(partial)
-        if classify_name(path.name) == "cloud":
-            if is_iso(partial):
-                raise ImageError("the file is an ISO, so its name must end in .iso", where=origin)
-            inspect_image(partial, name=origin)
-        elif not is_iso(partial):
-            raise ImageError("the file is not an ISO", where=origin)
+        verify_new_image(partial, path.name, origin)
         with partial.open("rb") as file:
             os.fchmod(file.fileno(), 0o644)
             os.fsync(file.fileno())
@@ -136,6 +132,21 @@ def add_image(path: Path, write: Callable[[Path], None], origin: str) -> None:
         run(["mv", "--update=none-fail", "--no-target-directory", partial, path])
     finally:
         partial.unlink(missing_ok=True)
+
+
+def verify_new_image(file: Path, name: str, origin: str) -> None:
+    """Raise ImageError unless the file can be stored under this name."""
+    if classify_name(name) == "cloud":
+        if is_iso(file):
+            raise ImageError("the file is an ISO, so its name must end in .iso", where=origin)
+        inspect_image(file, name=origin)
+    elif not is_iso(file):
+        raise ImageError("the file is not an ISO", where=origin)
+
+
+def plan_refresh(storage: str) -> Command:
+    """Update libvirt's list of volumes. libvirt refuses while it creates one in the same pool."""
+    return Command(("virsh", "pool-refresh", "--pool", storage), may_fail=True)
 
 
 def require_unused_name(path: Path) -> None:
@@ -163,7 +174,8 @@ def _place(folder: Path, name: str) -> Path:
     return folder / name if classify_name(name) == "iso" else folder / CLOUD_FOLDER / name
 
 
-def _delete_abandoned_files(folder: Path) -> None:
+def delete_abandoned_files(folder: Path) -> None:
+    """Delete the partial files that a power loss has left in a directory."""
     for path in folder.glob(".image.*.new"):
         # Another caller may delete or rename it first.
         with suppress(FileNotFoundError):

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass
+from contextlib import closing, contextmanager
+from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import TypeVar
@@ -73,6 +73,16 @@ class HttpClient:
                 return bytes(content)
 
         return self._retry(attempt, url, lambda: 0)
+
+    def describe(self, url: str) -> tuple[str, int | None]:
+        """Return a file's media type and size without downloading it. Raises TemplateError."""
+
+        def attempt() -> tuple[str, int | None]:
+            with self._get(url, {}) as response, closing(response):
+                media_type = response.headers.get("Content-Type", "").partition(";")[0]
+                return media_type, _read_length(response)
+
+        return replace(self, patience=DownloadRetryPolicy(tries=1))._retry(attempt, url, lambda: 0)
 
     def download(
         self, url: str, target: Path, size: int | None, progress: DownloadProgress
@@ -158,8 +168,8 @@ def _receive(
     progress: DownloadProgress,
 ) -> None:
     """Append the response body. Raises TemplateError, or CutOff if the body ends early."""
-    length = response.headers.get("Content-Length", "")
-    total = have + int(length) if re.fullmatch("[0-9]{1,19}", length) else None
+    length = _read_length(response)
+    total = None if length is None else have + length
     if None not in (size, total) and size != total:
         raise TemplateError(
             f"the file has {total} bytes, the catalogue says {size}", where=response.url
@@ -177,6 +187,11 @@ def _receive(
             progress(have, expected)
     if expected is not None and have < expected:
         raise TransferInterruptedError(f"received only {have} of {expected} bytes")
+
+
+def _read_length(response: requests.Response) -> int | None:
+    length = response.headers.get("Content-Length", "")
+    return int(length) if re.fullmatch("[0-9]{1,19}", length) else None
 
 
 def _chunks(response: requests.Response) -> Iterator[bytes]:

@@ -31,9 +31,11 @@ from agent.storages.management.plan import (
     name_conflict_error,
     plan_add,
     plan_add_to_nodes,
+    plan_change,
     plan_remove_everywhere,
 )
 from agent.storages.management.section import SECTION
+from agent.storages.management.settings import SettingsList, read_settings
 from agent.storages.model import Storage, format_location, needs_secret
 from agent.storages.mounts import is_unmounted_share
 from agent.storages.states import read_storage_states
@@ -59,6 +61,14 @@ class RemoveStorageRequest(ChangeRequest):
     name: str
     nodes: tuple[str, ...] = ()
     all_nodes: bool = False
+
+
+class SetStorageRequest(ChangeRequest):
+    """A storage's new nodes, where none stands for all, or its new secret. None keeps a value."""
+
+    name: str
+    nodes: tuple[str, ...] | None = None
+    secret: Secret | None = None
 
 
 class WaitRequest(Request):
@@ -101,6 +111,26 @@ def list_storage_states(_request: Request) -> tuple[StorageState, ...]:
         kind, where = (storage.kind, format_location(storage)) if storage else ("", "")
         rows.append(StorageState(name, kind, used, where))
     return tuple(rows)
+
+
+@operation("storage.settings", role=Role.VIEWER, changes=False)
+def read_storage_settings(_request: Request) -> SettingsList:
+    """Return the settings of the storages, without their secrets."""
+    return read_settings()
+
+
+@operation("storage.set", role=Role.ADMINISTRATOR, changes=True)
+def change_storage(request: SetStorageRequest) -> Plan:
+    """Change the nodes or the secret of a storage."""
+    name, nodes = request.name, request.nodes
+    _check_members(nodes or ())
+    with _lock_storages(request):
+        return change_section(
+            SECTION,
+            lambda entries: plan_change(entries, name, nodes, request.secret),
+            dry_run=request.dry_run,
+            summary=f"change the storage {name}",
+        )
 
 
 @operation("storage.add", role=Role.ADMINISTRATOR, changes=True)

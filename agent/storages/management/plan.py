@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from pydantic import SecretStr
+
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.node_entries import assign_entry, remove_nodes, select_by_name
 from agent.storages.entries import StorageEntries, StorageEntry
@@ -46,6 +48,33 @@ def plan_add_to_nodes(
         ):
             raise name_conflict_error(name)
     return assign_entry(entries, name, entry, nodes, members)
+
+
+def plan_change(
+    entries: StorageEntries, name: str, nodes: Collection[str] | None, secret: SecretStr | None
+) -> StorageEntries:
+    """Plan new nodes or a new secret. Raises SlipwayError unless the name has one entry."""
+    named = select_by_name(entries, name)
+    if len(named) != 1:
+        raise SlipwayError(
+            "its settings differ between nodes" if named else "it is not in the configuration",
+            where=f"storage {name}",
+            hint="To edit the storages, run `slipway config export`, and `slipway config apply`.",
+            code=ErrorCode.CONFLICT,
+        )
+    [(key, entry)] = named.items()
+    storage, values = entry.to_storage(), dict[str, object]()
+    if nodes is not None:
+        if not nodes and isinstance(storage, Lvm | ThinPool):
+            raise SlipwayError(
+                "a volume group needs a list of nodes, each of which has its own group",
+                where=f"storage {name}",
+                code=ErrorCode.INVALID,
+            )
+        values["nodes"] = tuple(sorted(set(nodes)))
+    if secret is not None and storage.SECRET:
+        values[storage.SECRET.key] = secret
+    return entries | {key: entry.model_copy(update=values)}
 
 
 def plan_remove_everywhere(entries: StorageEntries, name: str) -> StorageEntries:

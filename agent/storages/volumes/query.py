@@ -70,7 +70,7 @@ class NodeStorages:
 
     def get_volume(self, storage: str, name: str, form: str = RAW) -> Volume:
         """Return the volume with this name on an active storage, whether it exists or not."""
-        pool, kind = self._get_active_pool(storage), self.configured.get(storage)
+        pool, kind = self.get_active_pool(storage), self.configured.get(storage)
         if "/" in name or name in ("", ".", ".."):
             raise SlipwayError(f"{name!r} is not the name of a volume", code=ErrorCode.INVALID)
         volume: Volume
@@ -117,7 +117,7 @@ class NodeStorages:
                 storage=lun, name=path.name, format=form, shared=shared, place=source
             )
         for name in holders:
-            self._get_active_pool(name)
+            self.get_active_pool(name)
         return FileVolume(
             storage="", name=path.name, format=form, shared=shared, folder=path.parent
         )
@@ -140,7 +140,8 @@ class NodeStorages:
                     return name
         return ""
 
-    def _get_active_pool(self, storage: str) -> Pool:
+    def get_active_pool(self, storage: str) -> Pool:
+        """Return a storage's pool, which must be active."""
         pool = self.pools.get(storage)
         if pool is None and storage not in self.configured:
             raise SlipwayError(

@@ -1,0 +1,1 @@
+"""What storages hold: guests' disks, images, templates and backups, and uploads into them."""
