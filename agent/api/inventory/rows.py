@@ -9,6 +9,7 @@ import math
 from typing import Any
 
 from agent.api.guests import GUEST_TYPES
+from agent.api.storages.catalogue import describe_kind
 from agent.inventory.model import (
     Capacity,
     GuestEntry,
@@ -134,11 +135,15 @@ def format_node_status(host: HostUsage) -> Row:
 def format_storage(node: str, storage: StorageSummary) -> Row:
     """Return a node's storage as the cluster lists it."""
     space = storage.space if storage.active else None
+    word, content, shared = describe_kind(storage.name, storage.kind)
     return {
         "id": f"storage/{node}/{storage.name}",
         "type": "storage",
         "node": node,
         "storage": storage.name,
+        "plugintype": word,
+        "content": ",".join(content),
+        "shared": int(shared),
         "status": "available" if space else "unknown",
         **({"disk": space.used, "maxdisk": space.total} if space else {}),
     }

@@ -140,6 +140,9 @@ BACKUP_SCHEDULES = _declare_family("schedule-", TEXT, Watcher.GUESTS)
 # The certificate to which backups of the cluster's secrets are encrypted.
 BACKUP_CERTIFICATE = _declare("backup-certificate", PEM)
 
+# spelling-SUBJECT.NAME: how a client of the REST API has written some settings, and its comment.
+API_SPELLINGS = _declare_family("spelling-", TEXT)
+
 # maintenance-NODE: the state of the drain, from `slipway maintenance on` to `off`.
 MAINTENANCE = _declare_family("maintenance-", TEXT, Watcher.GUESTS)
 # leaving-NODE: the time of the node's shutdown, until its next boot.

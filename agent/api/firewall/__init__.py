@@ -1,0 +1,1 @@
+"""The routes for the firewall of the cluster, its nodes and its guests."""

@@ -1,0 +1,1 @@
+"""The routes for HA-managed guests and HA groups."""

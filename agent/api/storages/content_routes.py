@@ -1,0 +1,111 @@
+"""Lists, describes and deletes the contents of a storage."""
+
+from __future__ import annotations
+
+from pydantic import Field
+
+from agent.api.errors import invalid
+from agent.api.guests import GUEST_TYPES
+from agent.api.parameters import Vmid, Words
+from agent.api.routing import route
+from agent.api.steps import Step
+from agent.api.storages.catalogue import ListedStorage, StorageParameters, find_storage
+from agent.api.storages.contents import CONTENTS, ListedVolume, find_volume, list_volumes
+from agent.api.tasks import start_task
+from agent.api.volume_ids import parse_volume_id, to_template_name
+from agent.core.caller import Role
+from agent.guests.backup import operations as backups
+from agent.guests.container_lifecycle.disks import operations as container_disks
+from agent.guests.definitions.model import parse_guest_key
+from agent.guests.images import operations as images
+from agent.guests.templates import operations as templates
+from agent.guests.vms.disks import operations as vm_disks
+from agent.guests.vms.disks.model import VolumeRequest
+
+CONTENT = "/nodes/{node}/storage/{storage}/content"
+
+
+class ListParameters(StorageParameters):
+    """The conditions that a listed item meets."""
+
+    content: Words = Field((), description=f"Any of {', '.join(CONTENTS.values())}.")
+    vmid: Vmid | None = None
+
+
+class VolumeParameters(StorageParameters):
+    """An item of a storage."""
+
+    volume: str = Field(description="A volume ID, with or without its storage.")
+
+
+@route("GET", CONTENT)
+def list_content(params: ListParameters) -> list[dict[str, object]]:
+    """List the disks, images, templates and backups in a storage."""
+    # Slipway has no snippets, but clients ask for them.
+    if set(params.content) - {*CONTENTS.values(), "snippets"}:
+        raise invalid("content", f"use one of {', '.join(CONTENTS.values())}")
+    storage = find_storage(params.storage, params.node)
+    contents = set(storage.content) & set(params.content or storage.content)
+    return list(map(_describe, list_volumes(storage, params.node, contents, params.vmid)))
+
+
+@route("GET", CONTENT + "/{volume:path}")
+def read_volume(params: VolumeParameters) -> dict[str, object]:
+    """Describe an item of a storage."""
+    _, volume = _find(params)
+    return _describe(volume) | {"path": volume.item.path}
+
+
+@route("DELETE", CONTENT + "/{volume:path}", Role.ADMINISTRATOR)
+def delete_volume(params: VolumeParameters) -> str:
+    """Delete an image, a template, a backup, or a disk that its guest has detached."""
+    storage, volume = _find(params)
+    subject = f"{volume.vmid}@{storage.id}" if volume.vmid else storage.id
+    return start_task("imgdel", subject, params.node, [_plan_deletion(storage.name, volume)])
+
+
+def _find(params: VolumeParameters) -> tuple[ListedStorage, ListedVolume]:
+    has_storage = ":" in params.volume.partition("/")[0]
+    try:
+        volume = parse_volume_id(("" if has_storage else f"{params.storage}:") + params.volume)
+    except ValueError as error:
+        raise invalid("volume", str(error)) from None
+    if volume.storage != params.storage:
+        raise invalid("volume", f"it is not in the storage {params.storage}")
+    storage = find_storage(params.storage, params.node)
+    return storage, find_volume(storage, params.node, volume)
+
+
+def _plan_deletion(storage: str, volume: ListedVolume) -> Step:
+    item = volume.item
+    kind, guest = parse_guest_key(item.guest)
+    match item.kind:
+        case "iso" | "cloud":
+            return images.delete_image, images.DeleteRequest(image=f"{storage}:{item.name}")
+        case "template":
+            template = templates.TemplateRequest(name=to_template_name(volume.volid))
+            return templates.remove_template, template
+        case "backup":
+            backup = backups.DeleteRequest(target=storage, kind=kind, guest=guest, time=item.name)
+            return backups.delete_backup, backup
+        case "vm-disk":
+            return vm_disks.delete_disk, VolumeRequest(name=guest, volume=f"{storage}/{item.name}")
+    return container_disks.delete_disk, container_disks.DiskRequest(name=guest, disk=item.disk)
+
+
+def _describe(volume: ListedVolume) -> dict[str, object]:
+    item = volume.item
+    values: dict[str, object] = {
+        "volid": volume.volid,
+        "content": CONTENTS[item.kind],
+        "format": item.format,
+        "size": item.size_bytes,
+    }
+    if item.created:
+        values["ctime"] = item.created
+    if volume.vmid:
+        values["vmid"] = volume.vmid
+    if item.kind == "backup":
+        kind, guest = parse_guest_key(item.guest)
+        values |= {"subtype": GUEST_TYPES[kind], "notes": item.label.notes or guest}
+    return values

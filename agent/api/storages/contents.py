@@ -1,0 +1,77 @@
+"""The items of a storage, with their volume IDs and VMIDs."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from http import HTTPStatus
+
+from agent.api.errors import ApiError
+from agent.api.guests import GUEST_TYPES, list_guests
+from agent.api.storages.catalogue import ListedStorage
+from agent.api.volume_ids import VolumeId, format_disk_id
+from agent.dispatch.router import call
+from agent.guests.backup.model import TIME_FORMAT
+from agent.guests.contents.model import ItemKind, StoredItem
+from agent.guests.contents.operations import ContentsRequest, list_contents
+from agent.guests.definitions.model import parse_guest_key
+
+CONTENTS: dict[ItemKind, str] = {
+    "vm-disk": "images",
+    "container-disk": "rootdir",
+    "iso": "iso",
+    "cloud": "import",
+    "template": "vztmpl",
+    "backup": "backup",
+}
+
+
+@dataclass(frozen=True)
+class ListedVolume:
+    """An item as clients know it. A backup has the VMID that its guest had at the time."""
+
+    volid: str
+    vmid: int | None
+    item: StoredItem
+
+
+def list_volumes(
+    storage: ListedStorage, node: str, contents: Collection[str], vmid: int | None = None
+) -> list[ListedVolume]:
+    """Return what the caller may see of these contents, or only the items of one VMID."""
+    kinds = tuple(kind for kind, content in CONTENTS.items() if content in contents)
+    has_guests = {"images", "rootdir", "backup"} & set(contents)
+    numbers = {guest.key: guest.vmid for guest in list_guests()} if has_guests else {}
+    key = next((key for key, number in numbers.items() if number == vmid), "")
+    request = ContentsRequest(storage=storage.name, kinds=kinds, guest=key)
+    volumes = (_identify(storage.id, x, numbers) for x in call(list_contents, request, node))
+    return [each for each in volumes if vmid in (None, each.vmid)]
+
+
+def find_volume(storage: ListedStorage, node: str, volume: VolumeId) -> ListedVolume:
+    """Return an item. Raises ApiError if there is none that the caller may see."""
+    contents = ("images", "rootdir") if volume.content == "images" else (volume.content,)
+    found = [
+        each
+        for each in list_volumes(storage, node, contents)
+        if (each.volid.partition("/")[2] if volume.content == "backup" else each.item.name)
+        == volume.name
+    ]
+    if len(found) != 1:
+        problem = "is ambiguous" if found else "does not exist"
+        raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, f"volume '{volume}' {problem}")
+    return found[0]
+
+
+def _identify(storage: str, item: StoredItem, numbers: Mapping[str, int]) -> ListedVolume:
+    vmid = item.label.number or numbers.get(item.guest)
+    if item.kind in ("vm-disk", "container-disk"):
+        return ListedVolume(format_disk_id(storage, item.name, vmid), vmid, item)
+    name = item.name
+    if item.kind == "backup":
+        kind, guest = parse_guest_key(item.guest)
+        time = datetime.strptime(f"{item.name}+0000", f"{TIME_FORMAT}%z")
+        # The ID of a backup that has recorded no number must not depend on the current guests.
+        name = f"vzdump-{GUEST_TYPES[kind]}-{item.label.number or guest}-{time:%Y_%m_%d-%H_%M_%S}"
+    return ListedVolume(f"{storage}:{CONTENTS[item.kind]}/{name}", vmid, item)

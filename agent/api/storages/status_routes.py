@@ -1,0 +1,73 @@
+"""The storages of a node, and their space."""
+
+from __future__ import annotations
+
+from pydantic import Field
+
+from agent.api.inventory import call_as_reader
+from agent.api.parameters import Flag, NodeName, NodeParameters, Words
+from agent.api.routing import route
+from agent.api.storages.catalogue import (
+    ListedStorage,
+    StorageId,
+    StorageParameters,
+    find_storage,
+    list_storages,
+)
+from agent.core.operation import Request
+from agent.inventory.model import Capacity, StorageSummary
+from agent.inventory.node.operations import read_node_usage
+
+
+class ListParameters(NodeParameters):
+    """The conditions that a listed storage meets."""
+
+    storage: StorageId | None = None
+    content: Words = Field((), description="It can hold one of these contents.")
+    enabled: Flag = Field(False, description="Every storage is enabled.")
+    target: NodeName | None = Field(None, description="It is shared with this node.")
+
+
+@route("GET", "/nodes/{node}/storage")
+def list_node_storages(params: ListParameters) -> list[dict[str, object]]:
+    """List a node's storages with their space."""
+    storages = [
+        each
+        for each in list_storages(params.node)
+        if params.storage in (None, each.id)
+        if not params.content or set(params.content) & set(each.content)
+        if params.target in (None, params.node) or _is_shared_with(each, params.target or "")
+    ]
+    usage = _read_usage(params.node)
+    return [{"storage": x.id, **_describe(x, usage.get(x.name))} for x in storages]
+
+
+@route("GET", "/nodes/{node}/storage/{storage}/status")
+def read_storage_status(params: StorageParameters) -> dict[str, object]:
+    """Return a storage's state and space."""
+    storage = find_storage(params.storage, params.node)
+    return _describe(storage, _read_usage(params.node).get(storage.name))
+
+
+def _is_shared_with(storage: ListedStorage, node: str) -> bool:
+    return storage.shared and node in (storage.settings.nodes or (node,))
+
+
+def _read_usage(node: str) -> dict[str, StorageSummary]:
+    """This reading does not wait for a storage server that is down."""
+    return {each.name: each for each in call_as_reader(read_node_usage, Request(), node).storages}
+
+
+def _describe(storage: ListedStorage, usage: StorageSummary | None) -> dict[str, object]:
+    space = (usage and usage.space) or Capacity()
+    return {
+        "type": storage.type,
+        "content": ",".join(storage.content),
+        "shared": int(storage.shared),
+        "active": int(usage is not None and usage.active),
+        "enabled": 1,
+        "total": space.total,
+        "used": space.used,
+        "avail": space.total - space.used,
+        "used_fraction": space.used / space.total if space.total else 0,
+    }

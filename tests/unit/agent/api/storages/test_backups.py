@@ -1,0 +1,180 @@
+"""Backups as Ansible's proxmox_backup requests them, their listing, restores, and backup jobs."""
+
+import shutil
+import time
+
+import pytest
+
+from agent.api.backups import restore_steps
+from agent.api.errors import ApiError
+from agent.api.guests import find_guest
+from agent.api.tasks import start_task
+from agent.core.caller import Caller, Role, acting_as
+from agent.core.errors import SlipwayError
+from agent.dispatch.router import call
+from agent.guest_model.container import ContainerConfig
+from agent.guests.backup import operations, schedule
+from agent.guests.containers.model import LXC_DIR
+from agent.guests.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from tests.unit.agent.api.client import ADMINISTRATOR
+from tests.unit.agent.api.storages.conftest import (
+    FILES,
+    LOCAL,
+    MAIL,
+    STORAGE,
+    WEB,
+    create_container,
+    define_vm,
+    give_pool,
+    list_ids,
+)
+from tests.unit.agent.own_node import stand_in
+
+pytestmark = pytest.mark.usefixtures("node")
+DUMP = "/nodes/node1/vzdump"
+ANSIBLE = {
+    "mode": "snapshot",
+    "notes-template": "{{guestname}}",
+    "notification-mode": "auto",
+    "storage": "local",
+    "vmid": str(MAIL),
+    "all": 0,
+}
+OLD = "local:backup/vzdump-qemu-web-2026_03_01-01_00_00"
+
+
+def add_old_backup():
+    """Release 0.2.0 has written no label."""
+    folder = LOCAL / "backup/vm/web/20260301T010000Z"
+    folder.mkdir(parents=True)
+    shutil.copy(LIBVIRT_DEFINITIONS_DIR / "web.xml", folder / "vmconfig.copy.xml")
+
+
+def delete_container():
+    shutil.rmtree(LXC_DIR / "mail")
+    shutil.rmtree(LOCAL / "container-mail")
+
+
+def restore(api, vmid, archive, **values):
+    with acting_as(api.caller):
+        name, steps = restore_steps("container", vmid, "node1", archive, **values)
+        api.finish(start_task("vzrestore", vmid, "node1", steps))
+        assert find_guest(vmid).name == name
+    return name
+
+
+def test_a_backup_is_listed_with_its_vmid_also_after_its_guest_is_gone(api):
+    api.finish(api.post(DUMP, ANSIBLE | {"notes-template": "{{vmid}} on {{node}}"}))
+    add_old_backup()
+    delete_container()
+    old, new = api.get(f"{STORAGE}/local/content", content="backup").data
+    assert (old["volid"], old["vmid"], old["ctime"], old["notes"]) == (OLD, WEB, 1772326800, "web")
+    assert (new["vmid"], new["subtype"], new["notes"]) == (MAIL, "lxc", "100 on node1")
+    assert new["volid"].startswith("local:backup/vzdump-lxc-100-") and new["size"] > 0
+    assert list_ids(api, vmid=MAIL) == [new["volid"]]
+    assert restore(api, MAIL, new["volid"]) == "mail"
+    assert (LOCAL / "container-mail/letter").read_text() == "Dear reader"
+    api.finish(api.delete(f"{STORAGE}/local/content/{OLD}"))
+    assert list((LOCAL / "backup/vm/web").iterdir()) == []
+
+
+def test_a_restore_copies_a_guest_or_with_force_replaces_it(api):
+    api.finish(api.post(DUMP, vmid=MAIL, storage="files"))
+    [archive], letter = list_ids(api, "files"), LOCAL / "container-mail/letter"
+    letter.write_text("changed")
+    assert restore(api, 200, archive) == "mail-200"
+    old, new = (ContainerConfig((LXC_DIR / x / "config").read_text()) for x in ("mail", "mail-200"))
+    assert new.mac not in ("", old.mac) and new.get_value("lxc.uts.name") == "mail-200"
+    assert (LOCAL / "container-mail-200/etc/hostname").read_text() == "mail-200\n"
+    with pytest.raises(ApiError, match="already exists"):
+        restore(api, MAIL, archive)
+    with pytest.raises(SlipwayError, match="no pool none"):
+        restore(api, MAIL, archive, force=True, storage="none")
+    with acting_as(ADMINISTRATOR), pytest.raises(ApiError, match="other kind"):
+        restore_steps("vm", 300, "node1", archive)
+    assert letter.read_text() == "changed"
+    assert restore(api, MAIL, archive, force=True) == "mail"
+    assert letter.read_text() == "Dear reader"
+
+
+def test_only_a_requested_retention_deletes_backups(api):
+    api.finish(api.post(DUMP, ANSIBLE))
+    [first] = (LOCAL / "backup/container/mail").iterdir()
+    for day in range(1, 9):
+        shutil.copytree(first, first.with_name(f"2020010{day}T000000Z"))
+    api.finish(api.post(DUMP, ANSIBLE))
+    assert len(list_ids(api, content="backup")) == 10
+    api.finish(api.post(DUMP, ANSIBLE | {"prune-backups": "keep-last=2"}))
+    assert len(list_ids(api, content="backup")) == 2
+
+
+def test_another_node_skips_the_guests_and_a_failure_has_ansibles_status(api):
+    assert api.post("/nodes/node2/vzdump", ANSIBLE).data == "OK"
+    assert api.post(DUMP, ANSIBLE, vmid="100,999").message.endswith(" does not exist")
+    for name, value in {
+        "compress": "lzo",
+        "prune-backups": "keep-daily=1",
+        "notes-template": "{{cluster}}",
+        "dumpdir": "/srv",
+        "storage": "local-lvm",
+        "protected": 1,
+    }.items():
+        assert list(api.post(DUMP, ANSIBLE | {name: value}).errors) == [name]
+    stand_in("tar", "exit 2")
+    assert api.exit_status(api.post(DUMP, ANSIBLE)) == "job errors"
+
+
+def test_a_pools_user_reaches_only_the_pools_backups(api):
+    add_old_backup()
+    shop = api.as_caller(give_pool("shop", "nobody", "mail"))
+    office = api.as_caller(give_pool("office", "daemon", "web"))
+    assert office.post(DUMP, ANSIBLE).status == 403
+    shop.finish(shop.post(DUMP, all=1))
+    [archive] = list_ids(shop, content="backup")
+    assert list_ids(office, content="backup") == [OLD]
+    assert office.delete(f"{STORAGE}/local/content/{archive}").status == 500
+    [folder] = (LOCAL / "backup/container/mail").iterdir()
+    named = {"guest": "mail", "target": "local", "time": folder.name}
+    for caller, operation, request in (
+        (office, operations.delete_backup, operations.DeleteRequest(**named)),
+        (office, operations.restore_backup, operations.RestoreRequest(**named, pool="office")),
+        (shop, operations.restore_backup, operations.RestoreRequest(**named, pool="office")),
+        (shop, operations.create_backups, operations.BackupRequest(target="local", all=True)),
+        (
+            shop,
+            operations.create_backups,
+            operations.BackupRequest(target=str(FILES), guests=["mail"]),
+        ),
+    ):
+        with acting_as(caller.caller), pytest.raises(SlipwayError) as refusal:
+            call(operation, request)
+        assert refusal.value.code == "forbidden"
+    assert restore(shop, 200, archive, pool="shop") == "mail-200"
+
+
+def test_a_new_guest_does_not_inherit_the_backups_of_its_name(api):
+    add_old_backup()
+    api.finish(api.post(DUMP, ANSIBLE))
+    delete_container()
+    create_container("mail")
+    define_vm("web")
+    assert (
+        list_ids(api.as_caller(give_pool("shop", "nobody", "web", "mail")), content="backup") == []
+    )
+
+
+def test_a_job_is_created_changed_and_deleted(api):
+    values = {"id": "nightly", "schedule": "mon..fri 22:30", "storage": "files", "comment": "a"}
+    assert api.post("/cluster/backup", values, vmid=WEB, enabled=1, compress="zstd").data is None
+    assert "already exists" in api.post("/cluster/backup", values, all=1).message
+    [job] = api.as_caller(Caller("vic", Role.VIEWER)).get("/cluster/backup").data
+    assert job.items() >= {**values, "vmid": "101", "type": "vzdump", "compress": "zstd"}.items()
+    assert 0 < job["next-run"] - time.time() < 4 * 86400
+    changes = {"vmid": "101,100", "prune-backups": "keep-last=3", "delete": "comment"}
+    assert api.put("/cluster/backup/nightly", changes).data is None
+    assert str(schedule.list_local_schedules()["nightly"]) == "3|files|web,mail|mon..fri 22:30"
+    assert "comment" not in api.get("/cluster/backup/nightly").data
+    for name, value in {"schedule": "soon", "enabled": 0, "mode": "stop", "node": "node1"}.items():
+        assert list(api.put("/cluster/backup/nightly", {name: value}).errors) == [name]
+    assert api.delete("/cluster/backup/nightly").data is None
+    assert api.get("/cluster/backup/nightly").message.endswith(" does not exist")
