@@ -164,7 +164,8 @@ def _try_each_guest(
 
 def _outdated(name: str, kind: BackupKind, place: Path, keep: int) -> tuple[Backup, ...]:
     """Return the expired backups of the guest that owns the newest backup of this name."""
-    own = list_backups(place, kind, name)
+    # A pool's user can give a new container the name and the MAC address of a deleted one.
+    own = list(filter(permissions.is_own_backup, list_backups(place, kind, name)))
     return select_expired_backups(own, kind, name, keep, own[-1].owner) if own else ()
 
 

@@ -50,21 +50,21 @@ def _read_owner(key: str) -> str:
     return ""
 
 
+def is_own_backup(backup: Backup) -> bool:
+    """Return whether the caller of the running operation may restore or delete a backup."""
+    caller, key = current_caller(), make_guest_key(backup.kind, backup.guest)
+    if not caller.is_delegated:
+        return True
+    return role_for_backup(caller, key, read_label(backup.path), backup.owner) >= Role.ADMINISTRATOR
+
+
 def select_own_backups(backups: list[Backup]) -> list[Backup]:
     """Return the backups that the caller may restore or delete.
 
     Raises SlipwayError for a limited caller who has none, whether or not any exist.
     """
-    caller = current_caller()
-    if not caller.is_delegated:
-        return backups
-    own = [
-        x
-        for x in backups
-        if role_for_backup(caller, make_guest_key(x.kind, x.guest), read_label(x.path), x.owner)
-        >= Role.ADMINISTRATOR
-    ]
-    if not own:
+    caller, own = current_caller(), list(filter(is_own_backup, backups))
+    if caller.is_delegated and not own:
         raise SlipwayError(
             f"{caller.name} has the role administrator on no backup of this guest",
             hint="To see your permissions, run: slipway acl show",

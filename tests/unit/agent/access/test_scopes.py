@@ -6,7 +6,7 @@ import pytest
 
 from agent.access import operations
 from agent.access.rights import pool_of, role_for_guest
-from agent.access.scopes import CreationScope, GuestScope
+from agent.access.scopes import CreationScope, GuestScope, GuestsScope
 from agent.configuration import paths
 from agent.core import event_log
 from agent.core.caller import Caller, Role, acting_as, current_caller
@@ -80,7 +80,7 @@ def test_every_operation_on_a_guest_needs_its_role_on_that_guest(accounts):
         for role, user in callers.items():
             for guest in (own, other, "missing"):
                 # The required fields get values that are not valid, but that no check refuses.
-                values = {x: "x" for x in fields if fields[x].is_required()} | {scope.field: guest}
+                values = {x: "vm" for x in fields if fields[x].is_required()} | {scope.field: guest}
                 request = operation.request_type.model_construct(**values)
                 if guest == own and role >= operation.role:
                     assert router.admit(operation, request, accounts(user)).role is role
@@ -99,8 +99,9 @@ def test_an_operation_without_a_scope_needs_the_role_on_the_cluster(accounts):
 
 def test_only_operations_on_guests_and_own_tasks_let_a_limited_user_change_something():
     for name, operation in OPERATIONS.items():
-        if operation.scope and operation.changes and name != "task.cancel":
-            assert isinstance(operation.scope, GuestScope | CreationScope), name
+        # These two check the owner of the task or the backup themselves.
+        if operation.scope and operation.changes and name not in ("task.cancel", "backup.delete"):
+            assert isinstance(operation.scope, GuestScope | GuestsScope | CreationScope), name
 
 
 @pytest.mark.parametrize(
