@@ -279,7 +279,7 @@ def remove(options: argparse.Namespace) -> int:
 
 def add_rule(options: argparse.Namespace) -> int:
     """Add a rule."""
-    rule = _select(options, *(model.Rule.model_fields.keys() - {"group", "enabled"}))
+    rule = _select(options, *(model.Rule.model_fields.keys() - {"group", "enabled", "spellings"}))
     request = operations.AddRuleRequest(
         **_select_entry(options),
         rule={**rule, "group": options.use_group},
