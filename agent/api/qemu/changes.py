@@ -116,8 +116,8 @@ def translate_change(
     last: list[Step] = []
     if "template" in texts and (texts["template"] == "1") != vm.metadata.template:
         last.append((set_template, TemplateRequest(name=name, template=not vm.metadata.template)))
-    if texts.get("name", name) != name:
-        rename = RenameRequest(name=name, new=choose_name(texts, vmid))
+    if texts.get("name", name) != name and (new := choose_name(texts, vmid)) != name:
+        rename = RenameRequest(name=name, new=new)
         last.append((operations.rename_stopped_vm, rename))
     if not (disk_steps or deletions or last):
         return [(operations.change_vm_settings, change.model_copy(update={"revision": revision}))]

@@ -44,7 +44,8 @@ class SettingsChange:
     def set_key(self, name: str, text: str, *, hidden: bool = False) -> None:
         """Set a key of KEYS, or with "" delete it. A hidden key is not read back."""
         key = KEYS[name]
-        hidden, text = hidden or not text, text or key.unset
+        # The Telmate provider clears a key with a space.
+        hidden, text = hidden or not text.strip(), text.strip() or key.unset
         with blaming(name):
             values = key.parse(text)
             changes = self._facts.select_changes(values)

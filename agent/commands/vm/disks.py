@@ -47,13 +47,15 @@ def _add_attaching(actions: Subcommands) -> None:
     parser = add_command(
         actions,
         "add",
-        "add an empty disk",
-        "Create an empty disk and attach it, also while the VM runs.",
+        "add a new disk",
+        "Create a disk and attach it, also while the VM runs.",
         "slipway vm disk add web 50G --storage nas",
     )
     add_vm_arguments(parser)
     parser.add_argument("size", metavar="SIZE", help="size, such as 50G")
     parser.add_argument("--storage", help="default: the storage of the VM's first disk")
+    parser.add_argument("--image", metavar="STORAGE:NAME", help="stored cloud image to copy")
+    parser.add_argument("--format", choices=(RAW, QCOW2), help="default for a file: qcow2")
     _add_bus_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, add_disk, report="Added a disk to VM {name}.")
@@ -157,11 +159,13 @@ def list_disks(options: argparse.Namespace) -> int:
 
 
 def add_disk(options: argparse.Namespace) -> int:
-    """Add an empty disk."""
+    """Add a new disk."""
     request = model.AddRequest(
         **select_vm(options),
         size_bytes=parse_size(options.size, MIB),
         storage=options.storage,
+        image=options.image,
+        format=options.format,
         bus=options.bus,
     )
     return call_change(options, operations.add_disk, request)

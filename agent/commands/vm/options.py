@@ -34,12 +34,14 @@ _HARDWARE = (
     "display",
     "boot",
 )
-_NIC = ("bridge", "vlan", "rate", "mac", "model", "mtu", "connected")
+_DEVICES = ("chipset", "cpu_limit", "cpu_weight", "video", "agent")
+_NIC = ("bridge", "vlan", "rate", "mac", "model", "mtu", "queues", "connected")
 
 
 def add_settings_options(parser: argparse.ArgumentParser) -> None:
     """Add the options for the fields of agent.guests.vms.model.SetRequest."""
     _add_hardware_options(parser)
+    _add_device_options(parser)
     add_nic_options(parser.add_argument_group("first NIC"))
     _add_cloud_init_options(parser)
     add_metadata_options(parser)
@@ -73,6 +75,20 @@ def _add_hardware_options(parser: argparse.ArgumentParser) -> None:
     _add_list(add, "--usb", "VENDOR:PRODUCT", "USB device to pass through, such as 046d:c52b")
 
 
+def _add_device_options(parser: argparse.ArgumentParser) -> None:
+    add = parser.add_argument_group("devices and limits").add_argument
+    add("--chipset", choices=("q35", "i440fx"), help="chipset; only i440fx has IDE")
+    add("--cpu-limit", type=float, metavar="CPUS", help="CPU time that it may use; 0 for all")
+    add("--cpu-weight", type=int, metavar="WEIGHT", help="share of contended CPUs; normally 100")
+    add("--video", metavar="MODEL", help="display adapter: vga, virtio, cirrus, vmvga, qxl or none")
+    add("--agent", action=BooleanOptionalAction, help="give it the channel of the guest agent")
+    add(
+        "--watchdog",
+        choices=("reset", "poweroff", "pause", NONE),
+        help="what happens when the guest stops serving its watchdog; none removes the device",
+    )
+
+
 def add_nic_options(group: argparse._ActionsContainer) -> None:
     """Add the options for the fields of agent.guests.vms.model.NicSettings."""
     add = group.add_argument
@@ -84,6 +100,7 @@ def add_nic_options(group: argparse._ActionsContainer) -> None:
     add("--mac", metavar="ADDRESS", help="MAC address")
     add("--model", metavar="MODEL", help="virtio, e1000e, e1000, rtl8139 or vmxnet3")
     add("--mtu", type=int, metavar="BYTES", help="MTU; 0 for that of the bridge")
+    add("--queues", type=int, metavar="NUMBER", help="queues of a virtio NIC; 0 for one")
     add("--connected", action=BooleanOptionalAction, help="whether its link is up")
     _add_list(add, "--ip", "ADDRESS", "for cloud-init: ADDRESS/PREFIX, dhcp, dhcp6 or slaac")
     _add_list(add, "--gateway", "ADDRESS", "for cloud-init: default gateway")
@@ -119,6 +136,10 @@ def select_settings(options: argparse.Namespace) -> dict[str, Any]:
         "pci": _select_list(options.pci),
         "usb": _select_list(options.usb),
     }
+    devices = {name: getattr(options, name) for name in _DEVICES} | {
+        "watchdog": _convert(options.watchdog, "", lambda _action: "i6300esb"),
+        "watchdog_action": _convert(options.watchdog, "", str),
+    }
     cloud_init = {
         "enabled": options.cloud_init,
         "user": options.user,
@@ -135,6 +156,7 @@ def select_settings(options: argparse.Namespace) -> dict[str, Any]:
         **select_vm(options),
         **select_metadata(options),
         "hardware": hardware,
+        "devices": devices,
         "isos": isos and [resolve_image(each) for each in isos],
         "nic": select_nic(options),
         "cloud_init": cloud_init,

@@ -58,6 +58,16 @@ def _list_rows(vm: VmDetails) -> Iterator[tuple[str, str]]:
     yield "IP addresses", " ".join(vm.addresses)
     yield from _list_hardware(vm.hardware)
     yield "Display", _join(vm.hardware.display, vm.display_port and f"port {vm.display_port}")
+    devices = vm.devices
+    yield "Devices", _join(
+        f"video {devices.video}",
+        devices.agent and "guest agent",
+        devices.watchdog and f"watchdog ({devices.watchdog_action})",
+    )
+    yield "CPU time", _join(
+        devices.cpu_limit and f"at most {devices.cpu_limit:g} CPUs",
+        devices.cpu_weight and f"weight {devices.cpu_weight}",
+    )
     yield from ((f"Disk {target}", source) for target, source in vm.disks.items())
     yield from ((f"NIC {nic.name}", _describe_nic(nic)) for nic in vm.nics)
     yield "cloud-init", _describe_cloud_init(vm.cloud_init) if vm.cloud_init else ""
@@ -92,6 +102,7 @@ def _describe_nic(nic: Nic) -> str:
         nic.vlan and f"VLAN {nic.vlan}",
         nic.rate and f"{nic.rate:g} Mbit/s",
         nic.mtu and f"MTU {nic.mtu}",
+        nic.queues and f"{nic.queues} queues",
         not nic.connected and "disconnected",
     )
 

@@ -11,7 +11,7 @@ from agent.core.errors import CommandTimeout
 from agent.core.model import LenientModel
 from agent.core.process import run
 from agent.guest_model.cloud_init import CloudInit, read_cloud_init
-from agent.guest_model.devices import read_devices
+from agent.guest_model.devices import Devices, read_devices
 from agent.guest_model.disks import has_connected_agent
 from agent.guest_model.drives import list_drives, read_boot_order
 from agent.guest_model.hardware import Hardware, read_display_port, read_hardware
@@ -55,6 +55,7 @@ class VmDetails(LenientModel):
     start_at_boot: bool
     metadata: GuestMetadata
     hardware: Hardware
+    devices: Devices
     disks: dict[str, str]
     nics: tuple[Nic, ...]
     cloud_init: CloudInit | None
@@ -75,6 +76,7 @@ def describe_vm(vm: VmState) -> VmDetails:
         start_at_boot=bool(status and status.autostart),
         metadata=read_metadata(vm.stored),
         hardware=read_hardware(vm.stored),
+        devices=read_devices(vm.stored),
         disks=_list_disks(vm.stored),
         nics=list_nics(vm.stored),
         cloud_init=read_masked_cloud_init(vm.stored),

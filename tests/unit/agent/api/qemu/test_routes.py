@@ -177,6 +177,7 @@ def test_the_requests_of_terraform(client):
     before = read_xml()
     assert client.put(f"{VM}/config", config, delete="cicustom,hostpci0,ipconfig3").data is None
     assert read_xml().split("</metadata>")[1] == before.split("</metadata>")[1]
+    assert client.put(f"{VM}/config", delete="name", ciuser=" ", watchdog=" ").data is None
     assert "already exists" in client.post(QEMU, vmid=7100, name="other").message
 
     client.finish(client.post(f"{VM}/template"))

@@ -285,6 +285,7 @@ def test_libvirt_accepts_every_hardware_option(vm):
     )
     words += ("--numa", "--pin", "0", "--numa-nodes", "0", "--hugepages", "2M", "--cpu", "Nehalem")
     words += ("--usb", "046D:c52b", "--rate", "12", "--mtu", "1400", "--no-nested", "--cloud-init")
+    words += ("--chipset", "i440fx", "--cpu-limit", "1.5", "--watchdog", "pause", "--queues", "2")
     assert "hunter2" not in vm(*words, "--dry-run")
     vm(*words)
     vm("set", "old", "--memory", "512M", "--cores", "6")
@@ -292,11 +293,25 @@ def test_libvirt_accepts_every_hardware_option(vm):
     expected = {"memory_bytes": 512 << 20, "cores": 6, "sockets": 2, "numa": True, "cpu": "Nehalem"}
     expected |= {"pinning": "0", "hugepages": True, "usb": ["046d:c52b"], "nested": False}
     assert expected.items() <= shown["hardware"].items()
+    expected = {"chipset": "i440fx", "cpu_limit": 1.5, "watchdog_action": "pause"}
+    assert expected.items() <= shown["devices"].items() and "2 queues" in vm("show", "old")
     assert (shown["nics"][0]["rate"], shown["nics"][0]["mtu"]) == (12, 1400)
     assert "hunter2" in definition.read_vm("old").stored.xml
     words = ("--no-numa", "--pin", "none", "--numa-nodes", "none", "--hugepages", "none")
     words += ("--usb", "none", "--balloon", "none", "--display", "none", "--no-cloud-init")
-    vm("set", "old", *words, "--rate", "0", "--cpu", "cluster")
+    vm(
+        "set",
+        "old",
+        *words,
+        "--rate",
+        "0",
+        "--cpu",
+        "cluster",
+        "--cpu-limit",
+        "0",
+        "--watchdog",
+        "none",
+    )
     vm("start", "old")
     assert vm.show("old")["pending"] == [] and "cdrom" not in read_running("old").xml
 
