@@ -318,14 +318,24 @@ def _format_settings(config: model.FirewallConfig) -> Iterator[str]:
     for level in LEVELS:
         entries = sorted(getattr(config, level).items())
         tables += [(f"{level.replace('_', ' ')} {name}", entry) for name, entry in entries]
+    for guest, own in sorted(config.guest.items()):
+        tables += [(f"address set {name} of {guest}", x) for name, x in own.address_set.items()]
     for title, table in tables:
-        hidden = {"rule", *LEVELS, *(["enabled"] if table is config else [])}
+        hidden = {
+            "rule",
+            "comments",
+            "spellings",
+            *LEVELS,
+            *(["enabled"] if table is config else []),
+        }
         values = table.model_dump(by_alias=True, exclude=hidden)
         yield f"\n{title}: {_format_values(values)}".rstrip(": ")
         for number, rule in enumerate(getattr(table, "rule", ()), 1):
             start = f"{rule.direction} {rule.action}" if rule.action else f"group {rule.group}"
             values = rule.model_dump(
-                by_alias=True, exclude_defaults=True, exclude={"direction", "action", "group"}
+                by_alias=True,
+                exclude_defaults=True,
+                exclude={"direction", "action", "group", "spellings"},
             )
             yield f"{number:4}  {start:10}  {_format_values(values)}".rstrip()
 

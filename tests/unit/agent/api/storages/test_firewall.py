@@ -2,6 +2,7 @@
 
 import pytest
 
+from agent.__main__ import main
 from agent.api.firewall import places
 from agent.configuration import change_section, read_deadline, read_section
 from agent.core.caller import Caller, Role
@@ -94,7 +95,7 @@ def test_a_guests_options_have_the_values_that_were_set(api):
 
 
 @pytest.mark.parametrize("owner", [CLUSTER, GUEST])
-def test_an_ip_set_takes_effect_in_rules(api, owner):
+def test_an_ip_set_takes_effect_in_rules(api, owner, capsys):
     path, rule = f"{owner}/ipset/admins", {**ACCEPT, "source": "+admins"}
     assert "needs the address set" in api.post(f"{GUEST}/rules", rule).message
     assert api.post(f"{owner}/ipset", name="admins", comment="a").data is None
@@ -104,6 +105,9 @@ def test_an_ip_set_takes_effect_in_rules(api, owner):
     assert api.delete(f"{path}/2001:db8::1").data is None
     assert [(x["cidr"], x["comment"]) for x in api.get(path).data] == [("192.0.2.0/24", "office")]
     assert api.post(f"{GUEST}/rules", rule).data is None
+    assert main(["firewall", "show"]) == 0
+    shown = capsys.readouterr().out
+    assert "address set admins" in shown and "192.0.2.0/24" in shown and "{" not in shown
     config = read_section(SECTION)
     assert list_guest_rules(config, config.guest["web"], "net0")[0].source == ("192.0.2.0/24",)
     assert "needs the address set" in api.delete(path, force=1).message
