@@ -27,6 +27,11 @@ def test_openapi_has_the_names_that_clients_send():
     assert places == {"name": "path", **dict.fromkeys(names, "query")}
 
 
+def test_the_manual_has_the_current_route_table():
+    hint = f"Run: ./build.sh run -- python3 -m {route_table.__name__}"
+    assert route_table.PAGE.read_text().endswith(f"\n\n{route_table.render_table()}"), hint
+
+
 def test_the_routes_that_the_manual_calls_unsupported_are(api):
     section = route_table.PAGE.read_text().partition("## Unsupported routes")[2].partition("##")[0]
     examples = re.findall(r"`(GET|POST|PUT|DELETE) (\S+)`", section)
