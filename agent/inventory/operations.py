@@ -4,9 +4,6 @@ from __future__ import annotations
 
 from agent.core.caller import Role
 from agent.core.operation import Request, operation
-from agent.guests.backup import schedule
-from agent.guests.definitions.model import parse_guest_key
-from agent.guests.numbers import table
 from agent.guests.numbers.model import NumberedGuest
 from agent.inventory import collection
 from agent.inventory.model import GuestState, Inventory
@@ -28,20 +25,6 @@ def read_inventory(_request: Request) -> Inventory:
 def read_guest_state(request: GuestStateRequest) -> GuestState:
     """Read one guest's current state and usage."""
     return collection.collect_guest(request.guest)
-
-
-@operation("inventory.unscheduled", role=Role.VIEWER, changes=False)
-def list_unscheduled_guests(_request: Request) -> frozenset[str]:
-    """List the keys of the guests that no backup schedule of the cluster covers."""
-    seen = table.read_snapshot()
-    is_standalone = seen.claims is None
-    found = (
-        schedule.list_local_schedules() if is_standalone else schedule.parse_schedules(seen.texts)
-    )
-    if any(not each.guests for each in found.values()):
-        return frozenset()
-    covered = {name for each in found.values() for name in each.guests}
-    return frozenset(key for key in seen.owners if parse_guest_key(key)[1] not in covered)
 
 
 @operation("inventory.invalidate-all", role=Role.VIEWER, changes=False)

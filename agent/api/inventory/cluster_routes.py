@@ -16,9 +16,9 @@ from agent.api.routing import route
 from agent.cluster.pacemaker import corosync_conf
 from agent.core.operation import Request
 from agent.dispatch.router import call
+from agent.guests.backup.operations import list_schedules
 from agent.guests.numbers.operations import list_used_numbers
 from agent.guests.numbers.plan import iterate_free_numbers
-from agent.inventory.operations import list_unscheduled_guests
 from agent.membership.operations import read_cluster_status
 
 
@@ -75,9 +75,9 @@ def read_quorum_device(_params: Parameters) -> Row:
 @route("GET", "/cluster/backup-info/not-backed-up")
 def list_guests_without_backup_job(_params: Parameters) -> list[Row]:
     """List the caller's guests that no backup schedule covers."""
-    keys = call_as_reader(list_unscheduled_guests, Request())
+    lists = [each.job.guests for each in call_as_reader(list_schedules, Request())]
     return [
         {"vmid": guest.vmid, "type": guest.type, "name": guest.name}
         for guest in list_guests()
-        if guest.key in keys
+        if all(names and guest.name not in names for names in lists)
     ]

@@ -10,7 +10,7 @@ from pathlib import Path
 from agent.cluster.local_store import LocalRecordStore
 from agent.core.operation import Request
 from agent.guests.definitions.operations import list_local_keys
-from agent.guests.definitions.query import list_ha_markers
+from agent.guests.definitions.query import list_ha_markers, read_local_definition
 from agent.guests.numbers.model import TABLE, NodeNumbers, NumberTable
 
 STORE = LocalRecordStore(Path("/var/lib/slipway/numbers"))
@@ -24,6 +24,12 @@ def read_node_numbers() -> NodeNumbers:
     keys = list_ha_markers().union(list_local_keys(Request()))
     entries = (TABLE.read(STORE.texts()) or NumberTable()).entries
     return NodeNumbers(keys=keys, held=held, former={x.key: x.number for x in entries})
+
+
+def list_defined_keys() -> list[str]:
+    """Return a standalone node's guests. A container counts once its creation is complete."""
+    keys = list_local_keys(Request())
+    return [key for key in keys if key.startswith("vm-") or read_local_definition(key)]
 
 
 @contextmanager

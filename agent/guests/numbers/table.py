@@ -22,7 +22,6 @@ from agent.dispatch import router
 from agent.guest_model.vm import Vm
 from agent.guests.definitions import owner
 from agent.guests.definitions.model import OwnershipClaim, parse_claims
-from agent.guests.definitions.operations import list_local_keys
 from agent.guests.definitions.query import read_known_definition
 from agent.guests.definitions.sealing import DefinitionCipher
 from agent.guests.numbers import local, plan
@@ -58,7 +57,7 @@ def read_snapshot() -> Snapshot:
     """Read the store. Raises SlipwayError if the CIB is unreachable."""
     if not local_daemons.is_cluster_configured():
         own, texts = local_node_name(), local.STORE.texts()
-        return Snapshot(texts, None, dict.fromkeys(list_local_keys(Request()), own), {own})
+        return Snapshot(texts, None, dict.fromkeys(local.list_defined_keys(), own), {own})
     texts, members = Cib().texts(), owner.list_members()
     claims = {key: claim for key, claim in parse_claims(texts).items() if claim.node in members}
     return Snapshot(texts, claims, {key: claim.node for key, claim in claims.items()}, members)

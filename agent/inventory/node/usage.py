@@ -11,9 +11,17 @@ from agent.guests.definitions import query as definitions
 from agent.guests.definitions.model import definition_copy_path, make_guest_key, parse_guest_key
 from agent.inventory import settings
 from agent.inventory.background import Reading
-from agent.inventory.model import Capacity, GuestSettings, GuestUsage, NodeUsage, StorageSummary
+from agent.inventory.model import (
+    Capacity,
+    GuestSettings,
+    GuestUsage,
+    HostUsage,
+    NodeUsage,
+    StorageSummary,
+)
 from agent.inventory.node import containers, cpu, host, vms
 from agent.node import hypervisor
+from agent.node.stack import find_missing_role
 from agent.storages.management.operations import list_storage_states
 from agent.storages.usage import storage_usage
 
@@ -24,6 +32,8 @@ HOST_COUNTER = "host"
 
 def read_node_usage() -> NodeUsage:
     """Read this node with all its guests and storages. Raises SlipwayError, OSError."""
+    if find_missing_role("guest.list"):
+        return NodeUsage(host=_read_host(cpu.measure_rates({HOST_COUNTER: host.read_busy_seconds})))
     spaces = Reading(storage_usage, STORAGE_SECONDS)
     texts = read_owned_definitions()
     usage = read_guest_usage(texts, settings.summarize_local(texts))
@@ -89,8 +99,11 @@ def read_guest_usage(
             nics = summaries[key].nics if key in summaries else ()
             values |= containers.read_container_counters(guest.process, nics)
         active[key] = guest.model_copy(update=values)
-    own = host.read_host().model_copy(update={"busy_cores": rates.get(HOST_COUNTER, 0)})
-    return NodeUsage(host=own, active=active, disk_bytes=dict(sizes))
+    return NodeUsage(host=_read_host(rates), active=active, disk_bytes=dict(sizes))
+
+
+def _read_host(rates: Mapping[str, float]) -> HostUsage:
+    return host.read_host().model_copy(update={"busy_cores": rates.get(HOST_COUNTER, 0)})
 
 
 def _read_active_guests(only: str) -> dict[str, GuestUsage]:

@@ -116,6 +116,13 @@ def folder(tmp_path, monkeypatch):
     monkeypatch.setattr(runtime, "FOLDER", tmp_path)
 
 
+def test_a_node_without_a_hypervisor_reports_only_itself(folder, monkeypatch):
+    monkeypatch.setattr(usage, "find_missing_role", lambda _: "hypervisor")
+    monkeypatch.setattr(hypervisor, "connect", None)
+    found = usage.read_node_usage()
+    assert found.host.threads and not found.active and not found.storages
+
+
 def test_a_rate_covers_the_time_since_the_previous_reading(folder, monkeypatch):
     now = {"uptime": 1000.0, "seconds": 500.0}
 

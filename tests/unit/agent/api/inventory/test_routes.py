@@ -14,7 +14,7 @@ from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.core.caller import Caller, Role
 from agent.core.errors import CommandFailed, TransientError
 from agent.dispatch import router
-from agent.guests.backup import schedule
+from agent.guests.backup import operations as backups
 from agent.guests.definitions.model import definition_copy_path
 from agent.guests.numbers import table
 from agent.guests.replication import jobs
@@ -68,6 +68,7 @@ def lab(cluster, monkeypatch):  # noqa: F811
     cluster.define("vm-web", "node2")
     storage = StorageSummary(name="nas", kind="nfs", active=True, space=Capacity(total=9, used=4))
     cluster.active = {"node2": {"vm-web": GuestUsage(busy_cores=0.5, sent_bytes=7, process=42)}}
+    cluster.jobs = {}
     cluster.silent, cluster.told, ended, call = set(), [], threading.Event(), router.call
 
     def call_member(operation, request, node=""):
@@ -105,6 +106,7 @@ def lab(cluster, monkeypatch):  # noqa: F811
         (collection, "run", run_quorumtool),
         (collection, "COLLECTION_SECONDS", 30),
         (settings, "summarize_claimed", summarize),
+        (backups, "read_section", lambda _: cluster.jobs),
         (view, "read_rights", lambda: rights),
         (guests, "read_rights", lambda: rights),
     ):
@@ -129,8 +131,8 @@ def test_the_resources_have_the_fields_and_types_that_clients_need(api, lab):
     mail, node, nas = found["lxc/100"], found["node/node1"], found["storage/node3/nas"]
     assert (mail["status"], mail["tags"], mail["maxmem"]) == ("stopped", "a;b", node["maxmem"])
     assert repr((mail["maxcpu"], mail["template"])) == "(1, 0)"
-    wanted = {"status": "available", "disk": 4, "maxdisk": 9}
-    assert wanted.items() <= nas.items()
+    wanted = {"status": "available", "plugintype": "nfs", "shared": 1, "disk": 4, "maxdisk": 9}
+    assert wanted.items() <= nas.items() and "images" in nas["content"]
     assert list(list_by_id(api, type="vm")) == ["lxc/100", "qemu/101"]
     assert api.get("/nodes").data == list(list_by_id(api, type="node").values())
     assert "type" in api.get("/cluster/resources", type="pony").errors
@@ -243,11 +245,10 @@ def test_replication_jobs(api, lab, monkeypatch):
 
 
 def test_guests_without_a_backup_schedule(api, lab):
-    nightly = schedule.BackupSchedule(7, "/srv", ("web",), "daily")
-    schedule.SCHEDULES["nightly"].write(lab, nightly)
+    lab.jobs["nightly"] = SimpleNamespace(on="daily", guests=("web",))
     found = api.get("/cluster/backup-info/not-backed-up").data
     assert found == [{"vmid": 100, "type": "lxc", "name": "mail"}]
-    schedule.SCHEDULES["all"].write(lab, schedule.BackupSchedule(7, "/srv", (), "weekly"))
+    lab.jobs["all"] = SimpleNamespace(on="weekly", guests=())
     assert api.get("/cluster/backup-info/not-backed-up").data == []
 
 

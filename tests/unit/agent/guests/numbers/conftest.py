@@ -102,7 +102,6 @@ def cluster(tmp_path, monkeypatch):
         (table, "Cib", lambda: made),
         (table, "read_known_definition", read_definition),
         (table, "local_node_name", OWN.get),
-        (table, "list_local_keys", lambda _: made.local[OWN.get()]),
         (holding, "local_node_name", OWN.get),
         (holding, "sync_definitions", made.publish),
         (local, "list_local_keys", lambda _: made.local[OWN.get()]),

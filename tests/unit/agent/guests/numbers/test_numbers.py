@@ -160,6 +160,13 @@ def test_the_guests_of_joining_nodes_keep_their_numbers_unless_they_are_taken(cl
     assert cluster.numbers() == {"vm-a": 205, "vm-b": 101, "vm-c": 100}
 
 
+def test_a_standalone_node_does_not_list_a_container_that_has_no_configuration_yet(cluster):
+    cluster.formed = False
+    with reserving_number(205, "container", "incomplete"):
+        cluster.define("container-incomplete", claim=False)
+        assert (cluster.numbers(), list_used_numbers(Request())) == ({}, {205})
+
+
 def test_without_quorum_only_numbered_guests_are_listed(cluster):
     create(cluster, 205, "web")
     cluster.define("vm-new")
