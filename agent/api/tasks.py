@@ -7,18 +7,30 @@ random part of Slipway's task ID, because some clients accept only 31 bits in ea
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Sequence
+from contextlib import suppress
 
 from agent.api.authentication.user_ids import format_user_id
 from agent.api.errors import invalid
+from agent.api.inventory import call_as_reader
 from agent.api.operations import start_steps_here
 from agent.api.steps import Step, StepsRequest, encode_steps
+from agent.core.errors import SlipwayError
+from agent.core.operation import Request
+from agent.core.wait import poll_until
 from agent.dispatch.router import call
+from agent.guests.numbers.operations import list_used_numbers
 from agent.tasks.model import Task
+from agent.tasks.operations import TaskRequest, read_task
 
 UPID = r"UPID:([A-Za-z0-9][A-Za-z0-9.-]{0,63}):0000([0-9A-F]{4}):0000([0-9A-F]{4})(:[^:]*){4}:"
 # The types of Slipway's own tasks that clients search for. Others have their operation's name.
 TYPES = {"backup.run": "vzdump"}
+# Clients rely on the effect of these tasks without waiting for them.
+AWAITED_TYPES = ("qmtemplate",)
+# This leaves time for the rest of the request, because clients give up after five seconds.
+PATIENCE_SECONDS = 3.0
 
 
 def start_task(
@@ -37,7 +49,21 @@ def start_task(
     """
     label = f"{kind}:{_clean(str(subject))}"
     request = StepsRequest(label=label, steps=encode_steps(steps), keep_going=keep_going)
-    return format_upid(call(start_steps_here, request, node))
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    task = call(start_steps_here, request, node)
+    vmid = getattr(steps[0][1], "number", None)
+    if (vmid or kind in AWAITED_TYPES) and (seconds := deadline - time.monotonic()) > 0:
+        # The task has started, so the client must get its UPID in any case.
+        with suppress(SlipwayError, OSError):
+            poll_until(bool, lambda: _has_taken_effect(task, vmid), seconds)
+    return format_upid(task)
+
+
+def _has_taken_effect(task: Task, vmid: int | None) -> bool:
+    """Until a new guest's VMID is reserved, `/cluster/nextid` would offer it again."""
+    if call(read_task, TaskRequest(id=task.id)).state != "running":
+        return True
+    return vmid is not None and vmid in call_as_reader(list_used_numbers, Request())
 
 
 def split_label(task: Task) -> tuple[str, str]:

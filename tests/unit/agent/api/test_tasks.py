@@ -2,14 +2,17 @@
 
 import json
 import re
+import time
+from contextvars import Context
+from types import SimpleNamespace
 
 import pytest
 
-from agent.api import application, operations, steps
+from agent.api import application, operations, steps, tasks
 from agent.api.operations import start_steps_here
 from agent.api.steps import StepsRequest
 from agent.cluster.names import local_node_name
-from agent.core import event_log
+from agent.core import event_log, wait
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
 from agent.dispatch.router import call
@@ -67,6 +70,19 @@ def test_steps_run_in_order_in_one_unit_and_are_audited_once(api, write, words, 
     assert read_audit_log() == [("done", "alice", "word=a"), ("done", "alice", "word=b")]
     assert read_log(api, upid, start=3) == ["writing b", "TASK OK"]
     assert api.get(f"{TASKS}/{upid}/log", start=1, limit=1).data == [{"n": 2, "t": "writing a"}]
+
+
+def test_the_answer_waits_briefly_for_a_template(api, write, units, monkeypatch):
+    pause = SimpleNamespace(
+        monotonic=time.monotonic, sleep=lambda _: Context().run(runner.run_pending_task, units[0])
+    )
+    with monkeypatch.context() as patch:
+        patch.setattr(wait, "time", pause)
+        patch.setattr(tasks, "PATIENCE_SECONDS", 60)
+        api.finish(write("a", kind="qmtemplate"))
+    monkeypatch.setattr(tasks, "PATIENCE_SECONDS", 0.1)
+    upid = write("b", kind="qmtemplate").data
+    assert api.get(f"{TASKS}/{upid}/status").data["status"] == "running"
 
 
 def test_a_secret_reaches_only_its_step(api, write, words, units):
