@@ -13,9 +13,9 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import partial
 from http import HTTPStatus
-from typing import Any
+from typing import Annotated, Any
 
-from pydantic import Field, SecretStr, ValidationError
+from pydantic import BeforeValidator, Field, SecretStr, ValidationError
 
 from agent.api.errors import ApiError, invalid
 from agent.api.parameters import Flag, Parameters, list_numbered_keys, parse_flag, split_words
@@ -26,12 +26,14 @@ from agent.guests.metadata import MetadataRequest
 
 Config = dict[str, str | int | float]
 METADATA_KEYS = ("tags", "description", "protection", "startup")
+# Ansible's module for containers repeats the parameter for each tag.
+Tags = Annotated[str, BeforeValidator(lambda value: ";".join(split_words(value)))]
 
 
 class MetadataOptions(Parameters):
     """The options in METADATA_KEYS."""
 
-    tags: str | None = Field(None, description="Tags, separated by commas or semicolons.")
+    tags: Tags | None = Field(None, description="Tags, separated by commas or semicolons.")
     description: str | None = Field(None, description="Notes about the guest.")
     protection: Flag | None = Field(None, description="Prevent the guest's deletion.")
     startup: str | None = Field(None, description="The start at boot: order=NUMBER,up=SECONDS.")

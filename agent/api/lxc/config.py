@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 
 from agent.api.errors import invalid
 from agent.api.guest_config import Config, check_firewall_flag, compute_digest
@@ -51,15 +51,19 @@ def plan_changes(details: ContainerDetails, vmid: int, texts: Mapping[str, str])
     texts = {key: text for key, text in texts.items() if text != str(before.get(key, ""))}
     check_firewall(name, texts)
     fields = parse_settings(texts, before)
-    steps = [*_plan_nics(details, texts), *_plan_disks(details, texts)]
+    disk_steps = list(_plan_disks(details, texts))
+    steps = [*_plan_nics(details, texts), *disk_steps]
     devices = select_keys(texts, r"rootfs|(net|mp)\d+")
     if select_keys(devices, r"mp\d+"):
         # The other volumes must keep their numbers.
         volumes = {key: str(text) for key, text in before.items() if re.fullmatch(r"mp\d+", key)}
         devices = volumes | devices
     fields["spellings"] |= {key: text or None for key, text in devices.items()}
+    if select_keys(texts, r"(mp|unused)\d+"):
+        fields["spellings"] |= _spell_unused(details, texts)
     if fields != {"spellings": {}}:
         steps.append((operations.change_settings, model.SetRequest(name=name, **fields)))
+    steps += _plan_deletions(details, texts, disk_steps)
     if "template" in texts and (texts["template"] == "1") != details.metadata.template:
         conversion = model.TemplateRequest(name=name, undo=details.metadata.template)
         steps.append((operations.convert_to_template, conversion))
@@ -87,7 +91,7 @@ def _plan_nics(details: ContainerDetails, texts: Mapping[str, str]) -> Iterator[
 def _plan_disks(details: ContainerDetails, texts: Mapping[str, str]) -> Iterator[Step]:
     name, existing = details.name, disks.index_disks(details)
     root_storage = existing[disks.ROOT_KEY].storage_name
-    for key, text in select_keys(texts, r"rootfs|(mp|unused)\d+").items():
+    for key, text in select_keys(texts, r"rootfs|mp\d+").items():
         disk = existing.get(key)
         if text:
             option = disks.parse_disk(key, text, root_storage)
@@ -98,8 +102,27 @@ def _plan_disks(details: ContainerDetails, texts: Mapping[str, str]) -> Iterator
         elif key == disks.ROOT_KEY:
             raise invalid(key, "the root disk cannot be deleted")
         elif disk:
-            change = disk_operations.detach_disk if disk.path else disk_operations.delete_disk
-            yield change, disk_operations.DiskRequest(name=name, disk=disk.id)
+            yield disk_operations.detach_disk, disk_operations.DiskRequest(name=name, disk=disk.id)
+
+
+def _spell_unused(details: ContainerDetails, texts: Mapping[str, str]) -> dict[str, str | None]:
+    """Record the keys of the disks that are detached, or that the change detaches."""
+    existing = disks.index_disks(details)
+    known = {key: disk.id for key, disk in existing.items() if not disk.path}
+    detached = [disk for key, disk in existing.items() if not disk.path or texts.get(key) == ""]
+    stale = dict.fromkeys(select_keys(details.spellings, r"unused\d+"))
+    return stale | {key: disk.id for key, disk in disks.index_unused(detached, known).items()}
+
+
+def _plan_deletions(
+    details: ContainerDetails, texts: Mapping[str, str], disk_steps: Sequence[Step]
+) -> Iterator[Step]:
+    """A client that attaches an unused disk may also delete its key, and that erases nothing."""
+    attached = {x.disk for _, x in disk_steps if isinstance(x, disk_operations.AttachRequest)}
+    for key, disk in disks.index_disks(details).items():
+        if not disk.path and key in texts and disk.id not in attached:
+            request = disk_operations.DiskRequest(name=details.name, disk=disk.id)
+            yield disk_operations.delete_disk, request
 
 
 def _plan_existing_disk(

@@ -1,17 +1,24 @@
 """The routes for containers, with real containers, as Ansible and Terraform call them."""
 
+import re
+import time
+from contextlib import ExitStack
 from itertools import count
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from agent.api import volume_ids
+from agent.api import tasks, volume_ids
+from agent.core import wait
 from agent.core.caller import Caller, Role
 from agent.core.process import run
 from agent.guests.backup import local_guests
 from agent.guests.containers import query
 from agent.guests.containers.model import container_dir
+from agent.guests.numbers.holding import reserving_number
 from agent.node import hypervisor
+from agent.tasks import runner
 from tests.unit.agent.guests.containers.real_node import (
     DISKS,
     container,
@@ -185,6 +192,29 @@ def test_volumes_grow_and_are_detached_attached_and_deleted(api):
     assert not (DISKS / f"container-{name}_disk1").exists()
 
 
+def test_an_unused_volume_keeps_its_key_and_survives_its_attachment(api):
+    path, _ = create(api, rootfs="1", mp0="local:1,mp=/a", mp1="local:1,mp=/b")
+
+    def change(**values):
+        assert api.put(f"{path}/config", values).data is None
+        config = api.get(f"{path}/config").data
+        return {key: x.split(",")[0] for key, x in config.items() if re.match("mp|unused", key)}
+
+    first, second = (change()[key] for key in ("mp0", "mp1"))
+    assert change(delete="mp1") == {"mp0": first, "unused0": second}
+    assert change(delete="mp0") == {"unused0": second, "unused1": first}
+    assert change(mp2=f"{second},mp=/c", delete="unused0") == {"mp2": second, "unused1": first}
+    assert change(delete="unused0") == {"mp2": second, "unused1": first}
+    assert change(delete="unused1") == {"mp2": second}
+
+
+def test_ansible_repeats_the_parameter_for_each_tag(api):
+    path, _ = create(api, tags=["web", "test"])
+    assert api.get(f"{path}/config").data["tags"] == "web;test"
+    assert api.put(f"{path}/config", tags=["a", "b", "c"]).data is None
+    assert api.get(f"{path}/config").data["tags"] == "a;b;c"
+
+
 def test_a_template_is_cloned_and_the_clone_renamed(api):
     path, name = create(api, net0=NET, template=1)
     assert api.get(f"{path}/config").data["template"] == 1
@@ -202,6 +232,21 @@ def test_a_template_is_cloned_and_the_clone_renamed(api):
     config = api.get(f"{clone}/config").data
     assert (config["hostname"], config["template"]) == (f"{name}b", 1)
     assert has_properties(config["net0"], NET)
+
+
+def test_the_vmid_is_taken_when_the_creation_is_answered(api, monkeypatch, tmp_path):
+    monkeypatch.setattr(runner, "SYSTEMD_MARKER", tmp_path)
+    monkeypatch.setattr(runner, "run", lambda _argv: None)
+    monkeypatch.setattr(tasks, "PATIENCE_SECONDS", 60)
+    vmid = api.get("/cluster/nextid").data
+    with ExitStack() as held:
+
+        def reserve(_seconds):
+            held.enter_context(reserving_number(int(vmid), "container", f"ct-{vmid}"))
+
+        monkeypatch.setattr(wait, "time", SimpleNamespace(monotonic=time.monotonic, sleep=reserve))
+        assert api.post(LXC, vmid=vmid, ostemplate=TEMPLATE).data.startswith("UPID:")
+        assert api.get("/cluster/nextid").data != vmid
 
 
 def test_a_failed_creation_leaves_nothing(api):
