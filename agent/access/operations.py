@@ -99,6 +99,7 @@ class EffectiveRights(LenientModel):
 
     user: str
     role: RoleName | None
+    has_grants: bool
     is_limited: bool
     pools: dict[str, RoleName]
     guests: dict[str, RoleName]
@@ -296,6 +297,7 @@ def read_effective_rights(request: RightsRequest) -> EffectiveRights:
     return EffectiveRights(
         user=caller.name,
         role=min(caller.role, Role.ADMINISTRATOR).name.lower() if caller.role else None,
+        has_grants=bool(caller.grantees),
         is_limited=caller.is_limited,
         pools={name: x.name.lower() for name, x in sorted(pools.items()) if x > caller.role},
         guests={name: x.name.lower() for name, x in sorted(guests.items()) if x > caller.role},

@@ -10,7 +10,7 @@ export const OPERATE = "operate";
 export const ADMINISTER = "administer";
 
 /* The output of `slipway acl show`. */
-let rights = { role: null, guests: {} };
+let rights = { role: null, has_grants: false, guests: {} };
 
 /* Call onRole with the role, now and whenever administrative access or the user's grants change. */
 export function follow(onRole) {
@@ -44,7 +44,8 @@ export function follow(onRole) {
 /* Whether the user may start, stop and migrate a guest, by the role or by a grant. */
 export function mayOperateGuest(role, guest) {
     const granted = rights.guests[`${guest.kind === "machine" ? "vm" : guest.kind}/${guest.name}`] ?? rights.role;
-    return role !== LOOK || granted === "operator" || granted === "administrator";
+    // A member of the group sudo needs Cockpit's administrative access.
+    return role !== LOOK || (rights.has_grants && ["operator", "administrator"].includes(granted));
 }
 
 /* Query sudo, because Cockpit does not report groups that come from a directory service. */

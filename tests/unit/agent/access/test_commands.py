@@ -60,6 +60,7 @@ def test_a_grant_replaces_the_role_on_its_target(slipway):
     assert json.loads(slipway("acl show ann --json")) == {
         "user": "ann",
         "role": None,
+        "has_grants": True,
         "is_limited": True,
         "pools": {"shop": "viewer"},
         "guests": {"container/db": "viewer", "container/mail": "operator", "vm/web": "viewer"},
@@ -81,6 +82,7 @@ def test_mistakes_in_a_grant_are_reported(slipway):
 
 def test_only_an_administrator_sees_another_users_rights(accounts):
     assert call(accounts("olga"), "acl.show").pools == {"shop": "operator"}
+    assert not call(accounts("watcher"), "acl.show").has_grants
     with pytest.raises(SlipwayError, match="only an administrator"):
         call(accounts("watcher"), "acl.show", user="olga")
 
