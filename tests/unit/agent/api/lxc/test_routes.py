@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from agent.__main__ import main
 from agent.api import tasks, volume_ids
 from agent.core import wait
 from agent.core.caller import Caller, Role
@@ -19,6 +20,7 @@ from agent.guests.containers.model import container_dir
 from agent.guests.numbers.holding import reserving_number
 from agent.node import hypervisor
 from agent.tasks import runner
+from tests.unit.agent.access.conftest import accounts, create_pool, grant  # noqa: F401
 from tests.unit.agent.guests.containers.real_node import (
     DISKS,
     container,
@@ -247,6 +249,18 @@ def test_the_vmid_is_taken_when_the_creation_is_answered(api, monkeypatch, tmp_p
         monkeypatch.setattr(wait, "time", SimpleNamespace(monotonic=time.monotonic, sleep=reserve))
         assert api.post(LXC, vmid=vmid, ostemplate=TEMPLATE).data.startswith("UPID:")
         assert api.get("/cluster/nextid").data != vmid
+def test_the_administrator_of_a_pool_manages_only_its_containers(api, accounts):  # noqa: F811
+    foreign, _ = create(api)
+    create_pool("shop")
+    grant("administrator", groups=["shop"], pool="shop")
+    ann = api.as_caller(accounts("ann"))
+    assert ann.post(LXC, vmid=7001, ostemplate=TEMPLATE).status == 403
+    path, _ = create(ann, pool="shop", net0=NET, template=1)
+    assert ann.put(f"{path}/config", memory=64, net0="name=eth0,bridge=vmbr1").data is None
+    assert ann.get(f"{path}/config").data["memory"] == 64
+    assert ann.get(f"{foreign}/config").status == ann.delete(foreign).status == 403
+    assert ann.post(f"{foreign}/clone", newid=7001, pool="shop").status == 403
+    ann.finish(ann.delete(path))
 
 
 def test_a_failed_creation_leaves_nothing(api):
@@ -263,18 +277,22 @@ def test_a_failed_creation_leaves_nothing(api):
     api.finish(api.post(LXC, values, hostname="whole"))
 
 
-def test_a_node_with_ext4_keeps_disks_in_files(api, tmp_path):
-    run(["mkfs.ext4", "-q", tmp_path / "disk", "32M"])
+def test_a_node_with_ext4_keeps_disks_in_files(api, tmp_path, monkeypatch):
+    omit_host_features(monkeypatch)
+    run(["mkfs.ext4", "-q", tmp_path / "disk", "128M"])
     run(["mount", "-o", "loop", tmp_path / "disk", DISKS])
     try:
-        path, name = create(api, rootfs="local:0.0625")
+        path, name = create(api, rootfs="local:0.0625", start=1)
         assert api.get(f"{path}/config").data["rootfs"].endswith(f"/container-{name}.raw,size=64M")
         api.finish(api.post(f"{path}/snapshot", snapname="first"))
+        api.finish(api.post(f"{path}/snapshot", snapname="second"))
         api.finish(api.delete(f"{path}/snapshot/first", force=0))
-        assert len(api.get(f"{path}/snapshot").data) == 1
-        api.finish(api.delete(path))
+        assert len(api.get(f"{path}/snapshot").data) == 2
+        assert main(["backup", "run", name, "--to", str(tmp_path)]) == 0
+        api.finish(api.delete(path, force=1))
+        assert not list((DISKS / "containers").iterdir())
     finally:
-        run(["umount", DISKS])
+        run(["umount", "--lazy", DISKS])
 
 
 @pytest.mark.parametrize(
