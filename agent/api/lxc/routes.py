@@ -9,6 +9,7 @@ from typing import Annotated, Any, Literal
 from pydantic import BeforeValidator, Field, SecretStr
 
 from agent.access.model import PoolName
+from agent.api.backups import restore_steps
 from agent.api.errors import ApiError, invalid
 from agent.api.guest_config import blaming, collect_texts
 from agent.api.guests import require_free
@@ -53,9 +54,9 @@ class CreateParameters(NodeParameters, ContainerOptions):
     )
     pool: Literal[""] | PoolName = Field("", description="The pool that the container joins.")
     start: Flag = Field(False, description="Start the container afterwards.")
-    restore: Off = False
-    force: Flag = Field(False, description="An existing container is never overwritten.")
-    unique: Off = False
+    restore: Flag = Field(False, description="Restore the backup that ostemplate names.")
+    force: Flag = Field(False, description="A restore replaces the stopped container VMID.")
+    unique: Flag = Field(False, description="A restored container gets new MAC addresses.")
     bwlimit: Off = False
     ignore_unpack_errors: Off = Field(False, alias="ignore-unpack-errors")
 
@@ -88,19 +89,46 @@ class DeleteParameters(ContainerParameters):
 @route("POST", "/nodes/{node}/lxc", Role.ADMINISTRATOR)
 def create_container(params: CreateParameters) -> str:
     """Create a container from a template or a backup. A failed creation leaves nothing behind."""
-    texts = collect_texts(params, ContainerOptions)
-    name = parse_hostname(params.hostname or f"ct-{params.vmid}")
+    texts = {key: text for key, text in collect_texts(params, ContainerOptions).items() if text}
     if params.template and params.start:
         raise invalid("start", "a template cannot start")
-    steps = [_plan_creation(params, name, texts)]
-    require_free(params.vmid)
+    if params.restore:
+        name, steps = _plan_restore(params, texts)
+    else:
+        name = parse_hostname(params.hostname or f"ct-{params.vmid}")
+        steps = [_plan_creation(params, name, texts)]
+        require_free(params.vmid)
     if params.template:
         steps.append((operations.convert_to_template, model.TemplateRequest(name=name)))
-    return start_task("vzcreate", params.vmid, params.node, steps)
+    kind = "vzrestore" if params.restore else "vzcreate"
+    return start_task(kind, params.vmid, params.node, steps)
+
+
+def _plan_restore(params: CreateParameters, texts: Mapping[str, str]) -> tuple[str, list[Step]]:
+    """Return the container's name and the steps. The given settings replace the saved ones."""
+    login = {"password": params.password, "ssh-public-keys": params.ssh_public_keys}
+    if keys := [*select_keys(texts, r"rootfs|(net|mp)\d+"), *(x for x in login if login[x])]:
+        raise invalid(keys[0], "a restored container has the disks, NICs and logins of its backup")
+    fields = parse_settings(texts, {})
+    name, steps = restore_steps(
+        "container",
+        params.vmid,
+        params.node,
+        params.ostemplate,
+        name=parse_hostname(params.hostname) if params.hostname else None,
+        storage=params.storage or None,
+        pool=params.pool or None,
+        force=params.force,
+        unique=params.unique,
+    )
+    if fields != {"spellings": {}}:
+        steps.append((operations.change_settings, model.SetRequest(name=name, **fields)))
+    if params.start:
+        steps.append((operations.boot_container, model.ContainerRequest(name=name)))
+    return name, steps
 
 
 def _plan_creation(params: CreateParameters, name: str, texts: Mapping[str, str]) -> Step:
-    texts = {key: text for key, text in texts.items() if text}
     with blaming("ostemplate"):
         template = to_template_name(params.ostemplate)
     check_firewall(name, texts)
