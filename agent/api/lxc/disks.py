@@ -54,7 +54,7 @@ class DiskOption:
 
     def names(self, disk: DiskDetails) -> bool:
         """Return whether this is the ID of the disk, or the request that has created it."""
-        is_same = self.volume == _name_volume(disk) if self.volume else self.size == disk.size_bytes
+        is_same = self.volume == disk.volume if self.volume else self.size == disk.size_bytes
         return is_same and self.has_storage_of(disk)
 
     def has_storage_of(self, disk: DiskDetails) -> bool:
@@ -118,7 +118,7 @@ def format_disk(key: str, disk: DiskDetails, vmid: int, spelled: str | None) -> 
     option = option if option and option.path == disk.path else None
     is_alias = option and option.has_storage_of(disk)
     storage = option.storage if option and is_alias else disk.storage_name or "unknown"
-    volume = format_disk_id(storage, _name_volume(disk), vmid)
+    volume = format_disk_id(storage, disk.volume, vmid)
     if not disk.path:
         return volume
     values = {"volume": volume, "mp": None if key == ROOT_KEY else disk.path}
@@ -132,10 +132,6 @@ def _parse_spelling(key: str, text: str) -> DiskOption | None:
     with suppress(ApiError):
         return parse_disk(key, text, LOCAL_STORAGE)
     return None
-
-
-def _name_volume(disk: DiskDetails) -> str:
-    return disk.location.rpartition("/")[2]
 
 
 def format_request_size(size: int) -> str:

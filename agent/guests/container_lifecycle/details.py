@@ -60,6 +60,7 @@ def _describe_disk(state: DiskState) -> DiskDetails:
         path=state.disk.path,
         storage=str(state.disk.storage),
         storage_name=query.find_storage_name(node_config.load(), state.disk.storage),
+        volume=state.name,
         location=state.volumes.disk(state.name),
         size_bytes=state.disk.size_bytes,
         shared=state.disk.is_shared,

@@ -205,13 +205,14 @@ class DiskDetails(LenientModel):
     """A container's disk. Commands call it `id`. `path` is empty if it is detached.
 
     `storage_name` is the name for --storage, or empty if the node no longer has the storage.
-    `can_link` says whether it can have linked clones.
+    `volume` is its name in that storage, and `can_link` whether it can have linked clones.
     """
 
     id: str
     path: str
     storage: str
     storage_name: str
+    volume: str
     location: str
     size_bytes: int
     shared: bool

@@ -68,7 +68,7 @@ def test_the_life_of_a_container_under_ansible(api, monkeypatch):
     values |= {"ssh-public-keys": KEY, "password": PASSWORD, "tags": "mail", "force": 0}
     path, name = create(api, storage="local", unprivileged=1, **values)
     config = api.get(f"{path}/config").data
-    assert config["rootfs"] == f"local:container-{name},size=2G"
+    assert config["rootfs"] == f"local:{name},size=2G"
     assert (config["tags"], config["onboot"], config["hostname"]) == ("mail", 1, name)
     assert has_properties(config["net0"], NET)
     assert api.get(f"{path}/interfaces").data == []
@@ -148,8 +148,8 @@ def test_terraform_reads_back_what_it_has_set(api):
     config = api.get(f"{path}/config").data
     assert config.items() >= (numbers | texts).items() and "net0" not in config
     assert has_properties(config["net1"], f"{net},rate=1.50")
-    assert config["rootfs"] == f"local-lvm:container-{name},size=4G"
-    volume = f"files:{path.rpartition('/')[2]}/container-{name}_disk1.raw"
+    assert config["rootfs"] == f"local-lvm:{name},size=4G"
+    volume = f"files:{name}_disk1"
     assert config["mp3"] == f"{volume},mp=/srv,backup=1,size=64M"
     resolv_conf = DISKS / f"container-{name}/etc/resolv.conf"
     assert resolv_conf.read_text().endswith("nameserver 192.0.2.2\nsearch example.org\n")
@@ -179,7 +179,7 @@ def test_volumes_grow_and_are_detached_attached_and_deleted(api):
 
     api.finish(api.put(f"{path}/resize", disk="mp0", size="+512M"))
     assert "shrink" in api.put(f"{path}/resize", disk="rootfs", size="512M").message
-    root, volume = (f"local:container-{name}{end}" for end in ("", "_disk1"))
+    root, volume = (f"local:{name}{end}" for end in ("", "_disk1"))
     config = change(rootfs=f"{root},size=2G,replicate=0", mp5="local:1,mp=/b")
     assert config["rootfs"] == f"{root},size=2G,replicate=0"
     assert config["mp0"] == f"{volume},mp=/a,size=1536M"
@@ -249,6 +249,8 @@ def test_the_vmid_is_taken_when_the_creation_is_answered(api, monkeypatch, tmp_p
         monkeypatch.setattr(wait, "time", SimpleNamespace(monotonic=time.monotonic, sleep=reserve))
         assert api.post(LXC, vmid=vmid, ostemplate=TEMPLATE).data.startswith("UPID:")
         assert api.get("/cluster/nextid").data != vmid
+
+
 def test_the_administrator_of_a_pool_manages_only_its_containers(api, accounts):  # noqa: F811
     foreign, _ = create(api)
     create_pool("shop")
@@ -283,7 +285,8 @@ def test_a_node_with_ext4_keeps_disks_in_files(api, tmp_path, monkeypatch):
     run(["mount", "-o", "loop", tmp_path / "disk", DISKS])
     try:
         path, name = create(api, rootfs="local:0.0625", start=1)
-        assert api.get(f"{path}/config").data["rootfs"].endswith(f"/container-{name}.raw,size=64M")
+        assert api.get(f"{path}/config").data["rootfs"] == f"local:{name},size=64M"
+        assert (DISKS / f"containers/container-{name}.raw").exists()
         api.finish(api.post(f"{path}/snapshot", snapname="first"))
         api.finish(api.post(f"{path}/snapshot", snapname="second"))
         api.finish(api.delete(f"{path}/snapshot/first", force=0))
