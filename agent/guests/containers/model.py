@@ -311,7 +311,7 @@ def parse_addresses(texts: Sequence[str]) -> tuple[IPv4Interface | IPv6Interface
     found = []
     for text in (text for text in texts if text != "dhcp"):
         try:
-            interface = ip_interface(text)
+            interface = ip_interface(_check_no_zone(text))
         except ValueError as error:
             raise ContainerError(f"invalid IP address: {error}") from error
         if "/" not in text or interface.is_multicast or interface.is_unspecified:
@@ -333,7 +333,7 @@ def parse_gateways(
     """Return the gateways. Raises ContainerError unless each is on-link for an address."""
     for text in texts:
         try:
-            gateway = ip_address(text)
+            gateway = ip_address(_check_no_zone(text))
         except ValueError as error:
             raise ContainerError(f"invalid IP address: {error}") from error
         near = any(
@@ -343,3 +343,10 @@ def parse_gateways(
         if not near and not gateway.is_link_local:
             raise ContainerError(f"the gateway {text} is not in the container's subnet")
     return tuple(texts)
+
+
+def _check_no_zone(address: str) -> str:
+    """Python accepts any text as an IPv6 zone, even further lines for LXC's configuration."""
+    if "%" in address:
+        raise ValueError(f"{address!r} has a zone; omit the part that begins with %")
+    return address

@@ -295,6 +295,14 @@ def test_addresses() -> None:
             parse_gateways([gateway], own)
 
 
+@pytest.mark.parametrize("zone", ["eth0", "eth0\nlxc.start.order = 1\n#"])
+def test_an_ipv6_zone_cannot_add_lines_to_the_configuration(zone: str) -> None:
+    with pytest.raises(ContainerError, match="has a zone"):
+        parse_addresses([f"2001:db8::10%{zone}/64"])
+    with pytest.raises(ContainerError, match="has a zone"):
+        parse_gateways([f"fe80::1%{zone}"], ())
+
+
 def test_a_snapshot_cannot_have_a_name_that_replication_prunes() -> None:
     with pytest.raises(ContainerError, match="reserved for replication"):
         check_snapshot_name("syncoid_mine")
