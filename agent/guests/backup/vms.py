@@ -21,6 +21,7 @@ from agent.guests.backup.extras import MAX_MEDIUM_BYTES, VmNonDiskData
 from agent.guests.backup.model import Backup
 from agent.guests.definitions.disk_dependencies import resolve_disk_path
 from agent.storages.activation import plan_activate_disks
+from agent.storages.volumes.query import avoid_container_snapshot_name
 
 MEGABYTE = 1 << 20
 
@@ -85,9 +86,9 @@ def plan_restore(
         dry_run: The plan will be shown, so it must contain no passwords.
     """
     running, stored = backup_files.read_definitions(backup.path)
-    disks = _find_disks(backup, running)
+    disks, stem = _find_disks(backup, running), avoid_container_snapshot_name(name)
     volumes = {
-        target: plan.RestoreVolume(pool, f"{name}-{target}", _read_size(backup, target, form))
+        target: plan.RestoreVolume(pool, f"{stem}-{target}", _read_size(backup, target, form))
         for target, form in disks.items()
         if pool
     }

@@ -50,6 +50,7 @@ class NodeStorages:
         or that a VM has on another node.
         """
         safe = re.sub(r"^[.-]|[^A-Za-z0-9_.-]", "_", stem)[-MAX_STEM:].lstrip(".-")
+        safe = avoid_container_snapshot_name(safe)
         if isinstance(self.configured.get(storage), ZfsIscsi):
             safe = make_valid_name(safe)
         volume = self.get_volume(storage, safe)
@@ -182,3 +183,12 @@ def inspect_existing(volume: Volume) -> VolumeInfo:
     if seen is None:
         raise SlipwayError(f"the volume {volume} does not exist", code=ErrorCode.NOT_FOUND)
     return seen
+
+
+def avoid_container_snapshot_name(name: str) -> str:
+    """Return a name for a VM's volume that no container takes for one of its snapshots.
+
+    Those are named container-NAME.SNAPSHOT. After a rollback to such a volume, the node would mount
+    a file system that the VM has written.
+    """
+    return name.replace(".", "_") if name.startswith("container-") else name

@@ -87,6 +87,13 @@ def test_a_file_goes_through_its_whole_life(storages, tmp_path):
     assert os.listdir(tmp_path) == [] and volume.inspect() is None
 
 
+def test_a_vms_volume_is_not_named_like_a_containers_snapshot(storages):
+    assert (
+        storages.name_volume("disks", "container-db.daily-0").name == "container-db_daily-0.qcow2"
+    )
+    assert storages.name_volume("disks", "web.example.org-vda").name == "web.example.org-vda.qcow2"
+
+
 def test_a_failure_after_any_step_leaves_no_file(storages, tmp_path):
     volume = storages.name_volume("disks", "web")
     plan = volume.plan_fill(Image('json:{"driver":"null-co","size":4096}', ""), MIB)
