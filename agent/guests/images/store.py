@@ -20,7 +20,7 @@ from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path
 from agent.core.process import run
-from agent.guests.images.formats import ImageError, inspect_image, is_iso
+from agent.guests.images.formats import ImageError, inspect_image, is_iso, read_format
 from agent.node import hypervisor
 from agent.storages import registry
 from agent.storages.mounts import is_unmounted_share
@@ -142,6 +142,9 @@ def verify_new_image(file: Path, name: str, origin: str) -> None:
         inspect_image(file, name=origin)
     elif not is_iso(file):
         raise ImageError("the file is not an ISO", where=origin)
+    elif (found := read_format(file)) != "raw":
+        # libvirt probes the files in a storage's directory, and would follow a backing file.
+        raise ImageError(f"the file is not an ISO, but a {found} image", where=origin)
 
 
 def plan_refresh(storage: str) -> Command:

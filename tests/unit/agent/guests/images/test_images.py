@@ -96,6 +96,13 @@ def test_rejected_upload_leaves_nothing(node, tmp_path, name, reason):
     assert list_files(node) == []
 
 
+def test_a_disk_image_with_the_mark_of_an_iso_is_rejected(node, tmp_path):
+    (tmp_path / "file").write_bytes(node.image[:0x8001] + b"BEA01" + node.image[0x8006:])
+    with pytest.raises(SlipwayError, match="not an ISO, but a qcow2 image"):
+        operations.upload_image(operations.UploadRequest(file=tmp_path / "file", name="a.iso"))
+    assert list_files(node) == []
+
+
 def test_vm_disks_are_not_images(node):
     make_image(node.local / "web.qcow2")
     with pytest.raises(SlipwayError, match="no image"):
