@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from agent.access.rights import pool_of
+from agent.access.rights import pool_of, read_rights
 from agent.api.errors import invalid
 from agent.api.guests import GuestRef, find_guest, list_guests, require_free
 from agent.api.inventory import call_as_reader
@@ -10,13 +10,17 @@ from agent.api.steps import Step
 from agent.api.storages.catalogue import find_storage
 from agent.api.storages.contents import find_volume
 from agent.api.volume_ids import parse_volume_id, resolve_storage
+from agent.core.caller import Role, current_caller
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.core.progress import listening
-from agent.dispatch.router import call
+from agent.dispatch.router import admit, call
 from agent.guests.backup.operations import RestoreRequest, restore_backup
 from agent.guests.container_lifecycle.model import ContainerRequest
 from agent.guests.container_lifecycle.operations import remove_container
-from agent.guests.definitions.model import GuestKind, parse_guest_key
+from agent.guests.containers.model import check_name as check_container_name
+from agent.guests.contents.model import StoredItem
+from agent.guests.definitions.model import GuestKind, check_name, parse_guest_key
 from agent.guests.numbers.operations import list_guest_numbers
 from agent.guests.vms.model import VmRequest
 from agent.guests.vms.operations import delete_stopped_vm
@@ -74,7 +78,7 @@ def restore_steps(
         number=vmid,
         pool=pool or (pool_of(old.key) if old else "") or None,
     )
-    return name, [*_plan_replacement(old, restore), (restore_backup, restore)]
+    return name, [*_plan_replacement(old, restore, item), (restore_backup, restore)]
 
 
 def _find_replaced(vmid: int, kind: GuestKind, node: str, force: bool) -> GuestRef | None:
@@ -84,13 +88,32 @@ def _find_replaced(vmid: int, kind: GuestKind, node: str, force: bool) -> GuestR
     return None
 
 
-def _plan_replacement(old: GuestRef | None, restore: RestoreRequest) -> list[Step]:
+def _plan_replacement(
+    old: GuestRef | None, restore: RestoreRequest, backup: StoredItem
+) -> list[Step]:
     """The guest is deleted only if a dry run has accepted the backup, the storage and the pool."""
     if old is None:
         return []
+    _check_possible_after_deletion(old, restore, backup)
     trial = {"name": f"restore-check-{old.vmid}", "number": None, "dry_run": True}
     with listening(lambda _message: None):
         call(restore_backup, restore.model_copy(update=trial), old.node)
     if old.kind == "vm":
         return [(delete_stopped_vm, VmRequest(name=old.name))]
     return [(remove_container, ContainerRequest(name=old.name))]
+
+
+def _check_possible_after_deletion(
+    old: GuestRef, restore: RestoreRequest, backup: StoredItem
+) -> None:
+    """Check what the dry run cannot, because it uses another name and the guest still exists."""
+    caller, name = current_caller(), restore.name or restore.guest
+    admit(restore_backup, restore, caller)
+    (check_name if old.kind == "vm" or name == restore.guest else check_container_name)(name)
+    role = read_rights().role_for_pool(caller, backup.label.pool)
+    if backup.guest == old.key and role < Role.ADMINISTRATOR:
+        raise SlipwayError(
+            f"{caller.name} cannot replace {old.name} with a backup from before it joined the pool",
+            hint="Restore the backup with another VMID, and then delete the guest.",
+            code=ErrorCode.FORBIDDEN,
+        )

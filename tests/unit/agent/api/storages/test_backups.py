@@ -152,6 +152,21 @@ def test_a_pools_user_reaches_only_the_pools_backups(api):
     assert restore(shop, 200, archive, pool="shop") == "mail-200"
 
 
+def test_a_guest_is_not_deleted_for_a_restore_that_would_then_be_refused(api):
+    add_old_backup()
+    api.finish(api.post(DUMP, ANSIBLE))
+    shop = give_pool("shop", "nobody", "web")
+    with acting_as(shop):
+        with pytest.raises(SlipwayError, match="before it joined the pool"):
+            restore_steps("vm", WEB, "node1", OLD, force=True)
+        with pytest.raises(SlipwayError, match="a number or a UUID"):
+            restore_steps("vm", WEB, "node1", OLD, force=True, name="7")
+    [archive] = list_ids(api, content="backup", vmid=MAIL)
+    with pytest.raises(SlipwayError, match="invalid container name"):
+        restore(api, MAIL, archive, force=True, name="mail.example.org")
+    assert (LOCAL / "container-mail/letter").exists()
+
+
 def test_a_new_guest_does_not_inherit_the_backups_of_its_name(api):
     add_old_backup()
     api.finish(api.post(DUMP, ANSIBLE))
