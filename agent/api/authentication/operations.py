@@ -20,7 +20,7 @@ from agent.api.authentication.model import (
 )
 from agent.cluster import view
 from agent.cluster.names import local_node_name
-from agent.core.caller import Role
+from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
@@ -66,6 +66,12 @@ def create_api_token(request: CreateTokenRequest) -> NewToken:
     token, secret = Token(**values, created=int(time.time())), str(uuid.uuid4())
     if token.is_expired(time.time()):
         raise SlipwayError("the token's expiry is in the past", code=ErrorCode.INVALID)
+    if (latest := read_callers_expiry()) and not 0 < token.expires <= latest:
+        raise SlipwayError(
+            "a token cannot create a token that expires later than it does",
+            hint="Log in with a password, or run: slipway api token create",
+            code=ErrorCode.FORBIDDEN,
+        )
     store = records.open_store()
     if len(TOKENS.list_keys(store.texts())) >= MAX_TOKENS:
         raise SlipwayError(
@@ -110,6 +116,16 @@ def revoke_api_token(request: TokenRequest) -> None:
 def reload_api_tokens(_request: Request) -> None:
     """Make this member use the cluster's current tokens at once."""
     records.copy_live_records()
+
+
+def read_callers_expiry() -> int:
+    """Return the time at which the caller's token expires, or 0. Raises SlipwayError or OSError."""
+    caller = current_caller()
+    if not caller.token:
+        return 0
+    if stored := records.find_token(caller.name, caller.token):
+        return stored.token.expires
+    raise SlipwayError(f"the API token {caller.token} was revoked", code=ErrorCode.FORBIDDEN)
 
 
 def _find_spelling(user: str) -> str:

@@ -42,8 +42,11 @@ class NewTokenParameters(TokenParameters):
     """A new token."""
 
     comment: str = Field("", max_length=200, description="The token's purpose.")
-    expire: int = Field(
-        0, ge=0, lt=operations.YEAR_10000, description="Seconds since 1970, or 0 for never."
+    expire: int | None = Field(
+        None,
+        ge=0,
+        lt=operations.YEAR_10000,
+        description="Seconds since 1970, or 0 for never; default: that of the caller's own token.",
     )
     privsep: Flag | None = Field(
         None, description="With 0, the token has all rights of its user; otherwise `role` applies."
@@ -84,7 +87,7 @@ def create_token(params: NewTokenParameters) -> dict[str, Any]:
         user=params.user,
         name=params.tokenid,
         role=role,
-        expires=params.expire,
+        expires=operations.read_callers_expiry() if params.expire is None else params.expire,
         comment=params.comment,
     )
     made = router.call(operations.create_api_token, request)

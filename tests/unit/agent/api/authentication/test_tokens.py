@@ -186,6 +186,16 @@ def test_tokens_are_managed_through_the_api_and_audited(api, create):
     assert manager.get(f"{path}/all").message.endswith("does not exist")
 
 
+def test_a_token_cannot_create_one_that_outlives_it(api, create):
+    manager = api.as_caller(identify(create("anna", "--role", "administrator", "--ttl", "1h")))
+    path = "/access/users/anna@pam/token"
+    own = manager.get(f"{path}/ci").data["expire"]
+    for later in (0, own + 1):
+        assert manager.post(f"{path}/x", expire=later).status == 403
+    assert manager.post(f"{path}/x").data["info"]["expire"] == own
+    assert api.post(f"{path}/lasting").data["info"]["expire"] == 0
+
+
 def test_users_and_groups_are_listed_for_those_who_may_see_them(api, create):
     create("bert")
     users = {each["userid"]: each for each in api.get("/access/users", full=1).data}
