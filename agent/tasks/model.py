@@ -30,6 +30,7 @@ class Task(LenientModel):
 
     Attributes:
         owner: The user who started it; empty for Slipway's own timers.
+        token: The name of the owner's API token with which it was started, if any.
         label: The text by which the client that started it identifies it.
         progress: The latest reading of a running transfer.
         result: The operation's result in JSON form.
@@ -41,6 +42,7 @@ class Task(LenientModel):
     operation: str
     description: str
     owner: str
+    token: str = ""
     label: str = ""
     state: TaskState = "running"
     started: float

@@ -101,7 +101,9 @@ def cancel_task(request: TaskRequest) -> None:
     """Ask a task to stop and to undo its work. Operators may cancel only their own tasks."""
     files, caller = TaskFiles(request.id), current_caller()
     task = files.load()
-    if caller.role < Role.ADMINISTRATOR and caller.name != task.owner:
+    # The user of a token may have started the task with a higher role than the token has.
+    is_own = caller.name == task.owner and caller.token in ("", task.token)
+    if caller.role < Role.ADMINISTRATOR and not is_own:
         raise SlipwayError(
             f"only its owner or an administrator may cancel task {task.id}",
             code=ErrorCode.FORBIDDEN,

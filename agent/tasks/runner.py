@@ -124,6 +124,7 @@ def make_task(operation: Operation[Any, Any], request: Request, caller: Caller) 
         operation=operation.name,
         description=audit.describe_call(operation, request, caller),
         owner=caller.name,
+        token=caller.token,
         started=time.time(),
     )
 

@@ -170,3 +170,13 @@ def test_lists_have_slipways_own_tasks_and_filters(api, write, words):
 def test_stopping_an_ended_task_succeeds_and_a_bad_upid_is_refused(api, write):
     assert api.delete(f"{TASKS}/{write('a').data}").data is None
     assert list(api.get(f"{TASKS}/UPID:..:1:2:3:a:b:c:/status").errors) == ["upid"]
+
+
+def test_an_operators_token_cannot_stop_the_other_tasks_of_its_user(api, write):
+    def with_token(name, role):
+        return api.as_caller(Caller("alice", role, token=name))
+
+    for upid in (write("a").data, write("a", with_token("deploy", Role.ADMINISTRATOR)).data):
+        assert with_token("power", Role.OPERATOR).delete(f"{TASKS}/{upid}").status == 403
+        assert api.as_caller(Caller("alice", Role.OPERATOR)).delete(f"{TASKS}/{upid}").status == 200
+    assert with_token("deploy", Role.OPERATOR).delete(f"{TASKS}/{upid}").status == 200
