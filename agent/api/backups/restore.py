@@ -95,7 +95,10 @@ def _plan_replacement(
     if old is None:
         return []
     _check_possible_after_deletion(old, restore, backup)
-    trial = {"name": f"restore-check-{old.vmid}", "number": None, "dry_run": True}
+    # The old guest itself may still have the name, or the files that the restore creates.
+    is_own = old.name == restore.name or old.vmid == backup.label.number
+    name = f"restore-check-{old.vmid}" if is_own else restore.name
+    trial = {"name": name, "number": None, "dry_run": True}
     with listening(lambda _message: None):
         call(restore_backup, restore.model_copy(update=trial), old.node)
     if old.kind == "vm":
@@ -106,7 +109,7 @@ def _plan_replacement(
 def _check_possible_after_deletion(
     old: GuestRef, restore: RestoreRequest, backup: StoredItem
 ) -> None:
-    """Check what the dry run cannot, because it uses another name and the guest still exists."""
+    """Check what the dry run cannot, because it may use another name and the guest still exists."""
     caller, name = current_caller(), restore.name or restore.guest
     admit(restore_backup, restore, caller)
     (check_name if old.kind == "vm" or name == restore.guest else check_container_name)(name)

@@ -97,6 +97,18 @@ def test_a_restore_copies_a_guest_or_with_force_replaces_it(api):
     assert letter.read_text() == "Dear reader"
 
 
+def test_a_guest_is_not_replaced_if_the_saved_name_cannot_be_used(api):
+    api.finish(api.post(DUMP, vmid=MAIL, storage="files"))
+    [archive] = list_ids(api, "files")
+    restore(api, 200, archive)
+    delete_container()
+    (LXC_DIR / "mail").mkdir()
+    (LXC_DIR / "mail/leftover").touch()
+    with pytest.raises(SlipwayError, match="already exists"):
+        restore(api, 200, archive, force=True)
+    assert (LOCAL / "container-mail-200/letter").exists()
+
+
 def test_only_a_requested_retention_deletes_backups(api):
     api.finish(api.post(DUMP, ANSIBLE))
     [first] = (LOCAL / "backup/container/mail").iterdir()
