@@ -1,4 +1,4 @@
-"""Plans to carry a change of the definition into the running VM, as far as QEMU can. Pure.
+"""Plans to carry a change of the definition into the running VM, as far as QEMU can.
 
 A step that fails is only a warning: the definition has the change, so it applies at the next start.
 """
@@ -8,11 +8,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from copy import deepcopy
 from dataclasses import replace
+from functools import partial
 from xml.etree.ElementTree import Element
 
 from agent.core.command_plan import Command
 from agent.core.errors import CommandFailed
 from agent.core.progress import warn
+from agent.core.wait import poll_until
 from agent.guest_model.cd_drives import list_iso_drives
 from agent.guest_model.document import get_attribute, remove_children, serialize
 from agent.guest_model.domain import parse_source
@@ -21,9 +23,12 @@ from agent.guest_model.metadata import GUEST_RECORD, find_record_element, read_m
 from agent.guest_model.nics import list_interfaces, list_nics
 from agent.guest_model.vm import Vm
 from agent.guests.power import VIRSH
+from agent.node import hypervisor
 
 # A subcommand of virsh with its arguments, and the device that it reads from standard input.
 _Step = tuple[tuple[str, ...], Element | None]
+# The time that a guest has to release a NIC, before its removal is reported as pending.
+UNPLUG_SECONDS = 1.5
 
 
 def plan_live_changes(running: Vm, old: Vm, new: Vm, *, resize: bool) -> tuple[Command, ...]:
@@ -34,7 +39,31 @@ def plan_live_changes(running: Vm, old: Vm, new: Vm, *, resize: bool) -> tuple[C
         *_change_nics(running, old, new),
         *_change_devices(running.copy_root(), old.copy_root(), new.copy_root()),
     )
-    return tuple(_plan(running.name, *step) for step in steps)
+    return *_plan_unplug_nics(running, old, new), *(_plan(running.name, *step) for step in steps)
+
+
+def _plan_unplug_nics(running: Vm, old: Vm, new: Vm) -> Iterator[Command]:
+    """With `detach-device`, libvirt would wait five seconds for a guest that does not respond."""
+    kept, plugged = {nic.name for nic in list_nics(new)}, _list_plugged(running)
+    for nic in list_nics(old):
+        if nic.name not in kept and nic.mac in plugged:
+            alias = get_attribute(plugged[nic.mac], "alias", "name")
+            step = _plan(running.name, ("detach-device-alias", "--alias", alias), None)
+            yield replace(step, guard=partial(_await_release, running.name, nic.mac))
+
+
+def _await_release(name: str, mac: str, step: Callable[[], object]) -> None:
+    def is_released() -> bool:
+        xml = hypervisor.read_definition(name)
+        return xml is None or mac not in _list_plugged(Vm(xml))
+
+    _try(step)
+    poll_until(bool, is_released, UNPLUG_SECONDS)
+
+
+def _list_plugged(running: Vm) -> dict[str, Element]:
+    interfaces = list_interfaces(running.copy_root()).values()
+    return {get_attribute(each, "mac", "address"): each for each in interfaces}
 
 
 def _plan(name: str, words: tuple[str, ...], device: Element | None) -> Command:
@@ -79,13 +108,7 @@ def _change_metadata(old: Vm, new: Vm) -> Iterator[_Step]:
 def _change_nics(running: Vm, old: Vm, new: Vm) -> Iterator[_Step]:
     before, after = ({nic.name: nic for nic in list_nics(each)} for each in (old, new))
     wanted = list_interfaces(new.copy_root())
-    plugged = {
-        get_attribute(each, "mac", "address"): each
-        for each in list_interfaces(running.copy_root()).values()
-    }
-    for name in sorted(before.keys() - after.keys()):
-        if before[name].mac in plugged:
-            yield ("detach-device",), plugged[before[name].mac]
+    plugged = _list_plugged(running)
     for name, nic in after.items():
         if name not in before:
             yield ("attach-device",), wanted[name]
