@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
+from http import HTTPStatus
 
 from agent.api.errors import ApiError, invalid
 from agent.api.guest_config import blaming
@@ -112,6 +113,10 @@ def translate_change(
     fields = SettingsChange(vm, drives.kinds).translate(texts, is_filtered=vm.filtered)
     fields["spellings"] |= drives.spellings
     disk_steps, deletions = drives.list_steps(name), drives.list_deletions(name)
+    if deletions and vm.metadata.protected and texts.get("protection", "1") == "1":
+        # The deletion would fail only after the disk has been detached.
+        message = f"the disks of VM {vmid} cannot be deleted, because it has protection=1"
+        raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, message)
     change = SetRequest(name=name, drives=drives.changes, **fields)
     last: list[Step] = []
     if "template" in texts and (texts["template"] == "1") != vm.metadata.template:

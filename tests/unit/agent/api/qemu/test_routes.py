@@ -15,7 +15,8 @@ from agent.guest_model.cloud_init import read_cloud_init
 from agent.guests.containers import query as containers
 from agent.guests.definitions.model import definition_copy_path
 from agent.guests.seed import write_seed
-from agent.guests.vms import configuration, definition, interaction, operations
+from agent.guests.vms import configuration, definition, interaction, live, operations
+from agent.guests.vms.model import SetRequest
 from agent.node import hypervisor
 from agent.storages.images import POOL_PATH
 from tests.places import TOP
@@ -271,6 +272,23 @@ def test_a_failed_creation_leaves_nothing(client):
     assert not list_volumes() and not hypervisor.list_vms()
     client.finish(client.post(QEMU, vmid=7100, memory=64, start=1))
     assert machines.state("vm-7100") == "running"
+
+
+def test_a_refused_deletion_leaves_the_disk_of_a_protected_vm_attached(client):
+    config = create(client, scsi0="local:0.001", protection=1)
+    assert "protection=1" in client.put(f"{VM}/unlink", idlist="scsi0", force=1).message
+    assert client.get(f"{VM}/config").data == config
+
+
+def test_the_removal_of_a_nic_does_not_wait_for_a_silent_guest(client, monkeypatch, capsys):
+    monkeypatch.setattr(live, "UNPLUG_SECONDS", 0)
+    create(client, net0="virtio,bridge=vmbr0", start=1)
+    request = SetRequest(name="vm-7100", nics={"net0": None}, dry_run=True)
+    assert "detach-device-alias" in str(operations.change_vm_settings(request))
+    assert client.put(f"{VM}/config", delete="net0").data is None
+    assert "did not accept" not in capsys.readouterr().err
+    assert "net0" not in client.get(f"{VM}/config").data
+    assert list_pending(client)["net0"]["delete"] == 1
 
 
 def test_disks_of_a_running_vm_become_unused_and_keep_their_keys(client):
