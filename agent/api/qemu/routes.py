@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from http import HTTPStatus
 from typing import Literal
 
 from pydantic import Field
 
+from agent.api.backups.restore import restore_steps
 from agent.api.errors import ApiError, invalid
 from agent.api.guest_config import blaming, collect_texts
 from agent.api.guests import find_guest, require_free
@@ -16,14 +18,17 @@ from agent.api.qemu.drives_change import name_volumes
 from agent.api.qemu.options import VM_PATH, VmOptions, VmParameters
 from agent.api.qemu.query import read_vm
 from agent.api.routing import route
+from agent.api.sizes import DECIMAL
 from agent.api.steps import Step
 from agent.api.tasks import start_task
 from agent.api.volume_ids import resolve_storage
 from agent.core.caller import Role
+from agent.guest_model.drives import SLOT
 from agent.guests.migration.operations import MigrateRequest, migrate_vm
 from agent.guests.vms.clones.operations import CloneRequest, TemplateRequest, clone_vm, set_template
 from agent.guests.vms.model import VmRequest
-from agent.guests.vms.operations import delete_stopped_vm
+from agent.guests.vms.operations import boot_vm, delete_stopped_vm
+from agent.storages.volumes.query import DEFAULT_STORAGE
 
 
 class CreateParameters(VmParameters, VmOptions):
@@ -31,7 +36,8 @@ class CreateParameters(VmParameters, VmOptions):
 
     pool: str | None = Field(None, description="The resource pool that it joins.")
     start: Flag = Field(False, description="Start it afterwards.")
-    storage: str | None = Field(None, description="The storage of the restored disks.")
+    archive: str | None = Field(None, description="The backup to restore.")
+    storage: str | None = Field(None, description="The storage of disks that name none.")
     unique: Flag = Field(False, description="Give the restored VM new MAC addresses.")
     force: Flag = Field(False, description="Let the backup replace an existing VM.")
 
@@ -63,16 +69,41 @@ class DeleteParameters(VmParameters):
 
 @route("POST", "/nodes/{node}/qemu", Role.ADMINISTRATOR)
 def create_vm(params: CreateParameters) -> str:
-    """Create a VM."""
+    """Create a VM, or restore one from a backup."""
     texts = collect_texts(params, VmOptions)
-    for name in ("storage", "unique", "force"):
+    if params.archive:
+        steps = _translate_restore(params, params.archive, texts)
+        return start_task("qmrestore", params.vmid, params.node, steps)
+    for name in ("unique", "force"):
         if getattr(params, name):
             raise invalid(name, "it needs archive")
     require_free(params.vmid)
+    for key, text in texts.items():
+        if re.fullmatch(SLOT, key) and re.match(f"{DECIMAL}(,|$)", text):
+            texts[key] = f"{params.storage or DEFAULT_STORAGE}:{text}"
     steps = translate_creation(
         texts, params.vmid, params.node, pool=params.pool, start=params.start
     )
     return start_task("qmcreate", params.vmid, params.node, steps)
+
+
+def _translate_restore(params: CreateParameters, archive: str, texts: dict[str, str]) -> list[Step]:
+    if others := sorted(texts.keys() - {"name"}):
+        raise invalid(
+            others[0], "a restored VM has the settings of its backup; change it afterwards"
+        )
+    name, steps = restore_steps(
+        "vm",
+        params.vmid,
+        params.node,
+        archive,
+        name=choose_name(texts, params.vmid) if params.name else None,
+        storage=params.storage,
+        pool=params.pool,
+        force=params.force,
+        unique=params.unique,
+    )
+    return [*steps, (boot_vm, VmRequest(name=name))] if params.start else steps
 
 
 @route("POST", f"{VM_PATH}/clone", Role.ADMINISTRATOR)

@@ -270,7 +270,11 @@ def test_a_failed_creation_leaves_nothing(client):
     failed = client.post(QEMU, vmid=7100, kvm=0, scsi0="local:1", machine="pc-q35-99.9")
     assert "99.9" in client.exit_status(failed)
     assert not list_volumes() and not hypervisor.list_vms()
-    client.finish(client.post(QEMU, vmid=7100, memory=64, start=1))
+    assert list(client.post(QEMU, vmid=7100, net0="virtio,bridge=vmbr0,firewall=1").errors) == [
+        "net0"
+    ]
+    client.finish(client.post(QEMU, vmid=7100, memory=64, start=1, storage="nas", sata0="1"))
+    assert list_volumes() == [machines.NAS / "vm-7100-disk-0.qcow2"]
     assert machines.state("vm-7100") == "running"
 
 
@@ -289,6 +293,18 @@ def test_the_removal_of_a_nic_does_not_wait_for_a_silent_guest(client, monkeypat
     assert "did not accept" not in capsys.readouterr().err
     assert "net0" not in client.get(f"{VM}/config").data
     assert list_pending(client)["net0"]["delete"] == 1
+
+
+def test_a_backup_is_restored_with_its_keys(client):
+    config = create(client, scsi3="local:0.001,ssd=1", net1="virtio,bridge=vmbr0", ciuser="ann")
+    client.finish(client.post("/nodes/node1/vzdump", vmid=7100, storage="local"))
+    (backup,) = client.get("/nodes/node1/storage/local/content", content="backup").data
+    restore = {"vmid": 7101, "archive": backup["volid"]}
+    assert list(client.post(QEMU, restore, cores=2).errors) == ["cores"]
+    client.finish(client.post(QEMU, restore, name="copy", start=1))
+    copy = client.get(f"{QEMU}/7101/config").data
+    assert copy.keys() == config.keys() and copy["net1"] != config["net1"]
+    assert copy["scsi3"].endswith(",ssd=1,size=2M") and machines.state("copy") == "running"
 
 
 def test_disks_of_a_running_vm_become_unused_and_keep_their_keys(client):
