@@ -39,7 +39,7 @@ def start_task(
     """Run operations in order as one task on a node, and return its UPID.
 
     All steps are authorized and the first is tried as a dry run, before the task starts. A step
-    runs on the node that its operation chooses, and by default on the task's node.
+    runs on its guest's node; other steps, and those that create a guest, run on the task's node.
 
     Args:
         kind: The task's type, such as "qmstart".

@@ -4,10 +4,12 @@ import json
 import re
 import time
 from contextvars import Context
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
+from agent.access.scopes import CreationScope
 from agent.api import application, operations, steps, tasks
 from agent.api.operations import start_steps_here
 from agent.api.steps import StepsRequest
@@ -15,6 +17,7 @@ from agent.cluster.names import local_node_name
 from agent.core import event_log, wait
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
+from agent.core.operation import load_operations
 from agent.dispatch.router import call
 from agent.tasks import files, runner
 from tests.unit.agent.api import samples
@@ -110,6 +113,13 @@ def test_only_administrators_start_any_number_of_tasks(api, write, units, monkey
     assert [write("a", client).status for client in (api, api, bob, bob)] == [200, 200, 200, 500]
     runner.run_pending_task(units[-1])
     assert write("a", bob).status == 200
+
+
+def test_a_new_guest_stays_on_the_tasks_node(api, write, words, monkeypatch):
+    placed = replace(samples.write_word, scope=CreationScope("vm"), locate=lambda _: "roomier")
+    monkeypatch.setitem(load_operations(), placed.name, placed)
+    api.finish(write("a"))
+    assert words.read_text().startswith("a alice")
 
 
 def test_a_failed_step_ends_the_task(api, write, words):
