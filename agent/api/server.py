@@ -34,6 +34,9 @@ MAX_HEAD_BYTES = 2**15
 KEEP_ALIVE_SECONDS = 30
 # The time in which a client must read an answer, and send the headers of its next request.
 ANSWER_SECONDS = 60.0
+# Python's clients give up after five seconds of silence, although a change would still finish. Go's
+# accept at most five interim responses.
+INTERIM_SECONDS, INTERIM_RESPONSES = 3.5, 5
 # uvicorn ticks ten times a second.
 TICKS_PER_CHECK = 20
 
@@ -59,13 +62,28 @@ class ApiProtocol(H11Protocol):
                 await send(message)
 
             self._deadline.cancel()
-            await application(scope, receive, send_in_time)
+            interim = self.loop.create_task(self._send_interim_responses())
+            try:
+                await application(scope, receive, send_in_time)
+            finally:
+                interim.cancel()
 
         def encode_with_reason(event: Any) -> Any:
             return encode(_move_reason(event) if isinstance(event, h11.Response) else event)
 
         self.app = serve_request
         self.conn.send = encode_with_reason  # type: ignore[method-assign]
+
+    async def _send_interim_responses(self) -> None:
+        """Tell a waiting client that its request is still running. Python skips only status 100."""
+        sent = 0
+        while sent < INTERIM_RESPONSES and self.conn.their_http_version == b"1.1":
+            await asyncio.sleep(INTERIM_SECONDS)
+            is_waiting = self.conn.our_state is h11.SEND_RESPONSE and not self.cycle.more_body
+            if is_waiting and not self.transport.is_closing():
+                event = h11.InformationalResponse(status_code=100, headers=[], reason=b"Continue")
+                self.transport.write(self.conn.send(event))
+                sent += 1
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Release the connection's slot."""

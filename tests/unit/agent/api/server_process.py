@@ -7,7 +7,7 @@ from pathlib import Path
 
 from agent.api import application, server, workers
 from agent.api.errors import ApiError
-from agent.api.routing import load_routes
+from agent.api.routing import Route, load_routes
 from agent.cluster.pacemaker import corosync_conf
 from agent.core import event_log
 from agent.core.caller import Caller, Role
@@ -17,6 +17,8 @@ from agent.web_certificate import cockpit
 from tests.unit.agent.api import samples
 
 TIMEOUT, PER_SOURCE, WORKERS_PER_USER = 1.0, 16, 2
+# Most tests read raw answers, and expect no interim response even on a busy host.
+NEVER = 3600
 
 
 def authenticate(_method, headers, _address):
@@ -35,6 +37,10 @@ def start_unit(argv):
             os._exit(0)
 
 
+async def set_interim_interval(params: samples.EchoParameters):
+    server.INTERIM_SECONDS = params.count / 1000 or NEVER
+
+
 def main(folder, descriptor):
     cockpit.FOLDER, runner.SYSTEMD_MARKER, runner.run = folder / "certificates", folder, start_unit
     files.DURABLE, files.VOLATILE = folder / "durable", folder / "volatile"
@@ -42,8 +48,10 @@ def main(folder, descriptor):
     corosync_conf.read_corosync_conf.__defaults__ = (folder / "standalone",) * 2
     server.HEAD_SECONDS = server.ANSWER_SECONDS = application.BODY_SECONDS = TIMEOUT
     server.PER_SOURCE, server.TICKS_PER_CHECK = PER_SOURCE, 1
+    server.INTERIM_SECONDS = NEVER
     workers.WORKERS_PER_USER, workers.QUEUE_SECONDS = WORKERS_PER_USER, TIMEOUT
-    served = application.Application([*load_routes(), *samples.ROUTES], authenticate)
+    interval = Route("PUT", "/interval", set_interim_interval, Role.VIEWER, False, {})
+    served = application.Application([*load_routes(), *samples.ROUTES, interval], authenticate)
     server.ApiServer(served).run([socket.socket(fileno=descriptor)])
 
 

@@ -153,6 +153,19 @@ def test_a_bad_request_is_answered_without_its_body(server, headers, status):
         assert connection.recv(12) == b"HTTP/1.1 %d" % status
 
 
+def test_a_slow_answer_follows_at_most_five_interim_responses(server, tmp_path):
+    api, mark, interim = server.client(), tmp_path / "pid", b"HTTP/1.1 100 Continue\r\n\r\n"
+    api.interval.put(count=1)
+    try:
+        assert api.echo.post(count=7) == {"count": 7}
+        with server.request(f"GET /hang?name={mark}", "Connection: close") as connection:
+            assert b"".join(connection.recv(len(interim)) for _ in range(5)) == interim * 5
+            os.kill(int(wait_for(lambda: mark.exists() and mark.read_text(), "the query")), 9)
+            assert read_until_closed(connection).startswith(b"HTTP/1.1 500 ")
+    finally:
+        api.interval.put(count=0)
+
+
 def test_slow_clients_are_disconnected(server):
     silent, partial = server.connect(), server.send(b"GET /api2/json/version HTTP/1.1\r\n")
     second = server.request("GET /version")
