@@ -34,7 +34,7 @@ def members(lab: Laboratory) -> Iterator[list[Node]]:
     """Members with the shared storage `nas`, a bridge and the template for containers."""
     share = lab.folder / "nas"
     share.mkdir()
-    nodes = [blank_host(lab, number) for number in (1, 2, 3)]
+    nodes = [blank_host(lab, number, stores_limits=True) for number in (1, 2, 3)]
     for node in nodes:
         (node.root / NAS.lstrip("/")).mkdir(parents=True)
         run(["mount", "--bind", share, node.root / NAS.lstrip("/")])

@@ -63,12 +63,18 @@ def start_host(lab: Laboratory, logs: Path) -> Host:
     return Host(ssh=Shell(node), web_address=web_address, layout="btrfs", logs=logs, limits=False)
 
 
-def blank_host(lab: Laboratory, number: int) -> Node:
-    """A node that was never started, with a disk for guests and the template of containers."""
+def blank_host(lab: Laboratory, number: int, *, stores_limits: bool = False) -> Node:
+    """A node that was never started, with a disk for guests and the template of containers.
+
+    stores_limits: containers have limits that are not enforced, and cannot start at boot.
+    """
     node = lab.blank(number, guests=True)
     add_disk(node)
     run(["unsquashfs", "-quiet", "-no-progress", "-force", "-dest", node.root, template()])
-    without_limits(node.root / LIBRARY_DIR / "config-templates/agent/container/config.j2")
+    if stores_limits:
+        ignore_limits_at_start(node.root)
+    else:
+        without_limits(node.root / LIBRARY_DIR / "config-templates/agent/container/config.j2")
     return node
 
 
@@ -96,6 +102,14 @@ def add_disk(node: Node) -> None:
     place = node.root / IMAGES.lstrip("/")
     run(["mount", "-o", "loop", node.folder / "upper" / DISK, place])
     run_in_chroot(node.root, ["btrfs", "quota", "enable", IMAGES])
+
+
+def ignore_limits_at_start(root: Path) -> None:
+    """Wrap lxc-start, so that it clears the limits after it has read the configuration."""
+    wrapper = root / "usr/bin/lxc-start"
+    shutil.move(wrapper, root / "opt")
+    wrapper.write_text('#!/bin/sh\nexec /opt/lxc-start --define lxc.cgroup2= "$@"\n')
+    wrapper.chmod(0o755)
 
 
 def without_limits(configuration: Path) -> None:
