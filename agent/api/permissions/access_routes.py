@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from http import HTTPStatus
 from typing import Any
 
@@ -17,7 +18,9 @@ from agent.api.guests import find_guest, list_guests
 from agent.api.parameters import Flag, Parameters, Words
 from agent.api.permissions import roles
 from agent.api.routing import route
+from agent.api.storages.catalogue import list_storages
 from agent.core.caller import Role, current_caller
+from agent.core.errors import SlipwayError
 from agent.core.operation import Request
 from agent.dispatch.router import call
 
@@ -62,11 +65,21 @@ def read_permissions(params: PermissionsParameters) -> dict[str, dict[str, int]]
     for name, vmid in _list_vmids().items() if rights.guests else ():
         if name in rights.guests:
             granted[f"/vms/{vmid}"] = rights.guests[name]
-    paths = [*(CLUSTER_PATHS if everywhere else ()), *granted]
+    further = {path: roles.GUEST_PRIVILEGES[role] for path, role in granted.items()}
+    if rights.role != "administrator" and "administrator" in granted.values():
+        further |= dict.fromkeys(_list_storage_paths(), roles.STORAGE_PRIVILEGES)
+    paths = [*(CLUSTER_PATHS if everywhere else ()), *further]
     return {
-        path: dict.fromkeys(sorted({*everywhere, *roles.GUEST_PRIVILEGES[granted.get(path)]}), 1)
+        path: dict.fromkeys(sorted({*everywhere, *further.get(path, ())}), 1)
         for path in ([_normalize(params.path)] if params.path else paths)
     }
+
+
+def _list_storage_paths() -> list[str]:
+    """The other privileges are also reported while the storages cannot be read."""
+    with suppress(SlipwayError):
+        return [f"/storage/{each.id}" for each in list_storages()]
+    return []
 
 
 def _parse_other_user(user_id: str | None) -> str | None:

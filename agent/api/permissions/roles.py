@@ -19,19 +19,21 @@ _OPERATING = (*_VIEWING, "VM.Migrate", "VM.PowerMgmt")
 _SETTINGS = ("CDROM", "CPU", "Cloudinit", "Disk", "HWType", "Memory", "Network", "Options")
 _MANAGING = (
     *_OPERATING,
-    *("VM.Allocate", "VM.Clone", "VM.Console", "VM.Snapshot", "VM.Snapshot.Rollback"),
+    *("VM.Allocate", "VM.Backup", "VM.Clone", "VM.Console"),
+    *("VM.Snapshot", "VM.Snapshot.Rollback"),
     *(f"VM.Config.{each}" for each in _SETTINGS),
 )
 _READING_NODES = ("Datastore.Audit", "SDN.Audit", "Sys.Audit")
 _MANAGING_CLUSTER = (
     *("Datastore.Allocate", "Datastore.AllocateSpace", "Datastore.AllocateTemplate"),
-    *("Permissions.Modify", "Pool.Allocate", "SDN.Use", "VM.Backup", "VM.Monitor"),
+    *("Permissions.Modify", "Pool.Allocate", "SDN.Use", "VM.Monitor"),
     *("Sys.AccessNetwork", "Sys.Console", "Sys.Modify", "Sys.PowerMgmt"),
 )
 
+# The administrator of a pool or a guest can keep disks and backups in every storage.
+STORAGE_PRIVILEGES = ("Datastore.AllocateSpace", "Datastore.Audit")
 # The privileges of a role on a pool or a guest, and on the whole cluster.
-GUEST_PRIVILEGES: dict[RoleName | None, tuple[str, ...]] = {
-    None: (),
+GUEST_PRIVILEGES: dict[RoleName, tuple[str, ...]] = {
     "viewer": _VIEWING,
     "operator": _OPERATING,
     "administrator": _MANAGING,
@@ -52,5 +54,5 @@ def format_role_id(role: RoleName, spelling: str) -> str:
 
 def list_role_privileges(role_id: str) -> list[str]:
     """Return the most that a role can permit."""
-    table = GUEST_PRIVILEGES if role_id in GUEST_ROLE_IDS else CLUSTER_PRIVILEGES
-    return sorted(table[ROLE_IDS[role_id]])
+    role = ROLE_IDS[role_id]
+    return sorted(GUEST_PRIVILEGES[role] if role_id in GUEST_ROLE_IDS else CLUSTER_PRIVILEGES[role])

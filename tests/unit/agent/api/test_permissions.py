@@ -145,7 +145,7 @@ def test_privileges_follow_from_the_roles(api, as_user):
     ann = as_user("ann").get("/access/permissions").data
     assert ann == api.get("/access/permissions", userid="ann@pam").data
     assert list(ann) == ["/pool/shop", f"/vms/{DB}", f"/vms/{WEB}"]
-    assert ann["/pool/shop"]["VM.Allocate"] == 1 and "VM.Backup" not in ann["/pool/shop"]
+    assert ann["/pool/shop"]["VM.Allocate"] == 1 and "Sys.Modify" not in ann["/pool/shop"]
     limited = as_user("ann", Role.VIEWER).get("/access/permissions", userid="ann@pam").data
     assert "VM.PowerMgmt" not in limited[f"/vms/{WEB}"]
     path = f"/vms/{PAYROLL}"
