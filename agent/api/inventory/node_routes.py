@@ -43,7 +43,7 @@ class NetworkParameters(NodeParameters):
 
     type: (
         Literal["any_bridge", "any_local_bridge", "bridge", "bond", "eth", "vlan"]
-        | Literal["OVSBridge", "OVSIntPort"]
+        | Literal["OVSBridge", "OVSBond", "OVSPort", "OVSIntPort"]
         | None
     ) = Field(None, description="List only interfaces of this type.")
 

@@ -191,7 +191,7 @@ KEYS = {
     "ostype": Key(_parse_system, _show_system),
     "arch": make_neutral("x86_64"),
     "shares": make_neutral("1000", "0"),
-    "reboot": make_neutral("1"),
+    **dict.fromkeys(("reboot", "allow-ksm"), make_neutral("1")),
     **dict.fromkeys(
         ("autostart", "freeze", "tdf", "keephugepages", "migrate_speed"), make_neutral("0")
     ),

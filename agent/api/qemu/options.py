@@ -80,6 +80,7 @@ class VmOptions(MetadataOptions):
     shares: int | None = Field(None, description="Only 1000 or 0.")
     migrate_speed: int | None = Field(None, description="Only 0.")
     reboot: Flag | None = Field(None, description="Only 1.")
+    allow_ksm: Flag | None = Field(None, alias="allow-ksm", description="Only 1.")
     autostart: Flag | None = Field(None, description="Only 0.")
     freeze: Flag | None = Field(None, description="Only 0.")
     tdf: Flag | None = Field(None, description="Only 0.")
@@ -89,7 +90,7 @@ class VmOptions(MetadataOptions):
 def is_known_key(key: str) -> bool:
     """Return whether a client may name this key among those to delete."""
     stem = key.rstrip("0123456789")
-    if key in VmOptions.model_fields:
+    if key in (field.alias or name for name, field in VmOptions.model_fields.items()):
         return key not in list_numbered_keys(VmOptions)
     if not re.fullmatch(r"[a-z_-]+(0|[1-9][0-9]{0,2})?", key):
         return False

@@ -217,6 +217,7 @@ def test_the_interfaces_of_a_node(api, lab):
     wanted |= {"cidr6": "2001:db8::2/64", "bridge_ports": "eno1", "mtu": "9000"}
     assert wanted.items() <= bridge.items()
     assert api.get("/nodes/node2/network", type="any_bridge").data == [bridge]
+    assert api.get("/nodes/node2/network", type="OVSBond").data == []
     assert api.get("/nodes/node2/network/vmbr0").data == bridge
 
 
