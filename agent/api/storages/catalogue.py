@@ -53,18 +53,26 @@ class StorageParameters(NodeParameters):
 
 @dataclass(frozen=True)
 class ListedStorage:
-    """A storage. `id` is the client's name for it, and `settings.name` is Slipway's."""
+    """A storage. `id` is the client's name for it, and `settings.name` is Slipway's.
+
+    `texts` has the options that a client has written, and that Slipway does not store otherwise.
+    """
 
     id: str
     type: str
     content: tuple[str, ...]
     shared: bool
     settings: StorageSettings
+    texts: Mapping[str, str]
 
     @property
     def name(self) -> str:
         """The name by which operations know it."""
         return self.settings.name
+
+    def is_shared_with(self, node: str) -> bool:
+        """Return whether that node sees the same data in it."""
+        return self.shared and node in (self.settings.nodes or (node,))
 
     def require_content(self, content: str, parameter: str) -> None:
         """Raise ApiError for the parameter unless the storage can hold this content."""
@@ -114,4 +122,4 @@ def _describe(settings: StorageSettings, texts: Mapping[str, str]) -> ListedStor
     word, content, shared = describe_kind(settings.name, settings.kind)
     chosen = tuple(texts.get("content", "").split(","))
     content = chosen if set(chosen) <= set(content) else content
-    return ListedStorage(settings.name, word, content, shared, settings)
+    return ListedStorage(settings.name, word, content, shared, settings, texts)

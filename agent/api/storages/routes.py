@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import hashlib
-import json
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from http import HTTPStatus
 
 from pydantic import Field, SecretStr
 
 from agent.api.errors import ApiError, invalid
+from agent.api.guest_config import compute_digest
 from agent.api.parameters import Flag, Parameters, Words
 from agent.api.routing import route
-from agent.api.spellings.texts import check_deletable, write_texts
+from agent.api.spellings.texts import check_deletable, merge_texts, write_texts
 from agent.api.storages import settings
 from agent.api.storages.catalogue import (
     ListedStorage,
@@ -33,9 +32,9 @@ FIXED = {
     "disable": False,
     "saferemove": False,
     "krbd": False,
-    "snapshot_as_volume_chain": False,
-    "create_base_path": True,
-    "create_subdirs": True,
+    "snapshot-as-volume-chain": False,
+    "create-base-path": True,
+    "create-subdirs": True,
     "is_mountpoint": False,
     "sparse": True,
 }
@@ -127,7 +126,7 @@ def add_storage(params: CreateParameters) -> dict[str, object]:
         name=params.storage, storage=storage, secret=secret or "", nodes=params.nodes or ()
     )
     call(operations.register_storage, request)
-    _write_content(params.storage, params.content)
+    _record(params.storage, {}, params)
     return {"storage": params.storage, "type": params.type}
 
 
@@ -141,7 +140,7 @@ def change_storage(params: UpdateParameters) -> dict[str, object]:
     if params.digest not in (None, _describe(found)["digest"]):
         message = "the storage has changed since it was read; the digest does not match"
         raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, message)
-    check_deletable(params.delete, "content", "nodes")
+    check_deletable(params.delete, "content", "nodes", *FIXED)
     _check_common(params, found.name, found.settings.kind)
     is_needed = storage is not None and needs_secret(storage)
     secret = _select_secret(params, found.settings.kind, is_needed=is_needed)
@@ -149,8 +148,7 @@ def change_storage(params: UpdateParameters) -> dict[str, object]:
     if secret is not None or (nodes is not None and set(nodes) != set(found.settings.nodes)):
         request = operations.SetStorageRequest(name=found.name, nodes=nodes, secret=secret)
         call(operations.change_storage, request)
-    if params.content or "content" in params.delete:
-        _write_content(found.name, params.content)
+    _record(found.name, found.texts, params, params.delete)
     return {"storage": found.id, "type": found.type}
 
 
@@ -162,7 +160,7 @@ def remove_storage(params: IdParameters) -> None:
         raise invalid("storage", "only a storage that was added can be removed")
     request = operations.RemoveStorageRequest(name=found.name, all_nodes=True)
     call(operations.unregister_storage, request)
-    _write_content(found.name, ())
+    write_texts("storage", found.name, {})
 
 
 def _check_common(params: CommonParameters, name: str, kind: str) -> None:
@@ -170,9 +168,9 @@ def _check_common(params: CommonParameters, name: str, kind: str) -> None:
     if unknown := [each for each in params.content if each not in content]:
         reason = f"this storage can hold only {', '.join(content)}, not {unknown[0][:32]}"
         raise invalid("content", reason)
-    for field, value in {**FIXED, "shared": shared}.items():
-        if getattr(params, field) not in (None, value):
-            option = CommonParameters.model_fields[field].alias or field
+    given = params.model_dump(by_alias=True)
+    for option, value in {**FIXED, "shared": shared}.items():
+        if given[option] not in (None, value):
             raise invalid(option, f"only {int(value)} is supported for this storage")
 
 
@@ -188,8 +186,13 @@ def _select_secret(params: CommonParameters, kind: str, *, is_needed: bool) -> s
     return key[1] if key else text
 
 
-def _write_content(name: str, content: Sequence[str]) -> None:
-    write_texts("storage", name, {"content": ",".join(dict.fromkeys(content))} if content else {})
+def _record(
+    name: str, old: Mapping[str, str], params: CommonParameters, deleted: Sequence[str] = ()
+) -> None:
+    given = {key: x for key, x in params.model_dump(by_alias=True).items() if key in FIXED}
+    given["content"] = ",".join(dict.fromkeys(params.content)) or None
+    if (texts := merge_texts(old, given, deleted)) != old:
+        write_texts("storage", name, texts)
 
 
 def _describe(found: ListedStorage) -> dict[str, object]:
@@ -200,11 +203,15 @@ def _describe(found: ListedStorage) -> dict[str, object]:
         "content": ",".join(found.content),
         "shared": int(found.shared),
         "disable": 0,
+        **{option: int(value) for option, value in FIXED.items() if option in found.texts},
     }
+    if "is_mountpoint" in values:
+        # This option may also be a path, so clients compare it as text.
+        values["is_mountpoint"] = "no"
     if found.settings.nodes:
         values["nodes"] = ",".join(found.settings.nodes)
     if storage:
         values |= settings.format_options(storage)
     elif option := {"dir": "path", "zfspool": "pool", "lvm": "vgname"}.get(found.type):
         values[option] = found.settings.location
-    return values | {"digest": hashlib.sha256(json.dumps(values).encode()).hexdigest()[:40]}
+    return values | {"digest": compute_digest(values)}

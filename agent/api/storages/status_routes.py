@@ -36,7 +36,7 @@ def list_node_storages(params: ListParameters) -> list[dict[str, object]]:
         for each in list_storages(params.node)
         if params.storage in (None, each.id)
         if not params.content or set(params.content) & set(each.content)
-        if params.target in (None, params.node) or _is_shared_with(each, params.target or "")
+        if params.target in (None, params.node) or each.is_shared_with(params.target or "")
     ]
     usage = _read_usage(params.node)
     return [{"storage": x.id, **_describe(x, usage.get(x.name))} for x in storages]
@@ -47,10 +47,6 @@ def read_storage_status(params: StorageParameters) -> dict[str, object]:
     """Return a storage's state and space."""
     storage = find_storage(params.storage, params.node)
     return _describe(storage, _read_usage(params.node).get(storage.name))
-
-
-def _is_shared_with(storage: ListedStorage, node: str) -> bool:
-    return storage.shared and node in (storage.settings.nodes or (node,))
 
 
 def _read_usage(node: str) -> dict[str, StorageSummary]:

@@ -415,3 +415,18 @@ def test_an_administrator_of_a_pool_manages_only_its_vms(client, accounts):  # n
         assert ann.put(f"{VM}/config", change).status == 403
     viewer = client.as_caller(Caller("eve", Role.VIEWER))
     assert viewer.get(f"{VM}/config").status == 200 and viewer.put(f"{VM}/config").status == 403
+
+
+def test_pvecontrol_learns_of_local_disks_before_a_migration(client):
+    config = create(client, scsi0="local:0.01", ide2="local:iso/a.iso,media=cdrom")
+    check = client.get(f"{VM}/migrate", node="node1", target="node2").data
+    (disk,) = check.pop("local_disks")
+    assert (disk["volid"], disk["is_unused"]) == (config["scsi0"].partition(",")[0], 0)
+    assert check == {"running": 0, "local_resources": []}
+
+
+def test_ansible_may_allow_the_merging_of_memory_pages(client):
+    assert create(client, {"allow-ksm": 1})["allow-ksm"] == 1
+    assert list(client.put(f"{VM}/config", {"allow-ksm": 0}).errors) == ["allow-ksm"]
+    assert client.put(f"{VM}/config", delete="allow-ksm").data is None
+    assert "allow-ksm" not in client.get(f"{VM}/config").data

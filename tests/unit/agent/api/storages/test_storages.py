@@ -104,3 +104,18 @@ def test_options_are_read_back():
         "zfspool": {"pool": "tank/guests"},
     }.items():
         assert settings.format_options(settings.parse_options(word, options)) == options
+
+
+def test_ansible_finds_the_fixed_options_that_it_has_set(api):
+    values = {"is_mountpoint": "no", "snapshot-as-volume-chain": 0}
+    assert api.put("/storage/files", values, content="iso").data
+    assert api.get("/storage/files").data.items() >= values.items()
+    assert api.put("/storage/files", delete="snapshot-as-volume-chain").data
+    read = api.get("/storage/files").data
+    assert (read.keys() & values.keys(), read["content"]) == ({"is_mountpoint"}, "iso")
+
+
+def test_a_pools_administrator_has_the_privileges_that_ansible_checks_before_a_backup(api):
+    found = api.as_caller(give_pool("shop", "nobody", "web")).get("/access/permissions").data
+    assert "VM.Backup" in found["/pool/shop"] and "/" not in found
+    assert found["/storage/files"] == {"Datastore.AllocateSpace": 1, "Datastore.Audit": 1}
