@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from image.tryout.wait import wait_until
+from tests.cluster import api
 from tests.cluster.guests import start_host
 from tests.cluster.laboratory import Laboratory
 from tests.cluster.person import cable
@@ -91,3 +93,26 @@ def host(lab: Laboratory, guest_initrd: Path) -> Iterator[Host]:
         host.guests.prepare(guest_initrd)
         host.guests.create("base", "size=0.25,format=qcow2")
         yield host
+
+
+@api.CLIENT_WARNINGS
+def test_proxmoxer_manages_a_vm(lab: Laboratory, host: Host) -> None:
+    node = lab.nodes[1]
+    assert not api.is_serving(node)
+    api.slipway(node, "api enable")
+    wait_until(lambda: api.is_serving(node) or None, 300, "the API", where=node.name)
+    client = api.connect(node, **api.create_token(node, "tests"))
+    before, vms = api.list_guests(client), client.nodes(node.name).qemu
+    # virt-install has made `base`, which gets a VMID too.
+    assert "base" in [vm["name"] for vm in vms.get()]
+    vmid = int(client.cluster.nextid.get())
+    api.finish(client, vms.post(vmid=vmid, name="scripted", memory=64, kvm=0, scsi0="local:1"))
+    vms(vmid).config.put(memory=96)
+    api.finish(client, vms(vmid).status.start.post())
+    assert api.list_guests(client)[vmid] == (node.name, "running")
+    assert "98304 KiB" in host.guests.virsh("dominfo", "scripted")
+    api.finish(client, vms(vmid).status.stop.post())
+    api.finish(client, vms(vmid).delete())
+    assert api.list_guests(client) == before
+    api.slipway(node, "api disable")
+    assert not api.is_serving(node)
