@@ -23,7 +23,7 @@ from agent.cluster.enrolment.rate_limit import rate_limit_key
 from agent.core.errors import SlipwayError
 from agent.core.operation import load_operations
 from agent.core.socket_activation import take_sockets
-from agent.core.tls_server import ENDED, ConnectionLimits, LimitedTlsServer
+from agent.core.tls_server import ENDED, SERVER_OPTIONS, ConnectionLimits, LimitedTlsServer
 from agent.web_certificate import cockpit
 
 CONNECTIONS, PER_SOURCE = 512, 128
@@ -111,16 +111,9 @@ class ApiServer(LimitedTlsServer):
             application,
             http=ApiProtocol,
             interface="asgi3",
-            loop="asyncio",
-            ws="none",
-            lifespan="off",
-            access_log=False,
-            server_header=False,
-            proxy_headers=False,
-            log_config=None,
             h11_max_incomplete_event_size=MAX_HEAD_BYTES,
             timeout_keep_alive=KEEP_ALIVE_SECONDS,
-            timeout_graceful_shutdown=5,
+            **SERVER_OPTIONS,
         )
         config.load()
         limits = ConnectionLimits(CONNECTIONS, PER_SOURCE, HEAD_SECONDS, rate_limit_key)

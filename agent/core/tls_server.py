@@ -21,6 +21,17 @@ import uvicorn
 ACCEPT_SECONDS = 1.0
 # The key in a protocol's `app_state` of the function that it must call when its connection is lost.
 ENDED = "ended"
+# The arguments of uvicorn.Config that all of Slipway's servers have.
+SERVER_OPTIONS: dict[str, Any] = {
+    "loop": "asyncio",
+    "ws": "none",
+    "lifespan": "off",
+    "access_log": False,
+    "server_header": False,
+    "proxy_headers": False,
+    "log_config": None,
+    "timeout_graceful_shutdown": 5,
+}
 
 log = logging.getLogger(__name__)
 

@@ -20,6 +20,7 @@ from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
 from agent.core.operation import load_operations
 from agent.core.socket_activation import take_sockets
+from agent.core.tls_server import SERVER_OPTIONS
 from agent.dispatch.tls import make_tls_context, parse_peer_name
 from agent.overview.reports import read_report
 from agent.service.application import PEER, make_application
@@ -77,14 +78,7 @@ class NodeServer(uvicorn.Server):
         config = uvicorn.Config(
             application,
             http=IdentifyingProtocol,
-            loop="asyncio",
-            ws="none",
-            lifespan="off",
-            access_log=False,
-            server_header=False,
-            proxy_headers=False,
-            log_config=None,
-            timeout_graceful_shutdown=5,
+            **SERVER_OPTIONS,
         )
         super().__init__(config)
         self._folder = folder

@@ -19,7 +19,7 @@ from agent.cluster.enrolment.application import PEER
 from agent.cluster.enrolment.rate_limit import rate_limit_key
 from agent.cluster.enrolment_protocol import MAXIMUM_BYTES
 from agent.cluster.trust.tls import load_cluster_context
-from agent.core.tls_server import ENDED, ConnectionLimits, LimitedTlsServer
+from agent.core.tls_server import ENDED, SERVER_OPTIONS, ConnectionLimits, LimitedTlsServer
 
 HANDSHAKE_SECONDS = 10.0
 HEAD_SECONDS = 10.0
@@ -95,15 +95,9 @@ def make_server(application: Any, context: ssl.SSLContext) -> EnrolmentServer:
     config = uvicorn.Config(
         application,
         http=ConnectionProtocol,
-        loop="asyncio",
-        ws="none",
-        lifespan="off",
-        access_log=False,
-        server_header=False,
-        log_config=None,
         h11_max_incomplete_event_size=MAXIMUM_BYTES,
         timeout_keep_alive=5,
-        timeout_graceful_shutdown=5,
+        **SERVER_OPTIONS,
     )
     config.load()
     config.ssl = context
