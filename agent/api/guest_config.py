@@ -13,7 +13,8 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import partial
 from http import HTTPStatus
-from typing import Annotated, Any
+from itertools import count
+from typing import Annotated, Any, TypeVar
 
 from pydantic import BeforeValidator, Field, SecretStr, ValidationError
 
@@ -25,6 +26,7 @@ from agent.guest_model.metadata import GuestMetadata
 from agent.guests.metadata import MetadataRequest
 
 Config = dict[str, str | int | float]
+DiskT = TypeVar("DiskT")
 METADATA_KEYS = ("tags", "description", "protection", "startup")
 # Ansible's module for containers repeats the parameter for each tag.
 Tags = Annotated[str, BeforeValidator(lambda value: ";".join(split_words(value)))]
@@ -130,6 +132,19 @@ def format_metadata(metadata: GuestMetadata, spellings: Mapping[str, str]) -> Co
         if chosen := choose_spelling(spellings.get(key), text, partial(_parse_metadata_key, key)):
             config[key] = int(parse_flag(chosen)) if key == "protection" else chosen
     return config
+
+
+def assign_unused_keys(
+    disks: Mapping[str, DiskT], spellings: Mapping[str, str]
+) -> dict[str, DiskT]:
+    """Give the keys unusedN to detached disks, which are given by their IDs.
+
+    A key's spelling is its disk's ID, so that deleting one disk never gives its key to another.
+    """
+    recorded = {text: key for key, text in spellings.items() if key.startswith("unused")}
+    known = {recorded[name]: disk for name, disk in disks.items() if name in recorded}
+    free = (key for number in count() if (key := f"unused{number}") not in known)
+    return known | {next(free): disk for name, disk in disks.items() if name not in recorded}
 
 
 def check_firewall_flag(key: str, *, is_filtered: bool) -> None:

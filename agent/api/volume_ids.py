@@ -16,7 +16,7 @@ from typing import Literal
 
 from agent.core.operation import Request
 from agent.dispatch.router import call
-from agent.guests.images.store import FILE_NAME, StoredImage, classify_name
+from agent.guests.images.store import FILE_NAME, classify_name
 from agent.guests.templates.catalogue import ARCHIVE_SUFFIXES, find_archive_suffix, is_template_name
 from agent.storages.management.operations import list_storage_states
 from agent.storages.volumes.query import DEFAULT_STORAGE
@@ -107,11 +107,6 @@ def format_disk_id(storage: str, name: str, vmid: int | None) -> str:
     """Return the ID of a guest's volume. As clients expect, only a file has a folder."""
     has_folder = name.endswith(DISK_FILE_SUFFIXES) and storage != LVM_ALIAS
     return str(VolumeId(storage, "images", name, vmid if has_folder else None))
-
-
-def format_image_id(image: StoredImage) -> str:
-    """Return the ID of an ISO or cloud image."""
-    return str(VolumeId(image.storage, "iso" if image.kind == "iso" else "import", image.name))
 
 
 def to_image_reference(text: str, content: Literal["iso", "import"], node: str = "") -> str:

@@ -13,7 +13,8 @@ from agent.api.guest_config import Config, check_digest, collect_texts, list_pen
 from agent.api.guests import GuestRef
 from agent.api.lifecycle.guest import GuestParameters, start_guest_task
 from agent.api.lxc import disks
-from agent.api.lxc.config import format_config, plan_changes
+from agent.api.lxc.changes import plan_changes
+from agent.api.lxc.config import format_config
 from agent.api.lxc.options import ContainerOptions
 from agent.api.parameters import Flag, Words
 from agent.api.routing import route

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import count
@@ -12,7 +12,7 @@ from itertools import count
 from pydantic import TypeAdapter
 
 from agent.api.errors import ApiError, invalid
-from agent.api.guest_config import blaming
+from agent.api.guest_config import assign_unused_keys, blaming
 from agent.api.properties import format_properties, parse_flag_property, parse_properties
 from agent.api.sizes import DECIMAL, format_size, parse_allocation, parse_size
 from agent.api.volume_ids import LVM_ALIAS, STORAGE_NAME, format_disk_id, parse_volume_id
@@ -98,18 +98,8 @@ def index_disks(details: ContainerDetails) -> dict[str, DiskDetails]:
             found[key] = by_path.pop(option.path)
     free = (f"mp{n}" for n in count() if f"mp{n}" not in found)
     found |= dict(zip(free, by_path.values(), strict=False))
-    detached = [disk for disk in details.disks if not disk.path]
-    return found | index_unused(detached, details.spellings)
-
-
-def index_unused(
-    detached: Sequence[DiskDetails], spellings: Mapping[str, str]
-) -> dict[str, DiskDetails]:
-    """Return detached disks by key. A key's spelling is its disk's ID, so the disk keeps it."""
-    recorded = {text: key for key, text in spellings.items() if key.startswith("unused")}
-    known = {recorded[disk.id]: disk for disk in detached if disk.id in recorded}
-    free = (key for number in count() if (key := f"unused{number}") not in known)
-    return known | {next(free): disk for disk in detached if disk.id not in recorded}
+    detached = {disk.id: disk for disk in details.disks if not disk.path}
+    return found | assign_unused_keys(detached, details.spellings)
 
 
 def format_disk(key: str, disk: DiskDetails, vmid: int, spelled: str | None) -> str:

@@ -15,7 +15,7 @@ from agent.api.guest_config import blaming, collect_texts
 from agent.api.guests import require_free
 from agent.api.lifecycle.guest import Off, read_activity, start_guest_task
 from agent.api.lxc import disks, nics
-from agent.api.lxc.config import check_firewall, select_keys
+from agent.api.lxc.changes import check_firewall, select_keys
 from agent.api.lxc.config_routes import CONTAINER, ContainerParameters, read_details
 from agent.api.lxc.options import ContainerOptions, parse_hostname, parse_settings
 from agent.api.parameters import Flag, NodeParameters, Vmid

@@ -8,9 +8,9 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 from dataclasses import dataclass
-from itertools import count
 
 from agent.api.errors import ApiError
+from agent.api.guest_config import assign_unused_keys
 from agent.api.properties import format_properties, parse_properties
 from agent.api.qemu import drive_options
 from agent.api.qemu.keys import choose
@@ -106,11 +106,5 @@ def format_drive(drive: Drive, volume: VolumeSummary | None, spelled: str, vmid:
 
 
 def list_unused(vm: VmConfiguration) -> dict[str, VolumeSummary]:
-    """Return the detached disks by key.
-
-    Their spellings are their volumes, so that deleting one never gives its key to another.
-    """
-    recorded = {text: key for key, text in vm.spellings.items() if key.startswith("unused")}
-    known = {recorded[str(each)]: each for each in vm.detached if str(each) in recorded}
-    free = (key for number in count() if (key := f"unused{number}") not in known)
-    return known | {next(free): each for each in vm.detached if str(each) not in recorded}
+    """Return the detached disks by key."""
+    return assign_unused_keys({str(each): each for each in vm.detached}, vm.spellings)

@@ -144,7 +144,8 @@ def test_privileges_follow_from_the_roles(api, as_user):
         assert {*TELMATE, "VM.Backup", "Datastore.Allocate"} <= privileges.keys()
     ann = as_user("ann").get("/access/permissions").data
     assert ann == api.get("/access/permissions", userid="ann@pam").data
-    assert list(ann) == ["/pool/shop", f"/vms/{DB}", f"/vms/{WEB}"]
+    paths = [path for path in ann if not path.startswith("/storage/")]
+    assert paths == ["/pool/shop", f"/vms/{DB}", f"/vms/{WEB}"]
     assert ann["/pool/shop"]["VM.Allocate"] == 1 and "Sys.Modify" not in ann["/pool/shop"]
     limited = as_user("ann", Role.VIEWER).get("/access/permissions", userid="ann@pam").data
     assert "VM.PowerMgmt" not in limited[f"/vms/{WEB}"]

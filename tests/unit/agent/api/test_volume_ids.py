@@ -60,7 +60,7 @@ def test_only_a_disk_file_has_its_vmid_as_a_folder():
 
 def test_images_and_templates_get_the_names_that_operations_use():
     image = StoredImage("nas", "a.qcow2", "cloud", Path("/a"), 1)
-    text = volume_ids.format_image_id(image)
+    text = "nas:import/a.qcow2"
     assert volume_ids.to_image_reference(text, "import") == str(image)
     assert volume_ids.to_template_name("local:vztmpl/debian/13/amd64.tar.zst") == "debian/13/amd64"
     with pytest.raises(ValueError, match="STORAGE:iso/NAME"):

@@ -1,0 +1,151 @@
+"""Translates a change of a container's `config` into steps."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+
+from agent.api.errors import invalid
+from agent.api.guest_config import assign_unused_keys, check_firewall_flag
+from agent.api.inventory import call_as_reader
+from agent.api.lxc import disks, nics
+from agent.api.lxc.config import format_config
+from agent.api.lxc.options import parse_hostname, parse_settings
+from agent.api.steps import Step
+from agent.api.volume_ids import resolve_storage
+from agent.core.operation import Request
+from agent.firewall.operations import read_firewall
+from agent.guests.container_lifecycle import model, operations
+from agent.guests.container_lifecycle.disks import operations as disk_operations
+from agent.guests.container_lifecycle.model import ContainerDetails, DiskDetails
+from agent.guests.container_lifecycle.nics import operations as nic_operations
+
+
+def select_keys(texts: Mapping[str, str], pattern: str) -> dict[str, str]:
+    """Return the entries whose keys match a regular expression."""
+    return {key: text for key, text in texts.items() if re.fullmatch(pattern, key)}
+
+
+def check_firewall(name: str, texts: Mapping[str, str]) -> None:
+    """Raise ApiError if a NIC asks for a firewall that the container does not have."""
+    for key, text in select_keys(texts, r"net\d+").items():
+        if nics.asks_for_firewall(key, text):
+            settings = call_as_reader(read_firewall, Request()).settings
+            check_firewall_flag(key, is_filtered=name in settings.filtered_guests)
+
+
+def plan_changes(details: ContainerDetails, vmid: int, texts: Mapping[str, str]) -> list[Step]:
+    """Return the operations for a change. Repeated values need none. Raises ApiError."""
+    name, before = details.name, format_config(details, vmid)
+    texts = {key: text for key, text in texts.items() if text != str(before.get(key, ""))}
+    check_firewall(name, texts)
+    fields = parse_settings(texts, before)
+    disk_steps = list(_plan_disks(details, texts))
+    steps = [*_plan_nics(details, texts), *disk_steps]
+    devices = select_keys(texts, r"rootfs|(net|mp)\d+")
+    if select_keys(devices, r"mp\d+"):
+        # The other volumes must keep their numbers.
+        volumes = {key: str(text) for key, text in before.items() if re.fullmatch(r"mp\d+", key)}
+        devices = volumes | devices
+    fields["spellings"] |= {key: text or None for key, text in devices.items()}
+    if select_keys(texts, r"(mp|unused)\d+"):
+        fields["spellings"] |= _spell_unused(details, texts)
+    if fields != {"spellings": {}}:
+        steps.append((operations.change_settings, model.SetRequest(name=name, **fields)))
+    steps += _plan_deletions(details, texts, disk_steps)
+    if "template" in texts and (texts["template"] == "1") != details.metadata.template:
+        conversion = model.TemplateRequest(name=name, undo=details.metadata.template)
+        steps.append((operations.convert_to_template, conversion))
+    if "hostname" in texts:
+        renaming = model.RenameRequest(name=name, new=parse_hostname(texts["hostname"]))
+        steps.append((operations.rename_container, renaming))
+    return steps
+
+
+def _plan_nics(details: ContainerDetails, texts: Mapping[str, str]) -> Iterator[Step]:
+    name, existing = details.name, {nic.id: nic for nic in details.nics}
+    for key, text in select_keys(texts, r"net\d+").items():
+        if not text:
+            yield nic_operations.remove_nic, nic_operations.NicRequest(name=name, nic=key)
+            continue
+        wanted = nics.parse_nic(key, text)
+        if key not in existing:
+            values = wanted.model_dump() | {"index": int(key.removeprefix("net"))}
+            yield nic_operations.add_nic, nic_operations.AddNicRequest(name=name, **values)
+        elif changes := nics.list_changes(existing[key], wanted):
+            change = nic_operations.SetNicRequest(name=name, nic=key, **changes)
+            yield nic_operations.change_nic, change
+
+
+def _plan_disks(details: ContainerDetails, texts: Mapping[str, str]) -> Iterator[Step]:
+    name, existing = details.name, disks.index_disks(details)
+    root_storage = existing[disks.ROOT_KEY].storage_name
+    for key, text in select_keys(texts, r"rootfs|mp\d+").items():
+        disk = existing.get(key)
+        if text:
+            option = disks.parse_disk(key, text, root_storage)
+            if disk:
+                yield from _plan_existing_disk(name, key, option, disk)
+            else:
+                yield _plan_new_disk(details, key, option)
+        elif key == disks.ROOT_KEY:
+            raise invalid(key, "the root disk cannot be deleted")
+        elif disk:
+            yield disk_operations.detach_disk, disk_operations.DiskRequest(name=name, disk=disk.id)
+
+
+def _spell_unused(details: ContainerDetails, texts: Mapping[str, str]) -> dict[str, str | None]:
+    """Record the keys of the disks that are detached, or that the change detaches."""
+    existing = disks.index_disks(details)
+    known = {key: disk.id for key, disk in existing.items() if not disk.path}
+    detached = {x.id: x.id for key, x in existing.items() if not x.path or texts.get(key) == ""}
+    stale = dict.fromkeys(select_keys(details.spellings, r"unused\d+"))
+    return {**stale, **assign_unused_keys(detached, known)}
+
+
+def _plan_deletions(
+    details: ContainerDetails, texts: Mapping[str, str], disk_steps: Sequence[Step]
+) -> Iterator[Step]:
+    """A client that attaches an unused disk may also delete its key, and that erases nothing."""
+    attached = {x.disk for _, x in disk_steps if isinstance(x, disk_operations.AttachRequest)}
+    for key, disk in disks.index_disks(details).items():
+        if not disk.path and key in texts and disk.id not in attached:
+            request = disk_operations.DiskRequest(name=details.name, disk=disk.id)
+            yield disk_operations.delete_disk, request
+
+
+def _plan_existing_disk(
+    name: str, key: str, option: disks.DiskOption, disk: DiskDetails
+) -> Iterator[Step]:
+    if not option.names(disk):
+        raise invalid(
+            key, "it has another volume already; resize that one, or delete the key first"
+        )
+    if option.path != disk.path:
+        raise invalid(key, "to change the path, delete the key, and then add its unused volume")
+    if 0 < option.size < disk.size_bytes:
+        raise invalid(key, "a disk cannot shrink")
+    if option.size > disk.size_bytes:
+        size = disks.format_request_size(option.size)
+        yield disk_operations.resize_disk, disk_operations.ResizeRequest(
+            name=name, disk=disk.id, size=size
+        )
+
+
+def _plan_new_disk(details: ContainerDetails, key: str, option: disks.DiskOption) -> Step:
+    if not option.volume:
+        return disk_operations.add_disk, disk_operations.AddDiskRequest(
+            name=details.name,
+            path=option.path,
+            size=disks.format_request_size(option.size),
+            storage=resolve_storage(option.storage, details.node),
+        )
+    for disk in details.disks:
+        if not disk.path and option.names(disk):
+            if option.size not in (0, disk.size_bytes):
+                raise invalid(key, "the volume has another size; add it first, and then resize it")
+            request = disk_operations.AttachRequest(
+                name=details.name, disk=disk.id, path=option.path
+            )
+            return disk_operations.attach_disk, request
+    raise invalid(key, "use STORAGE:GIBIBYTES, or one of this container's unused volumes")
