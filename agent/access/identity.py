@@ -39,7 +39,8 @@ def identify_account(name: str, limit: Role = Role.ADMINISTRATOR) -> Caller:
         account = pwd.getpwnam(name)
     except (KeyError, ValueError):
         return Caller(name, Role.ANYONE)
-    groups = os.getgrouplist(account.pw_name, account.pw_gid)
+    # The role of root does not depend on groups, so root never waits.
+    groups = os.getgrouplist(account.pw_name, account.pw_gid) if account.pw_uid else ()
     return identify_user(account.pw_name, account.pw_uid, groups, limit)
 
 

@@ -34,7 +34,7 @@ QUERY_SECONDS = 120.0
 ANONYMOUS = Caller("anonymous", Role.ANYONE)
 
 # The arguments are the method, the headers and the client's address. It raises ApiError.
-Authenticate = Callable[[str, Mapping[str, str], str], Caller]
+Authenticate = Callable[[str, Mapping[str, str], str], Awaitable[Caller]]
 
 
 class Application:
@@ -60,7 +60,7 @@ class Application:
         route, in_path = self._table.find(request.method, request.scope["path"])
         caller = ANONYMOUS
         if not route.public:
-            caller = self._authenticate(request.method, request.headers, address)
+            caller = await self._authenticate(request.method, request.headers, address)
         _require_role(route, caller)
         values = decoding.merge_values(
             in_path,

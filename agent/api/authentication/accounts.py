@@ -1,4 +1,4 @@
-"""Whether an account may still use a ticket or a token. These checks start no process."""
+"""Whether an account may still use a ticket or a token. A check may wait for the directory."""
 
 from __future__ import annotations
 
@@ -49,6 +49,11 @@ def find_obstacle(name: str, *, with_password: bool) -> str:
     if local.expiry_day is not None and time.time() // 86400 >= local.expiry_day:
         return "the account has expired"
     return "the account's password is locked" if with_password and local.is_locked else ""
+
+
+def is_local(name: str) -> bool:
+    """Return whether the account is one of this node, without asking the directory."""
+    return name in _read_local_accounts(SHADOW)
 
 
 def read_expiry(name: str) -> int:

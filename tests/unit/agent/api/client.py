@@ -62,7 +62,10 @@ class Client:
         return replace(self, caller=caller)
 
     def send(self, method, path, **arguments):
-        identify = (lambda *_: self.caller) if self.caller else authenticate
+        async def name_caller(*_):
+            return self.caller
+
+        identify = name_caller if self.caller else authenticate
         transport = httpx.ASGITransport(Application(self.routes, identify))
 
         async def exchange():

@@ -21,7 +21,7 @@ TIMEOUT, PER_SOURCE, WORKERS_PER_USER = 1.0, 16, 2
 NEVER = 3600
 
 
-def authenticate(_method, headers, _address):
+async def authenticate(_method, headers, _address):
     user, _, secret = headers.get("authorization", "").removeprefix("PVEAPIToken=").partition("@")
     if secret != "pam!test=secret":
         raise ApiError(401, "invalid API token")

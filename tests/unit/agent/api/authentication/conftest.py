@@ -10,7 +10,8 @@ from xml.etree import ElementTree
 
 import pytest
 
-from agent.api.authentication import accounts, credentials, failure_log, pam, paths, records
+from agent.api import workers
+from agent.api.authentication import accounts, failure_log, lookups, pam, paths, records
 from agent.cluster import view
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker import cib, corosync_conf, guard
@@ -20,6 +21,7 @@ from agent.cluster.trust.records import record_issued
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.files import write_atomically
 from agent.dispatch import router
+from tests.unit.agent.api.client import exchange_in_this_process
 
 PASSWORD, CODE = "pässword +&=%", "123456"
 HASH = (
@@ -144,7 +146,8 @@ def node(tmp_path, monkeypatch):
     monkeypatch.setattr(paths, "RUNTIME", tmp_path / "run")
     monkeypatch.setattr(records, "CLUSTER", ClusterStateDir(tmp_path / "standalone"))
     # Most changes of these accounts touch no file.
-    monkeypatch.setattr(credentials, "CACHE_SECONDS", 1e-9)
+    monkeypatch.setattr(lookups, "CACHE_SECONDS", 1e-9)
+    monkeypatch.setattr(workers, "_exchange", exchange_in_this_process)
     failure_log._recent.clear()
     return Accounts(tmp_path / "etc", monkeypatch)
 

@@ -1,5 +1,6 @@
 """Logins through real PAM, and the tickets that they give."""
 
+import asyncio
 import os
 import time
 from urllib.parse import quote
@@ -22,7 +23,8 @@ def log_in(client, user="anna@pam", password=PASSWORD, **more):
 def identify(ticket, method="GET", **headers):
     """Return the caller, or the message of the refusal."""
     try:
-        return authenticate(method, {"cookie": f"PVEAuthCookie={ticket}", **headers}, "192.0.2.9")
+        headers = {"cookie": f"PVEAuthCookie={ticket}", **headers}
+        return asyncio.run(authenticate(method, headers, "192.0.2.9"))
     except ApiError as error:
         assert error.status == 401
         return error.message

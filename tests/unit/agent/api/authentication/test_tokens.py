@@ -1,5 +1,6 @@
 """API tokens: their commands, their routes, and the requests that they authenticate."""
 
+import asyncio
 import json
 import os
 import re
@@ -8,13 +9,15 @@ import time
 import pytest
 
 from agent.__main__ import main
-from agent.api.authentication import authenticate, credentials, operations, paths
+from agent.api import workers
+from agent.api.authentication import authenticate, lookups, operations, paths
 from agent.api.errors import ApiError
 from agent.core import event_log
 from agent.core.caller import Caller, Role
 from tests.unit.agent.api.authentication.conftest import HASH
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+EXCHANGE = workers._exchange
 
 
 @pytest.fixture
@@ -29,7 +32,7 @@ def create(capsys):
 def identify(token, scheme="PVEAPIToken="):
     """Return the caller, or the message of the refusal."""
     try:
-        return authenticate("POST", {"authorization": scheme + token}, "192.0.2.9")
+        return asyncio.run(authenticate("POST", {"authorization": scheme + token}, "192.0.2.9"))
     except ApiError as error:
         assert error.status == 401
         return error.message
@@ -68,9 +71,12 @@ def test_a_token_follows_its_account(create, node):
 
 
 def test_a_cached_account_follows_grants_and_local_files_at_once(create, node, monkeypatch):
-    monkeypatch.setattr(credentials, "CACHE_SECONDS", 1e9)
+    monkeypatch.setattr(lookups, "CACHE_SECONDS", 1e9)
     token = create("carl", "--role", "operator")
-    assert identify(token) is identify(token)
+    first = identify(token)
+    with monkeypatch.context() as patch:
+        patch.delattr(lookups, "run_in_worker")
+        assert identify(token) == first
     assert main(["acl", "grant", "administrator", "--user", "carl", "--cluster"]) == 0
     assert identify(token).role is Role.OPERATOR
     node.set_shadow("carl", expiry_day="1")
@@ -83,6 +89,32 @@ def test_a_directory_user_must_stay_in_a_group_that_may_log_in(create, node):
     assert identify(token).name == "dora"
     node.groups["staff"][1].clear()
     assert identify(token) == "the account is in no group that may log in"
+
+
+def test_a_silent_directory_delays_only_its_own_users(create, monkeypatch):
+    tokens = {user: create(user) for user in ("root", "anna", "dora")}
+    assert identify(tokens["anna"]).name == "anna"
+
+    def ask(user):
+        return authenticate("GET", {"authorization": f"PVEAPIToken={tokens[user]}"}, "192.0.2.9")
+
+    async def serve():
+        waiting = asyncio.gather(*(ask("dora") for _ in range(60)), return_exceptions=True)
+        assert [(await ask(user)).name for user in ("root", "anna")] == ["root", "anna"]
+        assert not waiting.done() and workers._running["lookup:"] == 1
+        for entry in lookups._cache.entries.values():
+            entry.lookup.cancel()
+        await waiting
+        monkeypatch.setattr(lookups, "LOOKUP_SECONDS", 0.1)
+        with pytest.raises(ApiError, match="directory server") as refusal:
+            await ask("dora")
+        assert refusal.value.status == 503
+        while workers._running.total():
+            await asyncio.sleep(0.01)
+
+    monkeypatch.setattr(os, "getgrouplist", lambda *_: time.sleep(120))
+    monkeypatch.setattr(workers, "_exchange", EXCHANGE)
+    asyncio.run(asyncio.wait_for(serve(), 60))
 
 
 def test_wrong_tokens_all_get_the_same_answer(create, caplog):
