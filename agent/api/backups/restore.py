@@ -16,14 +16,15 @@ from agent.core.operation import Request
 from agent.core.progress import listening
 from agent.dispatch.router import admit, call
 from agent.guests.backup.operations import RestoreRequest, restore_backup
-from agent.guests.container_lifecycle.model import ContainerRequest
-from agent.guests.container_lifecycle.operations import remove_container
+from agent.guests.container_lifecycle.model import ContainerRequest, SetRequest
+from agent.guests.container_lifecycle.operations import change_settings, remove_container
 from agent.guests.containers.model import check_name as check_container_name
 from agent.guests.contents.model import StoredItem
 from agent.guests.definitions.model import GuestKind, check_name, parse_guest_key
 from agent.guests.numbers.operations import list_guest_numbers
+from agent.guests.vms.model import SetRequest as VmSetRequest
 from agent.guests.vms.model import VmRequest
-from agent.guests.vms.operations import delete_stopped_vm
+from agent.guests.vms.operations import change_vm_settings, delete_stopped_vm
 
 # This leaves room for a VMID in a container's name.
 MAX_STEM_CHARACTERS = 50
@@ -46,7 +47,7 @@ def restore_steps(
     Args:
         archive: The backup's volume ID.
         name: By default the saved name, followed by the VMID if another guest has that name.
-        force: A stopped guest with this VMID is deleted first.
+        force: A stopped guest with this VMID is replaced.
         unique: The guest must get new MAC addresses, which it does under any other name.
     """
     parameter = "archive" if kind == "vm" else "ostemplate"
@@ -91,25 +92,46 @@ def _find_replaced(vmid: int, kind: GuestKind, node: str, force: bool) -> GuestR
 def _plan_replacement(
     old: GuestRef | None, restore: RestoreRequest, backup: StoredItem
 ) -> list[Step]:
-    """The guest is deleted only if a dry run has accepted the backup, the storage and the pool."""
+    """The guest is deleted only after a trial has restored the whole backup beside it.
+
+    The trial cannot become the guest, because a copy has another UUID and other MAC addresses.
+    """
     if old is None:
         return []
     _check_possible_after_deletion(old, restore, backup)
+    name = f"restore-check-{old.vmid}"
+    trial = restore.model_copy(update={"name": name, "number": None})
+    checks = [_plan_deletion(old.kind, old.name)]
     # The old guest itself may still have the name, or the files that the restore creates.
-    is_own = old.name == restore.name or old.vmid == backup.label.number
-    name = f"restore-check-{old.vmid}" if is_own else restore.name
-    trial = {"name": name, "number": None, "dry_run": True}
+    if old.name != restore.name and old.vmid != backup.label.number:
+        checks.append((restore_backup, restore.model_copy(update={"number": None})))
     with listening(lambda _message: None):
-        call(restore_backup, restore.model_copy(update=trial), old.node)
-    if old.kind == "vm":
-        return [(delete_stopped_vm, VmRequest(name=old.name))]
-    return [(remove_container, ContainerRequest(name=old.name))]
+        for operation, request in checks:
+            call(operation, request.model_copy(update={"dry_run": True}), old.node)
+    return [
+        (restore_backup, trial),
+        _plan_unprotection(old.kind, name),
+        _plan_deletion(old.kind, name),
+        _plan_deletion(old.kind, old.name),
+    ]
+
+
+def _plan_unprotection(kind: GuestKind, name: str) -> Step:
+    if kind == "vm":
+        return change_vm_settings, VmSetRequest(name=name, protected=False)
+    return change_settings, SetRequest(name=name, protected=False)
+
+
+def _plan_deletion(kind: GuestKind, name: str) -> Step:
+    if kind == "vm":
+        return delete_stopped_vm, VmRequest(name=name)
+    return remove_container, ContainerRequest(name=name)
 
 
 def _check_possible_after_deletion(
     old: GuestRef, restore: RestoreRequest, backup: StoredItem
 ) -> None:
-    """Check what the dry run cannot, because it may use another name and the guest still exists."""
+    """Check what the trial cannot, because it has another name and the guest still exists."""
     caller, name = current_caller(), restore.name or restore.guest
     admit(restore_backup, restore, caller)
     (check_name if old.kind == "vm" or name == restore.guest else check_container_name)(name)

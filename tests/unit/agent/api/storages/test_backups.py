@@ -97,6 +97,26 @@ def test_a_restore_copies_a_guest_or_with_force_replaces_it(api):
     assert letter.read_text() == "Dear reader"
 
 
+def test_a_guest_is_replaced_only_by_a_backup_that_can_be_restored(api):
+    config, letter = f"/nodes/node1/lxc/{MAIL}/config", LOCAL / "container-mail/letter"
+    assert api.put(config, protection=1).data is None
+    api.finish(api.post(DUMP, vmid=MAIL, storage="files"))
+    [archive], [data] = list_ids(api, "files"), FILES.glob("backup/container/mail/*/root.tar.zst")
+    with acting_as(ADMINISTRATOR), pytest.raises(SlipwayError, match="protected"):
+        restore_steps("container", MAIL, "node1", archive, force=True)
+    assert api.put(config, protection=0).data is None
+    letter.write_text("changed")
+    intact = data.read_bytes()
+    data.write_bytes(intact[: len(intact) // 2])
+    values = {"vmid": MAIL, "ostemplate": archive, "restore": 1, "force": 1}
+    assert api.exit_status(api.post("/nodes/node1/lxc", values)) != "OK"
+    assert letter.read_text() == "changed"
+    data.write_bytes(intact)
+    api.finish(api.post("/nodes/node1/lxc", values))
+    assert letter.read_text() == "Dear reader"
+    assert [path.name for path in LXC_DIR.iterdir()] == ["mail"]
+
+
 def test_a_guest_is_not_replaced_if_the_saved_name_cannot_be_used(api):
     api.finish(api.post(DUMP, vmid=MAIL, storage="files"))
     [archive] = list_ids(api, "files")
