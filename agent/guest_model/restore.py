@@ -12,6 +12,8 @@ from agent.guest_model.domain import CHARACTER_DEVICES, parse_source
 from agent.guest_model.parts import DeviceKind, DeviceSource
 from agent.guest_model.vm import Vm
 
+# A restored CD image may have secrets. With ".iso", every user could list and attach it.
+MEDIUM_SUFFIX = ".medium"
 LOOPBACK = ("127.0.0.1", "::1", "localhost")
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
+from itertools import count
 from pathlib import Path
 from uuid import uuid4
 
@@ -99,14 +100,14 @@ def plan_restore(
     copies, boot_files = {}, {}
     for part in running.parts_of(DeviceKind.MEDIA):
         if (saved := backup_files.medium_path(backup.path, part.name)).is_file():
-            new = files / f"{name}-{part.name}.iso"
+            new = _name_new_file(files, f"{name}-{part.name}", restore.MEDIUM_SUFFIX)
             # QEMU follows no header in a raw file, so this one cannot name other files.
             copies[new], sources[part.name] = saved, DeviceSource(str(new), format=RAW)
     for role, path in restore.list_boot_files(running).items():
         if (saved := backup.path / path.name).is_file():
-            new = files / f"{name}-{role}"
+            new = _name_new_file(files, f"{name}-{role}")
             copies[new], boot_files[role] = saved, new
-    if taken := [str(path) for path in (*places.values(), *copies) if path.exists()]:
+    if taken := [str(path) for path in places.values() if path.exists()]:
         raise SlipwayError(
             f"these files already exist: {', '.join(taken)}",
             hint="move or rename them",
@@ -130,6 +131,12 @@ def plan_restore(
     return plan.plan_vm_restore(
         backup, name, xml, disks, images, volumes, state=state, copies=copies, autostart=autostart
     )
+
+
+def _name_new_file(folder: Path, stem: str, suffix: str = "") -> Path:
+    """An earlier VM of the same name may have left such a file."""
+    paths = (folder / f"{stem}{f'-{n}' if n > 1 else ''}{suffix}" for n in count(1))
+    return next(path for path in paths if not path.exists())
 
 
 def _find_disks(backup: Backup, vm: Vm) -> dict[str, str]:

@@ -11,7 +11,8 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
 from agent.guest_model.disks import Disk, list_disks
 from agent.guest_model.metadata import read_metadata
-from agent.guest_model.parts import DeviceSource
+from agent.guest_model.parts import DeviceKind, DeviceSource
+from agent.guest_model.restore import MEDIUM_SUFFIX
 from agent.guest_model.volume_record import list_recorded_sources, read_volume_record
 from agent.guests.definitions.disk_dependencies import DiskUsers, list_vm_sources
 from agent.guests.vms.definition import VmState
@@ -88,7 +89,9 @@ def plan_delete_volumes(vm: VmState) -> tuple[Command, ...]:
         check_exclusive(vm, volumes, users)
     # A power loss during a snapshot may have left its work directory.
     left = [plan_delete_work_directory(vm.stored)] if get_work_directory(vm.stored).exists() else []
-    return *plan_delete_or_keep(vm, volumes, users), *left
+    media = (part.source for part in vm.stored.parts_of(DeviceKind.MEDIA) if part.source)
+    restored = [read_storages().find_volume(x) for x in media if str(x).endswith(MEDIUM_SUFFIX)]
+    return *plan_delete_or_keep(vm, (*volumes, *restored), users), *left
 
 
 def plan_delete_or_keep(

@@ -186,6 +186,7 @@ def test_small_media_and_boot_files_are_restored_and_large_media_ejected(tmp_pat
     }
     contents = {name: Path(path).read_text() for name, path in files.items()}
     assert contents == {"sda": "seed.iso", "kernel": "vmlinuz"} and "dev='sdb'" in vm.xml
+    assert Path(files["sda"]).name == "cloud-sda.medium"
     assert capsys.readouterr().err.splitlines() == [
         f"warning: cloud: {what}: removable media sdb ({installer})"
         for what in ("not in the backup", "left out of the restored VM")
