@@ -60,7 +60,7 @@ OPEN_FIELDS = {
     "guests.container_lifecycle.model.RebootRequest": "timeout",
     "guests.container_lifecycle.model.RenameRequest": "new",
     "guests.container_lifecycle.model.RollbackRequest": "force",
-    "guests.container_lifecycle.model.SetRequest": "memory cores start_at_boot swap",
+    "guests.container_lifecycle.model.SetRequest": "memory cores start_at_boot swap revision",
     "guests.container_lifecycle.model.SnapshotRequest": "snapshot",
     "guests.container_lifecycle.model.StopRequest": "force no_kill",
     "guests.container_lifecycle.model.TemplateRequest": "undo",
@@ -83,6 +83,7 @@ OPEN_FIELDS = {
     "guests.vms.clones.operations.TemplateRequest": "template",
     "guests.vms.disks.model.AddRequest": "bus slot",
     "guests.vms.disks.model.AttachRequest": "bus format slot options",
+    "guests.vms.disks.model.DetachRequest": "for_deletion",
     "guests.vms.disks.model.DiskRequest": "disk",
     "guests.vms.disks.model.MoveRequest": "storage keep_source",
     "guests.vms.disks.model.ResizeRequest": "size_bytes relative",
@@ -139,10 +140,11 @@ def _is_path_or_url(image: SecretStr) -> bool:
 
 
 _BACKUP_TARGET = {"target": Restriction("a directory as the backup target", lambda x: "/" in x)}
+_CPU_WEIGHT = {
+    "cpu_weight": Restriction("a CPU weight above that of other guests", lambda x: x > 100)
+}
 RESTRICTED_FIELDS = {
-    "guest_model.device_change.DeviceChange": {
-        "cpu_weight": Restriction("a CPU weight above that of other guests", lambda x: x > 100)
-    },
+    "guest_model.device_change.DeviceChange": _CPU_WEIGHT,
     "guest_model.hardware_change.HardwareChange": {
         "pci": Restriction("passing through a PCI device"),
         "usb": Restriction("passing through a USB device"),
@@ -157,6 +159,7 @@ RESTRICTED_FIELDS = {
     },
     "guests.backup.operations.DeleteRequest": _BACKUP_TARGET,
     "guests.backup.operations.RestoreRequest": _BACKUP_TARGET,
+    "guests.container_lifecycle.model.WeightRequest": _CPU_WEIGHT,
     # These delay the other guests when the node boots.
     "guests.metadata.MetadataRequest": {
         "start_order": Restriction("a start order"),

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from xml.etree.ElementTree import Element, SubElement, TreeBuilder, tostring
 from xml.parsers import expat
 
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 
 # libxml2, and therefore libvirt, accepts no deeper nesting either.
 MAX_DEPTH = 256
+
+
+class DamagedRecordError(SlipwayError):
+    """One of Slipway's records in a guest's definition cannot be read."""
 
 
 class InvalidDefinitionError(SlipwayError):
@@ -16,6 +22,17 @@ class InvalidDefinitionError(SlipwayError):
 
     def __init__(self, reason: str) -> None:
         super().__init__(f"the VM's definition is not valid domain XML: {reason}")
+
+
+@contextmanager
+def parsing_definition(name: str) -> Iterator[None]:
+    """Report a value that the block cannot parse as a SlipwayError with the code INVALID."""
+    try:
+        yield
+    except (ValueError, InvalidDefinitionError, DamagedRecordError) as error:
+        reason = str(error) if isinstance(error, SlipwayError) else "a value has an unknown form"
+        message = f"the configuration of {name} cannot be read: {reason}"
+        raise SlipwayError(message, code=ErrorCode.INVALID) from error
 
 
 def parse(text: str, tag: str) -> Element:

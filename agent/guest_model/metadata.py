@@ -17,7 +17,7 @@ from pydantic import ValidationError
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.document import get_text, remove_children, serialize
+from agent.guest_model.document import DamagedRecordError, get_text, remove_children, serialize
 from agent.guest_model.vm import Vm
 
 Definition = TypeVar("Definition", Vm, ContainerConfig)
@@ -107,7 +107,7 @@ def _read_values(definition: Vm | ContainerConfig, name: str) -> Mapping[str, An
 
 
 def _damaged_record_error(name: str) -> SlipwayError:
-    return SlipwayError(
+    return DamagedRecordError(
         f"Slipway's record '{name}' in the guest's definition is damaged",
         hint="Correct or delete it with `virsh edit`, or in the container's configuration.",
         code=ErrorCode.INVALID,

@@ -12,6 +12,7 @@ from agent.api.lifecycle.guest import GuestParameters, start_guest_task
 from agent.api.parameters import Flag
 from agent.api.routing import route
 from agent.api.steps import Step
+from agent.api.unreadable import read_or_substitute
 from agent.core.caller import Role
 from agent.dispatch.router import call
 from agent.guest_model.volume_record import SnapshotName
@@ -58,7 +59,7 @@ class DeleteParameters(SnapshotParameters):
 @route("GET", SNAPSHOTS)
 def list_snapshots(params: GuestParameters) -> list[Row]:
     """List a guest's snapshots, oldest first, and then the entry `current`."""
-    rows = _read_rows(params.find_guest())
+    rows = read_or_substitute(lambda: _read_rows(params.find_guest()), lambda _reason: list[Row]())
     rows.append({"name": CURRENT, "description": ""})
     for parent, row in zip(rows, rows[1:], strict=False):
         row["parent"] = parent["name"]

@@ -34,6 +34,13 @@ def check_firewall(name: str, texts: Mapping[str, str]) -> None:
             check_firewall_flag(key, is_filtered=name in settings.filtered_guests)
 
 
+def plan_claim(details: ContainerDetails) -> Step:
+    """Return a step that changes the revision, so that only one request with it can continue."""
+    claim = {"digest": details.revision}
+    request = model.SetRequest(name=details.name, revision=details.revision, spellings=claim)
+    return operations.change_settings, request
+
+
 def plan_changes(details: ContainerDetails, vmid: int, texts: Mapping[str, str]) -> list[Step]:
     """Return the operations for a change. Repeated values need none. Raises ApiError."""
     name, before = details.name, format_config(details, vmid)

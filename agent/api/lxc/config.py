@@ -16,5 +16,6 @@ def format_config(details: ContainerDetails, vmid: int, *, current: bool = False
     for key, disk in disks.index_disks(details).items():
         if not (current and f"disk {disk.path}" in details.pending):
             config[key] = disks.format_disk(key, disk, vmid, spellings.get(key))
-    digest = format_config(details, vmid)["digest"] if current else compute_digest(config)
-    return config | {"digest": digest}
+    if current:
+        return config | {"digest": format_config(details, vmid)["digest"]}
+    return config | {"digest": compute_digest(config, details.revision)}

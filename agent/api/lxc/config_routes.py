@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import partial
 from ipaddress import ip_interface
 from typing import Any, Literal
 
@@ -13,12 +14,13 @@ from agent.api.guest_config import Config, check_digest, collect_texts, list_pen
 from agent.api.guests import GuestRef
 from agent.api.lifecycle.guest import GuestParameters, start_guest_task
 from agent.api.lxc import disks
-from agent.api.lxc.changes import plan_changes
+from agent.api.lxc.changes import plan_changes, plan_claim
 from agent.api.lxc.config import format_config
 from agent.api.lxc.options import ContainerOptions
 from agent.api.parameters import Flag, Words
 from agent.api.routing import route
 from agent.api.sizes import parse_new_size
+from agent.api.unreadable import format_partial_config, read_or_substitute
 from agent.core.caller import Role
 from agent.dispatch.router import call
 from agent.guests.container_lifecycle.disks.operations import ResizeRequest, resize_disk
@@ -65,7 +67,11 @@ def read_details(guest: GuestRef) -> ContainerDetails:
 @route("GET", f"{CONTAINER}/config")
 def read_config(params: ReadParameters) -> Config:
     """Return a container's configuration."""
-    return format_config(read_details(params.find_guest()), params.vmid, current=params.current)
+    guest = params.find_guest()
+    return read_or_substitute(
+        lambda: format_config(read_details(guest), params.vmid, current=params.current),
+        partial(format_partial_config, guest),
+    )
 
 
 @route("GET", f"{CONTAINER}/pending")
@@ -87,6 +93,8 @@ def change_config(params: ChangeParameters) -> None:
     details = read_details(params.find_guest())
     check_digest(params.digest, str(format_config(details, params.vmid)["digest"]))
     steps = plan_changes(details, params.vmid, texts)
+    if params.digest and steps:
+        steps.insert(0, plan_claim(details))
     for operation, request in steps[1:]:
         call(operation, request.model_copy(update={"dry_run": True}))
     for operation, request in steps:
@@ -113,7 +121,9 @@ def resize_container_disk(params: ResizeParameters) -> str:
 @route("GET", f"{CONTAINER}/interfaces")
 def list_interfaces(params: ContainerParameters) -> list[dict[str, Any]]:
     """List the network interfaces inside a container. A stopped container has none."""
-    return [_describe_interface(each) for each in read_details(params.find_guest()).interfaces]
+    guest = params.find_guest()
+    found = read_or_substitute(lambda: read_details(guest).interfaces, lambda _reason: ())
+    return [_describe_interface(each) for each in found]
 
 
 def _describe_interface(interface: Interface) -> dict[str, Any]:

@@ -14,6 +14,7 @@ from agent.api.guest_config import (
     Config,
     MetadataOptions,
     blaming,
+    choose_spelling,
     format_metadata,
     parse_integer,
     parse_metadata,
@@ -21,6 +22,7 @@ from agent.api.guest_config import (
 from agent.api.parameters import Flag, Numbered, split_words
 from agent.api.properties import parse_flag_property, parse_properties
 from agent.guests.container_lifecycle.model import ContainerDetails, DnsRequest, RunningSettings
+from agent.guests.containers.lxc import DEFAULT_WEIGHT
 from agent.guests.containers.model import (
     MAX_NICS,
     MIN_MEMORY_BYTES,
@@ -41,13 +43,14 @@ NEUTRAL_VALUES = {
     "arch": ("amd64",),
     "cmode": ("tty", "console"),
     "console": ("1",),
-    "cpuunits": ("100", "1024"),
     "hookscript": (),
     "ostype": OS_TYPES,
     "tty": ("2",),
     "unprivileged": ("1",),
 }
-NUMERIC_KEYS = ("console", "cpuunits", "tty")
+NUMERIC_KEYS = ("console", "tty")
+# The normal weight of cgroup v1, which the bpg provider sends by default.
+OLD_DEFAULT_WEIGHT = "1024"
 # Whether each feature is on. The kernel's keyring is available, which clients need not ask for.
 FEATURES = {"nesting": True, "keyctl": None, "fuse": False, "mknod": False, "force_rw_sys": False}
 CPU_KEYS = ("cores", "cpulimit")
@@ -79,7 +82,9 @@ class ContainerOptions(MetadataOptions):
     arch: str | None = Field(None, description="Only amd64.")
     cmode: str | None = Field(None, description="Only tty or console.")
     console: Flag | None = Field(None, description="Only 1.")
-    cpuunits: int | None = Field(None, description="Only 100 or 1024; all weights are equal.")
+    cpuunits: int | None = Field(
+        None, ge=1, le=10_000, description="The CPU weight; 100 and 1024 are normal."
+    )
     hookscript: str | None = Field(None, description="Only an empty value.")
     tty: int | None = Field(None, description="Only 2.")
 
@@ -95,12 +100,14 @@ def parse_settings(texts: Mapping[str, str], before: Config) -> dict[str, Any]:
     """Return the request's fields for a change of the configuration `before`. Raises ApiError."""
     _check_neutral(texts)
     fields = parse_metadata(texts)
-    spelled = [key for key in (*NEUTRAL_VALUES, "features") if key in texts]
+    spelled = [key for key in (*NEUTRAL_VALUES, "features", "cpuunits") if key in texts]
     fields["spellings"] |= {key: texts[key] or None for key in spelled}
     if "memory" in texts:
         fields["memory"] = _parse_limit("memory", texts["memory"] or str(DEFAULT_MEMORY_MIB))
     if "swap" in texts:
         fields["swap"] = _parse_limit("swap", texts["swap"] or "0")
+    if "cpuunits" in texts:
+        fields["cpu_weight"] = _parse_weight(texts["cpuunits"])
     if "onboot" in texts:
         fields["start_at_boot"] = texts["onboot"] == "1"
     if texts.keys() & CPU_KEYS:
@@ -135,6 +142,10 @@ def _parse_limit(key: str, mebibytes: str) -> str:
     return f"{mebibytes}M"
 
 
+def _parse_weight(text: str) -> int:
+    return DEFAULT_WEIGHT if text in ("", OLD_DEFAULT_WEIGHT) else parse_integer(text)
+
+
 def _compute_quota(texts: Mapping[str, str]) -> float:
     """Return the lower of the two limits, or 0 without any."""
     limits = []
@@ -154,6 +165,9 @@ def format_settings(details: ContainerDetails, settings: RunningSettings) -> Con
     for key in spellings.keys() & {*NEUTRAL_VALUES, "features"} - {"unprivileged"}:
         with suppress(ValueError):
             config[key] = parse_integer(spellings[key]) if key in NUMERIC_KEYS else spellings[key]
+    weight = "" if settings.cpu_weight == DEFAULT_WEIGHT else str(settings.cpu_weight)
+    if weight := choose_spelling(spellings.get("cpuunits"), weight, _parse_weight):
+        config["cpuunits"] = int(weight)
     if settings.memory_bytes:
         config["memory"] = settings.memory_bytes >> 20
     if settings.swap_bytes is not None:

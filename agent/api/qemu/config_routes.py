@@ -18,6 +18,7 @@ from agent.api.qemu.query import read_vm
 from agent.api.routing import route
 from agent.api.steps import Step
 from agent.api.tasks import start_task
+from agent.api.unreadable import format_partial_config, read_or_substitute
 from agent.core.caller import Role
 from agent.dispatch.router import call
 from agent.guests.vms.model import SetRequest
@@ -45,7 +46,10 @@ class ChangeParameters(VmParameters, VmOptions):
 @route("GET", f"{VM_PATH}/config")
 def read_config(params: ReadParameters) -> Config:
     """Read a VM's settings."""
-    return format_config(read_vm(params), params.vmid, current=params.current)
+    return read_or_substitute(
+        lambda: format_config(read_vm(params), params.vmid, current=params.current),
+        lambda reason: format_partial_config(find_guest(params.vmid, "vm", params.node), reason),
+    )
 
 
 @route("GET", f"{VM_PATH}/pending")

@@ -62,17 +62,23 @@ class DrivesChange:
         if self.vacated:
             self.vacated |= {x: y for x, y in self.changes.items() if y and y.seed}
         deleted = [unused[key] for key in texts if key in unused]
-        deleted += [self._volumes[x] for x in self.detached if force and not texts[x]]
+        self._erased = [slot for slot in self.detached if force and not texts[slot]]
+        deleted += [self._volumes[slot] for slot in self._erased]
         self._deleted = [str(each) for each in deleted]
         if {each.volume for each in self._attached} & set(self._deleted):
             raise invalid("delete", "a disk cannot be both attached and deleted")
 
     def list_steps(self, name: str) -> list[Step]:
         """Return the steps for the disks that an existing VM gains or loses."""
-        targets = (self._drives[slot].target for slot in self.detached)
+        detached = (
+            model.DetachRequest(
+                name=name, disk=self._drives[x].target, for_deletion=x in self._erased
+            )
+            for x in self.detached
+        )
         added = (model.AddRequest(name=name, slot=x, **dict(y)) for x, y in self.new_disks.items())
         return [
-            *((operations.detach_disk, model.DiskRequest(name=name, disk=x)) for x in targets),
+            *((operations.detach_disk, request) for request in detached),
             *((operations.attach_disk, request) for request in self._attached),
             *((operations.add_disk, request) for request in added),
         ]
@@ -122,8 +128,10 @@ class DrivesChange:
     def _set_medium(self, slot: str, text: DriveText, volume: VolumeSummary | None) -> None:
         if text.volume == "cdrom":
             raise ValueError("a VM cannot use the node's CD drive; use none for an empty drive")
-        if volume and not volume.storage and text.volume == volume.name:
-            return
+        # A client may repeat a medium that is not a stored ISO, such as a restored one.
+        if volume and not (volume.storage and volume.name.endswith(".iso")):
+            if text.volume in (volume.name, f"{volume.storage}:iso/{volume.name}"):
+                return
         iso = "" if text.volume == "none" else to_image_reference(text.volume, "iso", self._node)
         self.changes[slot] = DriveChange(iso=iso)
 

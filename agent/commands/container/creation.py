@@ -38,6 +38,7 @@ CREATE_DEFAULTS: dict[str, Any] = {
     "password_file": None,
     "start": False,
     "swap": "0",
+    "cpu_weight": None,
     "no_default_nic": False,
     "any_node": False,
     "number": None,
@@ -117,6 +118,9 @@ def _add_create(actions: Subcommands) -> None:
     parser.add_argument(
         "--memory", default="512M", metavar="SIZE", help="RAM limit; default: %(default)s"
     )
+    parser.add_argument(
+        "--cpu-weight", type=int, metavar="WEIGHT", help="share of contended CPUs; normally 100"
+    )
     parser.add_argument("--swap", default="0", metavar="SIZE", help="swap limit; default: none")
     parser.add_argument(
         "--cores",
@@ -190,6 +194,7 @@ def create_container(options: argparse.Namespace) -> int:
         **select_dns(options),
         **values,
         swap=options.swap,
+        cpu_weight=options.cpu_weight,
         no_default_nic=options.no_default_nic,
         template=options.template,
         memory=options.memory,

@@ -54,6 +54,9 @@ def add_parsers(actions: Subcommands) -> None:
     )
     parser.add_argument("--memory", metavar="SIZE", help="RAM limit")
     parser.add_argument("--cores", metavar="NUMBER", help="CPU time quota, such as 0.5, or all")
+    parser.add_argument(
+        "--cpu-weight", type=int, metavar="WEIGHT", help="share of contended CPUs; normally 100"
+    )
     parser.add_argument("--swap", metavar="SIZE", help="swap limit, or 0")
     parser.add_argument(
         "--start-at-boot",
@@ -102,6 +105,7 @@ def show_container(options: argparse.Namespace) -> int:
         "Name": found.name,
         "State": f"{found.state.lower()} on {found.node}{', HA-managed' if found.ha else ''}",
         "Memory": f"{found.memory_bytes >> 20} MiB" if found.memory_bytes else "all",
+        "CPU weight": "" if found.cpu_weight == 100 else str(found.cpu_weight),
         "Swap": f"{found.swap_bytes >> 20} MiB" if found.swap_bytes else "",
         "Cores": f"{found.cores:g}" if found.cores else "all",
         "Start at boot": "yes" if found.start_at_boot else "no",
@@ -137,6 +141,7 @@ def change_container(options: argparse.Namespace) -> int:
         **select_dns(options),
         memory=options.memory,
         swap=options.swap,
+        cpu_weight=options.cpu_weight,
         cores=options.cores,
         start_at_boot=options.start_at_boot,
     )

@@ -203,7 +203,7 @@ def move_disk(options: argparse.Namespace) -> int:
 
 def detach_disk(options: argparse.Namespace) -> int:
     """Detach a disk."""
-    request = model.DiskRequest(**select_vm(options), disk=options.disk)
+    request = model.DetachRequest(**select_vm(options), disk=options.disk)
     return call_change(options, operations.detach_disk, request)
 
 

@@ -107,7 +107,7 @@ def create_container(request: CreateRequest) -> Plan:
             volumes,
             archive,
             customize=customize,
-            edit=lambda made: with_dns(request.apply_metadata(made), dns),
+            edit=lambda made: with_dns(request.apply_weight(request.apply_metadata(made)), dns),
         )
         with joining_pool("container", container.name, request.pool, dry_run=request.dry_run):
             return apply_plan(

@@ -27,7 +27,7 @@ from agent.guests.containers.volumes import VolumeBackend
 from agent.guests.definitions import owner
 from agent.guests.definitions.copies import write_copy
 from agent.guests.definitions.ha_containers import read_owned_container
-from agent.guests.definitions.model import make_guest_key
+from agent.guests.definitions.model import hash_definition, make_guest_key
 from agent.guests.definitions.sync import sync_definitions
 from agent.guests.ha import query as ha
 from agent.guests.ha.model import HaResource, parse_ha_resources
@@ -74,6 +74,11 @@ class Container:
     def config(self) -> ContainerConfig:
         """The configuration of its next start."""
         return ContainerConfig(self.seen.configuration)
+
+    @property
+    def revision(self) -> str:
+        """A value that changes with its configuration."""
+        return hash_definition(self.seen.configuration)
 
     @property
     def disks(self) -> tuple[DiskState, ...]:

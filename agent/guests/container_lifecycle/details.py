@@ -30,6 +30,7 @@ def describe_container(container: Container) -> ContainerDetails:
         name=seen.name,
         node=local_node_name(),
         state=seen.state,
+        revision=container.revision,
         ha=bool(container.resource),
         start_at_boot=lxc.parse_settings(config.values).start_at_boot,
         template=seen.record.template,
@@ -50,6 +51,7 @@ def _describe_settings(config: ContainerConfig) -> RunningSettings:
         memory_bytes=settings.memory_bytes,
         swap_bytes=settings.swap_bytes,
         cores=settings.cores,
+        cpu_weight=settings.cpu_weight,
         nics=tuple(map(_describe_nic, nics.parse_nics(config).values())),
     )
 

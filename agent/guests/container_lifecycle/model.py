@@ -9,7 +9,9 @@ from pydantic import Field, SecretStr
 from agent.access.model import PoolName
 from agent.core.model import LenientModel, Model
 from agent.core.operation import ChangeRequest, Request, Secret
+from agent.guest_model.container import ContainerConfig
 from agent.guest_model.metadata import GuestMetadata
+from agent.guests.containers import lxc
 from agent.guests.containers.dns import DnsSettings, NameServers, SearchDomains
 from agent.guests.containers.interfaces import Interface
 from agent.guests.containers.model import MAX_NICS, MAX_VOLUMES, MountPath
@@ -115,6 +117,18 @@ class DnsRequest(Model):
         return dns.model_copy(update=self.model_dump(include=fields, exclude_none=True))
 
 
+class WeightRequest(Model):
+    """A new share of contended CPUs, which is normally 100. None leaves it unchanged."""
+
+    cpu_weight: Annotated[int, Field(ge=1, le=10_000)] | None = None
+
+    def apply_weight(self, config: ContainerConfig) -> ContainerConfig:
+        """Return the configuration with the requested weight."""
+        if self.cpu_weight in (None, lxc.parse_settings(config.values).cpu_weight):
+            return config
+        return config.with_values({lxc.WEIGHT_KEY: (str(self.cpu_weight),)})
+
+
 class VolumeSettings(Model):
     """A new volume. By default, it is on the storage of the root disk."""
 
@@ -123,7 +137,7 @@ class VolumeSettings(Model):
     storage: str | None = None
 
 
-class CreateRequest(MetadataRequest, DnsRequest, NicSettings):
+class CreateRequest(MetadataRequest, DnsRequest, WeightRequest, NicSettings):
     """A new container. Sizes are written as 512M or 4G.
 
     Attributes:
@@ -166,9 +180,13 @@ class CloneRequest(ChangeRequest, NicSettings):
     pool: PoolName | None = None
 
 
-class SetRequest(ContainerRequest, MetadataRequest, DnsRequest):
-    """New settings. None leaves a setting unchanged."""
+class SetRequest(ContainerRequest, MetadataRequest, DnsRequest, WeightRequest):
+    """New settings. None leaves a setting unchanged.
 
+    With `revision`, from ContainerDetails, the change is refused if another has been made since.
+    """
+
+    revision: str = ""
     memory: str | None = None
     swap: str | None = None
     cores: str | None = None
@@ -225,6 +243,7 @@ class RunningSettings(LenientModel):
     memory_bytes: int
     swap_bytes: int | None
     cores: int | float
+    cpu_weight: int = lxc.DEFAULT_WEIGHT
     nics: tuple[NicDetails, ...]
 
 
@@ -232,6 +251,7 @@ class ContainerDetails(RunningSettings):
     """A container's stored settings.
 
     Attributes:
+        revision: Changes with the container's configuration.
         pending: The names of the settings that wait for a restart.
         current: The settings that are in effect.
         interfaces: The network interfaces inside it, while it runs.
@@ -241,6 +261,7 @@ class ContainerDetails(RunningSettings):
     node: str
     state: str
     ha: bool
+    revision: str = ""
     start_at_boot: bool
     template: str
     metadata: GuestMetadata

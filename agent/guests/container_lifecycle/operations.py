@@ -17,6 +17,7 @@ from agent.core.errors import ErrorCode
 from agent.core.operation import Plan, Request, apply_plan, operation
 from agent.core.progress import warn
 from agent.firewall.renaming import carrying_rules
+from agent.guest_model.document import parsing_definition
 from agent.guest_model.metadata import read_metadata, with_metadata
 from agent.guests.container_lifecycle import creation, power, renaming, snapshots
 from agent.guests.container_lifecycle.definition import (
@@ -100,7 +101,8 @@ def list_local_containers(_request: Request) -> tuple[ContainerSummary, ...]:
 )
 def show_container(request: ContainerQuery) -> ContainerDetails:
     """Return a container's settings, and name those that wait for a restart."""
-    return describe_container(read_container(request.name))
+    with parsing_definition(request.name):
+        return describe_container(read_container(request.name))
 
 
 @operation(
@@ -148,7 +150,14 @@ def change_settings(request: SetRequest) -> Plan:
     if request.start_at_boot is not None:
         values[lxc.AUTOSTART_KEY] = str(int(request.start_at_boot))
     with lock_container(request.name, "set", skip=request.dry_run) as container:
+        if request.revision not in ("", container.revision):
+            raise ContainerError(
+                f"detected modified configuration: {request.name} has been changed meanwhile",
+                hint="Read its settings again, and repeat the change.",
+                code=ErrorCode.CONFLICT,
+            )
         config = container.config.with_values({key: (value,) for key, value in values.items()})
+        config = request.apply_weight(config)
         config = with_dns(request.apply_metadata(config), request.apply_dns(read_dns(config)))
         if read_dns(config) == read_dns(container.config):
             return _apply(request, plan_change(container, config))
@@ -333,7 +342,8 @@ def remove_container(request: ContainerRequest) -> Plan:
 )
 def list_container_snapshots(request: ContainerQuery) -> tuple[SnapshotDetails, ...]:
     """List a container's snapshots, oldest first."""
-    return snapshots.describe_snapshots(read_container(request.name))
+    with parsing_definition(request.name):
+        return snapshots.describe_snapshots(read_container(request.name))
 
 
 @operation(

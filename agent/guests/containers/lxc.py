@@ -26,6 +26,7 @@ STOP_TIMEOUT_SECONDS = 60
 # The kernel's default period for a CPU limit, in microseconds.
 CPU_PERIOD = 100_000
 AUTOSTART_KEY = "lxc.start.auto"
+WEIGHT_KEY, DEFAULT_WEIGHT = "lxc.cgroup2.cpu.weight", 100
 # LXC freezes only a container whose configuration it has loaded, but uses none of its values. An
 # HA-managed container has none in LXC's directory, except on the node that created it.
 ANY_CONFIG = ("--rcfile", "/dev/null")
@@ -56,6 +57,7 @@ class LxcSettings:
     start_at_boot: bool
     # 0 means no swap, and None unlimited.
     swap_bytes: int | None = 0
+    cpu_weight: int = DEFAULT_WEIGHT
 
 
 def parse_settings(found: Mapping[str, tuple[str, ...]]) -> LxcSettings:
@@ -79,6 +81,7 @@ def parse_settings(found: Mapping[str, tuple[str, ...]]) -> LxcSettings:
         memory_bytes=parse_bytes("lxc.cgroup2.memory.max") or 0,
         swap_bytes=parse_bytes("lxc.cgroup2.memory.swap.max"),
         start_at_boot=last(AUTOSTART_KEY, "0") == "1",
+        cpu_weight=int(weight) if (weight := last(WEIGHT_KEY, "")).isdecimal() else DEFAULT_WEIGHT,
     )
 
 

@@ -48,6 +48,7 @@ SYSFS_NET_DIR = Path("/sys/class/net")
 RESOLV_CONF = Path("/etc/resolv.conf")
 MOUNT_TABLE = Path("/proc/thread-self/mountinfo")
 LOCAL_STORAGE = "local"
+FOREIGN = "was not created by Slipway"
 MAX_RECORD_BYTES = 1 << 20
 _OBJECT = TypeAdapter(dict[str, object])
 # LXC's own tools use this prefix for MAC addresses.
@@ -106,7 +107,7 @@ def find_metadata(name: str, configuration: str) -> ContainerMetadata:
     except (SlipwayError, OSError):
         if (folder / METADATA_FILE).exists() or RECORD_COMMENT in configuration:
             raise
-    what = "was not created by Slipway" if folder.exists() else "does not exist"
+    what = FOREIGN if folder.exists() else "does not exist"
     raise ContainerError(
         f"the container {name} {what}",
         hint="see: slipway container list, lxc-ls --fancy",

@@ -79,6 +79,7 @@ def _summarize(config: ContainerConfig) -> dict[str, object]:
         "memory": settings.memory_bytes,
         "swap": settings.swap_bytes,
         "cores": settings.cores,
+        "CPU weight": settings.cpu_weight,
         **{f"net{index}": nic for index, nic in nics.parse_nics(config).items()},
         **{f"disk {x}": x.id for x in (record.volumes if record else ()) if x.path},
     }
@@ -89,13 +90,14 @@ def plan_live_change(
 ) -> tuple[list[Command], ContainerConfig]:
     """Plan to apply what a running container allows. Also return what is then in effect."""
     commands = []
-    for key in (MEMORY_KEY, SWAP_KEY, CPU_KEY):
+    for key in (MEMORY_KEY, SWAP_KEY, CPU_KEY, lxc.WEIGHT_KEY):
         old, value = current.get_value(key), new.get_value(key)
         setting = ("lxc-cgroup", "--name", name, key.removeprefix("lxc.cgroup2."))
         # The running container's cgroup may lack the controller.
         can_change = value and value != old and run(setting, check=False).status == 0
         if can_change and (key != MEMORY_KEY or _fits(name, new)):
-            commands.append(command(*setting, value, undo=(*setting, old or "max")))
+            default = str(lxc.DEFAULT_WEIGHT) if key == lxc.WEIGHT_KEY else "max"
+            commands.append(command(*setting, value, undo=(*setting, old or default)))
             current = current.with_values({key: (value,)})
     wanted = nics.parse_nics(new)
     for index, nic in nics.parse_nics(current).items():

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import fcntl
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 from agent.cluster.local_store import LocalRecordStore
 from agent.core.operation import Request
+from agent.guests.definitions import query
+from agent.guests.definitions.model import make_guest_key
 from agent.guests.definitions.operations import list_local_keys
 from agent.guests.definitions.query import list_ha_markers, read_local_definition
 from agent.guests.numbers.model import TABLE, NodeNumbers, NumberTable
@@ -29,7 +32,11 @@ def read_node_numbers() -> NodeNumbers:
 def list_defined_keys() -> list[str]:
     """Return a standalone node's guests. A container counts once its creation is complete."""
     keys = list_local_keys(Request())
-    return [key for key in keys if key.startswith("vm-") or read_local_definition(key)]
+    # As in a cluster, the containers that lxc-create has made count too.
+    names = sorted(path.parent.name for path in query.LXC.glob("*/config"))
+    others = (make_guest_key("container", x) for x in names if re.fullmatch(r"[\w.-]+", x, re.A))
+    found = dict.fromkeys((*keys, *others))
+    return [key for key in found if key.startswith("vm-") or read_local_definition(key)]
 
 
 @contextmanager

@@ -14,6 +14,7 @@ from agent.core.command_plan import command
 from agent.core.model import LenientModel
 from agent.core.operation import Plan, apply_plan, operation
 from agent.firewall.renaming import carrying_rules
+from agent.guest_model.document import parsing_definition
 from agent.guest_model.vm import Vm
 from agent.guests.numbers.holding import carrying_number, reserving_number
 from agent.guests.power import VIRSH, choose_power_node
@@ -75,7 +76,8 @@ def read_vm_details(request: VmQuery) -> VmDetails:
 @operation("vm.configuration", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
 def read_vm_configuration(request: VmQuery) -> VmConfiguration:
     """Return all settings of a VM, with its drives by slot."""
-    return read_configuration(read_vm(request.name))
+    with parsing_definition(request.name):
+        return read_configuration(read_vm(request.name))
 
 
 @operation("vm.agent", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)

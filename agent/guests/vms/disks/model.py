@@ -42,6 +42,12 @@ class DiskRequest(VmRequest):
     disk: Annotated[str, Field(pattern=r"^[a-z]+[0-9]*$", max_length=32)]
 
 
+class DetachRequest(DiskRequest):
+    """A disk to detach. With `for_deletion`, one that snapshots keep from deletion is refused."""
+
+    for_deletion: bool = False
+
+
 class ResizeRequest(DiskRequest):
     """The disk's new size; or, with `relative`, the bytes to add."""
 

@@ -134,11 +134,13 @@ def move_vm_disk(request: model.MoveRequest) -> Plan:
 @operation(
     "vm.disk.detach", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM
 )
-def detach_disk(request: model.DiskRequest) -> Plan:
+def detach_disk(request: model.DetachRequest) -> Plan:
     """Remove a disk from a VM, which keeps its volume."""
     with lock_vm(request.name, "vm disk detach", skip=request.dry_run) as vm:
-        checks.check_settled(vm, libvirt_snapshots=True)
+        checks.check_settled(vm, libvirt_snapshots=not request.for_deletion)
         disk = query.find_disk(vm, request.disk)
+        if request.for_deletion:
+            checks.check_in_no_snapshot(vm, read_storages().find_volume(disk.source))
         # Outside HA, a disk can be detached while its storage is not available.
         lost = [read_storages().find_volume(disk.source)] if vm.resource else []
         detach = partial(apply_plan, plan_detach(vm, disk), dry_run=request.dry_run, undo=True)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from agent.access.scopes import VM
 from agent.core.caller import Role
 from agent.core.operation import Plan, apply_plan, operation
+from agent.guest_model.document import parsing_definition
 from agent.guest_model.volume_record import read_volume_record
 from agent.guests.vms.definition import lock_vm, read_vm
 from agent.guests.vms.disks.checks import check_stays_stopped
@@ -21,16 +22,17 @@ ADMINISTRATOR = Role.ADMINISTRATOR
 @operation("vm.snapshot.list", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
 def list_snapshots(request: VmQuery) -> tuple[model.SnapshotRow, ...]:
     """List a VM's snapshots, oldest first."""
-    return tuple(
-        model.SnapshotRow(
-            name=each.name,
-            created=each.created,
-            description=each.description,
-            memory=each.memory is not None,
-            complete=each.complete,
+    with parsing_definition(request.name):
+        return tuple(
+            model.SnapshotRow(
+                name=each.name,
+                created=each.created,
+                description=each.description,
+                memory=each.memory is not None,
+                complete=each.complete,
+            )
+            for each in read_volume_record(read_vm(request.name).stored).snapshots
         )
-        for each in read_volume_record(read_vm(request.name).stored).snapshots
-    )
 
 
 @operation(

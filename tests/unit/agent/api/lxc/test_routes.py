@@ -11,6 +11,7 @@ import pytest
 
 from agent.__main__ import main
 from agent.api import tasks, volume_ids
+from agent.api.lxc import config_routes
 from agent.core import wait
 from agent.core.caller import Caller, Role
 from agent.core.process import run
@@ -60,6 +61,29 @@ def create(api, **values):
 def has_properties(text, wanted):
     """This is how Ansible compares them."""
     return set(wanted.split(",")) <= set(text.split(","))
+
+
+def test_only_one_of_two_changes_with_the_same_digest_is_made(api, monkeypatch):
+    path, name = create(api)
+    seen = config_routes.read_details(SimpleNamespace(name=name))
+    digest = api.get(f"{path}/config").data["digest"]
+    with monkeypatch.context() as patch:
+        # Both requests have read the container before either has changed it.
+        patch.setattr(config_routes, "read_details", lambda _guest: seen)
+        assert api.put(f"{path}/config", digest=digest, net0=NET).data is None
+        assert "modified" in api.put(f"{path}/config", digest=digest, memory=64).message
+    assert api.get(f"{path}/config").data["memory"] == 512
+
+
+def test_the_cpu_weight_is_a_real_setting(api):
+    path, name = create(api, cpuunits=2)
+    assert "lxc.cgroup2.cpu.weight = 2\n" in query.read_configuration(name)
+    assert api.get(f"{path}/config").data["cpuunits"] == 2
+    assert main(["container", "set", name, "--cpu-weight", "300"]) == 0
+    assert api.get(f"{path}/config").data["cpuunits"] == 300
+    assert api.put(f"{path}/config", delete="cpuunits").data is None
+    assert "cpuunits" not in api.get(f"{path}/config").data
+    assert "lxc.cgroup2.cpu.weight = 100\n" in query.read_configuration(name)
 
 
 def test_the_life_of_a_container_under_ansible(api, monkeypatch):

@@ -14,6 +14,7 @@ from agent.firewall.model import FirewallConfig
 from agent.guest_model.cloud_init import read_cloud_init
 from agent.guests.containers import query as containers
 from agent.guests.definitions.model import definition_copy_path
+from agent.guests.images.store import list_images
 from agent.guests.seed import write_seed
 from agent.guests.vms import configuration, definition, interaction, live, operations
 from agent.guests.vms.model import SetRequest
@@ -282,6 +283,36 @@ def test_a_refused_deletion_leaves_the_disk_of_a_protected_vm_attached(client):
     config = create(client, scsi0="local:0.001", protection=1)
     assert "protection=1" in client.put(f"{VM}/unlink", idlist="scsi0", force=1).message
     assert client.get(f"{VM}/config").data == config
+
+
+def test_a_disk_in_a_snapshot_is_not_detached_for_its_deletion(client):
+    create(client, scsi0="local:0.001")
+    client.finish(client.post(f"{VM}/snapshot", snapname="first"))
+    config = client.get(f"{VM}/config").data
+    assert "snapshots: first" in client.put(f"{VM}/unlink", idlist="scsi0", force=1).message
+    assert client.get(f"{VM}/config").data == config
+
+
+def test_a_restored_medium_is_private_and_is_deleted_with_its_vm(client):
+    medium = POOL_PATH / "vm-7100-sda.medium"
+    create(client, sata0="local:iso/a.iso,media=cdrom")
+    medium.write_bytes((POOL_PATH / "a.iso").read_bytes())
+    run(["virsh", "define", "/dev/stdin"], input=read_xml().replace("a.iso", medium.name))
+    assert [image.name for image in list_images("local") if image.kind == "iso"] == ["a.iso"]
+    text = client.get(f"{VM}/config").data["sata0"]
+    assert client.put(f"{VM}/config", sata0=text).data is None and medium.name in read_xml()
+    assert client.put(f"{VM}/config", sata1=text).status in (400, 500)
+    client.finish(client.delete(VM))
+    assert not medium.exists()
+
+
+def test_a_vm_with_a_damaged_record_is_still_described(client):
+    create(client, tags="web")
+    run(["virsh", "define", "/dev/stdin"], input=read_xml().replace('{"', "{"))
+    config = client.get(f"{VM}/config").data
+    assert (config["name"], config["memory"]) == ("vm-7100", 64)
+    assert "incomplete" in config["description"]
+    assert [row["name"] for row in client.get(f"{VM}/snapshot").data] == ["current"]
 
 
 def test_the_removal_of_a_nic_does_not_wait_for_a_silent_guest(client, monkeypatch, capsys):
