@@ -101,9 +101,15 @@ def read_rule(params: Position) -> dict[str, object]:
     return _describe(rule, str(params.pos), entry.digest(config))
 
 
+def _check_action(place: Place, action: str | None) -> None:
+    if (action or "").upper() == "REJECT" and place.locate().level == "guest":
+        raise invalid("action", "a guest's firewall cannot send an error; use DROP")
+
+
 @route_places("POST", RULES)
 def add_rule(params: CreateParameters) -> None:
     """Add a firewall rule."""
+    _check_action(params, params.action)
     rule = parse_rule(merge_texts({"enable": "0"}, params.list_options()))
     _change_rules(params, lambda rules: rules.insert(min(params.pos, len(rules)), rule))
 
@@ -112,6 +118,7 @@ def add_rule(params: CreateParameters) -> None:
 def change_rule(params: UpdateParameters) -> None:
     """Change or move a firewall rule."""
     check_deletable(params.delete, *RuleOptions.model_fields)
+    _check_action(params, params.action)
     pos, target = params.pos, params.pos if params.moveto is None else params.moveto
 
     def edit(rules: list[Rule]) -> None:

@@ -336,6 +336,10 @@ def test_a_backup_is_restored_with_its_keys(client):
     copy = client.get(f"{QEMU}/7101/config").data
     assert copy.keys() == config.keys() and copy["net1"] != config["net1"]
     assert copy["scsi3"].endswith(",ssd=1,size=2M") and machines.state("copy") == "running"
+    client.finish(client.post(QEMU, restore, vmid=7100, force=1))
+    again = client.get(f"{VM}/config").data
+    assert (again["net1"], again["smbios1"]) == (config["net1"], config["smbios1"])
+    assert sorted(each.name for each in hypervisor.list_vms()) == ["copy", "vm-7100"]
 
 
 def test_disks_of_a_running_vm_become_unused_and_keep_their_keys(client):

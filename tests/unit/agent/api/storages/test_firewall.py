@@ -90,6 +90,7 @@ def test_a_guests_options_have_the_values_that_were_set(api):
     guest = read_section(SECTION).guest["web"]
     assert (guest.enabled, guest.router, guest.mac_filter, guest.policy_out) == (1, 1, 0, "drop")
     assert list(api.put(f"{GUEST}/options", ipfilter=1).errors) == ["ipfilter"]
+    assert list(api.post(f"{GUEST}/rules", ACCEPT, action="REJECT").errors) == ["action"]
     for caller in (give_pool("shop", "nobody", "web"), Caller("olga", Role.OPERATOR)):
         assert api.as_caller(caller).put(f"{GUEST}/options", enable=0).status == 403
 
