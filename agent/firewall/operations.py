@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import Annotated, Any, Literal
 
 from pydantic import Field
@@ -182,21 +183,23 @@ def change_address_set(request: SetAddressesRequest) -> Change:
 def remove_firewall_entry(request: RemoveRequest) -> Change:
     """Remove the firewall of a node or guest, or an unused group or address set."""
     level, name = request.level, request.name
-    return _change(request, level, name, lambda old: plan.remove(old, level, name))
+    return _change(request, level, name, lambda old: plan.remove(old, level, name), "remove")
 
 
 @operation("firewall.rule.add", role=ADMINISTRATOR, changes=True)
 def add_firewall_rule(request: AddRuleRequest) -> Change:
     """Add a rule."""
     level, name, rule, position = request.level, request.name, request.rule, request.position
-    return _change(request, level, name, lambda x: plan.insert_rule(x, level, name, rule, position))
+    edit = partial(plan.insert_rule, level=level, name=name, rule=rule, position=position)
+    return _change(request, level, name, edit, "add a rule to")
 
 
 @operation("firewall.rule.remove", role=ADMINISTRATOR, changes=True)
 def remove_firewall_rule(request: RemoveRuleRequest) -> Change:
     """Remove a rule."""
     level, name = request.level, request.name
-    return _change(request, level, name, lambda x: plan.remove_rule(x, level, name, request.number))
+    edit = partial(plan.remove_rule, level=level, name=name, number=request.number)
+    return _change(request, level, name, edit, f"remove rule {request.number} of")
 
 
 @operation("firewall.replace", role=ADMINISTRATOR, changes=True)
@@ -220,7 +223,8 @@ def replace_firewall_entry(request: ReplaceRequest) -> Change:
 
 def _update(request: ChangeRequest, level: plan.Level, name: str) -> Change:
     values = request.model_dump(exclude={"dry_run", "name"}, exclude_none=True)
-    return _change(request, level, name, lambda old: plan.update(old, level, name, values))
+    verb = {True: "enable", False: "disable", None: "change"}[values.get("enabled")]
+    return _change(request, level, name, lambda old: plan.update(old, level, name, values), verb)
 
 
 def _change(
@@ -228,8 +232,9 @@ def _change(
     level: plan.Level,
     name: str,
     edit: Callable[[FirewallConfig], FirewallConfig],
+    verb: str = "change",
 ) -> Change:
-    summary = f"change {plan.describe_entry(level, name)} in the firewall"
+    summary = f"{verb} the firewall settings of {plan.describe_entry(level, name)}"
     change = change_section(SECTION, edit, dry_run=request.dry_run, summary=summary)
     config = read_section(SECTION)
     if not request.dry_run and level in ("node", "guest") and name in getattr(config, level):

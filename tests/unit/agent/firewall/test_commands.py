@@ -14,6 +14,7 @@ from agent.__main__ import main
 from agent.cluster.network import firewall as cluster_firewall
 from agent.configuration import node as configuration
 from agent.configuration import read_section
+from agent.configuration.operations import HistoryRequest, list_history
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.template import TEMPLATES
@@ -215,6 +216,13 @@ def test_rules_follow_a_rename(stations):
     with carrying_rules("old", "new"):
         assert read_section(SECTION).guest["new"] == read_section(SECTION).guest["old"] == rules
     assert read_section(SECTION).guest.keys() == {"new", "taken"}
+
+
+def test_the_history_says_what_a_command_did(stations):
+    firewall("rule add accept --protocol icmp", "rule remove 1", "enable", "confirm", "disable")
+    summaries = {each.summary for each in list_history(HistoryRequest())}
+    for verb in ("add a rule to", "remove rule 1 of", "enable", "disable"):
+        assert f"{verb} the firewall settings of the cluster" in summaries
 
 
 def test_show_lists_everything(stations, capsys):
