@@ -94,7 +94,7 @@ def confirm_section(section: Section[Any], *, dry_run: bool = False) -> bool:
 def _read_base(base: int | None, *, for_change: bool) -> Snapshot:
     snapshot = read_snapshot(for_change=for_change)
     if base not in (None, snapshot.revision):
-        raise conflict_error()
+        raise conflict_error(snapshot.revision)
     return snapshot
 
 

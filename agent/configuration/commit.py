@@ -77,11 +77,13 @@ def commit_updates(snapshot: Snapshot, updates: Sequence[Update], summary: str) 
     return revision.number if transaction.commit(snapshot.store) else None
 
 
-def conflict_error() -> SlipwayError:
-    """Return the error for a change that another one has overtaken."""
+def conflict_error(revision: int | None = None) -> SlipwayError:
+    """Return the error for a change that another one has overtaken, given the newest revision."""
+    newest = f" (revision {revision})" if revision else ""
     return SlipwayError(
         "the change was refused because another change of the configuration was committed first",
-        hint="Check the other change with `slipway config history`, and repeat the command.",
+        hint=f"Check the other change{newest} with `slipway config history`, and apply yours to "
+        "the current configuration.",
         code=ErrorCode.CONFLICT,
     )
 

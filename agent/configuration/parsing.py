@@ -114,6 +114,11 @@ def _explain(name: str, data: Any, error: ErrorDetails) -> Problem:
             path, data = (*path, step), data[step]
     if error["type"] == "missing":
         path = (*path, error["loc"][-1])
+    if error["type"] == "refused":
+        return path, f"expected {error['msg']}"
+    if error["type"] == "union_tag_invalid":
+        path = (*path, "type") if "type" in _list_keys(data) else path
+        return path, f"expected one of {error['ctx']['expected_tags']}"
     message = MESSAGES.get(error["type"]) or error["msg"].removeprefix("Value error, ")
     return path, message
 

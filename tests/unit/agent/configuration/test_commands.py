@@ -13,11 +13,14 @@ from agent.__main__ import dispatch
 from agent.configuration import change_section, operations, read_section
 from agent.configuration.document import format_document
 from agent.configuration.model import load_sections
+from agent.configuration.parsing import ConfigurationFile
 from agent.configuration.records import SECTIONS
 from agent.configuration.store import open_local_store
 from agent.configuration.values import dump_value, parse_value
 from agent.core import event_log
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.guests.transfers.section import SECTION as TRANSFERS
+from agent.storages.management.section import SECTION as STORAGES
 from tests.unit.agent.configuration.samples import Folder, make_section, put, share
 
 SHARES = make_section()
@@ -118,6 +121,15 @@ def test_errors_have_positions_and_nothing_is_changed(config, text, expected):
     assert open_local_store().texts().keys() <= {"config-origins"}
 
 
+def test_errors_say_what_is_expected():
+    text = '[storages.x]\ntype = "dir"\n[transfers.migration]\nnetwork = "10.0.0.1/24"\n'
+    file = ConfigurationFile.decode("a.toml", text.encode())
+    with pytest.raises(SlipwayError) as caught:
+        file.parse({x.name: x for x in (STORAGES, TRANSFERS)}, lambda each: each.default)
+    assert "a.toml:2:1: storages.x.type: expected one of 'directory', " in caught.value.hint
+    assert "a.toml:4:1: transfers.migration.network: expected a network" in caught.value.hint
+
+
 def test_a_change_after_the_difference_was_shown_is_a_conflict(config, monkeypatch):
     def change_meanwhile(options, question):
         change_section(SHARES, put("b", Folder()))
@@ -126,7 +138,7 @@ def test_a_change_after_the_difference_was_shown_is_a_conflict(config, monkeypat
     for options in ((), ("--if-revision", "0")):
         with pytest.raises(SlipwayError) as caught:
             config("apply", *options, text='[share.a]\nkind = "folder"')
-        assert caught.value.code == ErrorCode.CONFLICT
+        assert caught.value.code == ErrorCode.CONFLICT and "(revision 1)" in caught.value.hint
     assert list(read_section(SHARES)) == ["b"]
 
 
