@@ -82,7 +82,7 @@ class ApiProtocol(H11Protocol):
             is_waiting = self.conn.our_state is h11.SEND_RESPONSE and not self.cycle.more_body
             if is_waiting and not self.transport.is_closing():
                 event = h11.InformationalResponse(status_code=100, headers=[], reason=b"Continue")
-                self.transport.write(self.conn.send(event))
+                self.transport.write(self.conn.send(event) or b"")
                 sent += 1
 
     def connection_lost(self, exc: Exception | None) -> None:

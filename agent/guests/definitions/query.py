@@ -74,6 +74,11 @@ def read_local_definitions(
     return found | {name: path.read_text() for name, path in containers.items()}
 
 
+def list_lxc_names() -> list[str]:
+    """Return the names of all containers that LXC has a configuration for."""
+    return sorted(path.parent.name for path in LXC.glob("*/config"))
+
+
 def read_local_definition(key: str) -> str | None:
     """Return the text of one local definition, in the form that members share."""
     kind, name = parse_guest_key(key)

@@ -10,10 +10,9 @@ from pathlib import Path
 
 from agent.cluster.local_store import LocalRecordStore
 from agent.core.operation import Request
-from agent.guests.definitions import query
 from agent.guests.definitions.model import make_guest_key
 from agent.guests.definitions.operations import list_local_keys
-from agent.guests.definitions.query import list_ha_markers, read_local_definition
+from agent.guests.definitions.query import list_ha_markers, list_lxc_names, read_local_definition
 from agent.guests.numbers.model import TABLE, NodeNumbers, NumberTable
 
 STORE = LocalRecordStore(Path("/var/lib/slipway/numbers"))
@@ -33,7 +32,7 @@ def list_defined_keys() -> list[str]:
     """Return a standalone node's guests. A container counts once its creation is complete."""
     keys = list_local_keys(Request())
     # As in a cluster, the containers that lxc-create has made count too.
-    names = sorted(path.parent.name for path in query.LXC.glob("*/config"))
+    names = list_lxc_names()
     others = (make_guest_key("container", x) for x in names if re.fullmatch(r"[\w.-]+", x, re.A))
     found = dict.fromkeys((*keys, *others))
     return [key for key in found if key.startswith("vm-") or read_local_definition(key)]
