@@ -85,7 +85,7 @@ class CreationScope(Scope):
             where = f"in the pool {request.pool}" if request.pool else "outside a pool"
             raise SlipwayError(
                 f"{caller.name} may not create a guest {where}",
-                hint=f"Name one of your pools with --pool: {', '.join(own) or 'you have none'}.",
+                hint=f"Name one of your pools: {', '.join(own) or 'you have none'}.",
                 code=ErrorCode.FORBIDDEN,
             )
         if self.source:

@@ -10,9 +10,8 @@ from agent.api.lifecycle.guest import GuestParameters, Off, read_activity, refus
 from agent.api.parameters import Flag
 from agent.api.qemu import options
 from agent.api.qemu.drives import format_volume
-from agent.api.qemu.query import read_vm
+from agent.api.qemu.query import list_local_disks, read_vm
 from agent.api.routing import route
-from agent.api.storages.catalogue import list_storages
 from agent.api.tasks import start_task
 from agent.api.volume_ids import STORAGE_NAME, resolve_storage
 from agent.core.caller import Role
@@ -68,19 +67,16 @@ class CheckParameters(options.VmParameters):
 def list_local_parts(params: CheckParameters) -> dict[str, object]:
     """List a VM's disks on local storages, and the node's devices that it uses."""
     vm, target = read_vm(params), params.target or params.node
-    shared = {each.name for each in list_storages(params.node) if each.is_shared_with(target)}
-    drives, hardware = vm.next.drives, vm.next.hardware
-    disks = [x for slot, x in vm.next.volumes.items() if drives[slot].kind == "disk"]
+    hardware = vm.next.hardware
     return {
         "running": int(vm.running),
         "local_disks": [
             {
                 "volid": format_volume(each, params.vmid),
                 "size": each.size_bytes or 0,
-                "is_unused": int(each not in disks),
+                "is_unused": int(each in vm.detached),
             }
-            for each in (*disks, *vm.detached)
-            if each.storage not in shared
+            for each in list_local_disks(vm, params.node, target)
         ],
         "local_resources": [
             *(f"hostpci{number}" for number in range(len(hardware.pci))),

@@ -16,7 +16,7 @@ from agent.api.parameters import Flag, NodeName, Vmid
 from agent.api.qemu.changes import choose_name, translate_creation
 from agent.api.qemu.drives_change import name_volumes
 from agent.api.qemu.options import VM_PATH, VmOptions, VmParameters
-from agent.api.qemu.query import read_vm
+from agent.api.qemu.query import list_local_disks, read_vm
 from agent.api.routing import route
 from agent.api.sizes import DECIMAL
 from agent.api.steps import Step
@@ -131,6 +131,8 @@ def clone(params: CloneParameters) -> str:
     )
     steps: list[Step] = [(clone_vm, request)]
     if params.target and params.target != params.node:
+        if linked and list_local_disks(vm, params.node, params.target):
+            raise invalid("target", "a linked clone of local disks cannot move; set full=1")
         steps.append((migrate_vm, MigrateRequest(guest=name, node=params.target)))
     return start_task("qmclone", params.vmid, params.node, steps)
 

@@ -183,6 +183,7 @@ def test_the_requests_of_terraform(client):
     assert "already exists" in client.post(QEMU, vmid=7100, name="other").message
 
     client.finish(client.post(f"{VM}/template"))
+    assert "set full=1" in client.post(f"{VM}/clone", newid=7101, target="node9").message
     client.finish(client.post(f"{VM}/clone", newid=7101, name="linked", description="a <b>"))
     client.finish(client.post(f"{VM}/clone", newid=7102, full=1, storage="nas", format="raw"))
     assert "depend on" in client.delete(VM).message
