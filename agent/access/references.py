@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import zlib
 from contextlib import suppress
 from functools import lru_cache
@@ -12,6 +11,8 @@ from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
+from agent.guest_model.document import InvalidDefinitionError
+from agent.guest_model.vm import Vm
 from agent.guests.definitions import query
 from agent.guests.definitions.model import (
     SUFFIXES,
@@ -24,8 +25,6 @@ from agent.guests.definitions.model import (
 from agent.guests.definitions.operations import list_local_keys
 from agent.guests.definitions.owner import locate_guest
 from agent.guests.definitions.sealing import DefinitionCipher
-
-_UUID = re.compile(r"<uuid>\s*([0-9a-fA-F-]+)\s*</uuid>")
 
 
 def parse_reference(reference: str) -> tuple[str, str]:
@@ -70,8 +69,11 @@ def _read_identity(path: Path, _inode: int, _modified: int) -> str:
 
 
 def _identify(xml: str) -> str:
-    uuid = _UUID.search(xml)
-    return f"{zlib.crc32(uuid[1].lower().encode()):08x}" if uuid else ""
+    try:
+        uuid = Vm(xml).uuid
+    except InvalidDefinitionError:
+        return ""
+    return f"{zlib.crc32(uuid.lower().encode()):08x}" if uuid else ""
 
 
 def read_definition(key: str) -> str | None:

@@ -17,12 +17,12 @@ from agent.access.rights import Rights, read_rights
 from agent.core.caller import Caller, Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.scope import Scope
+from agent.guest_model.container import ContainerConfig
 from agent.guests.definitions.model import SUFFIXES, GuestKind, make_guest_key, parse_guest_key
 
 ResultT = TypeVar("ResultT")
 # virsh takes such a name for the ID or the UUID of another VM.
 _AMBIGUOUS_VM_NAME = re.compile(r"\s*\+?[0-9]+|[0-9a-fA-F\s-]{36}")
-_UNPRIVILEGED = re.compile(r"^\s*lxc\.idmap\s*=\s*u\s+0\s+[1-9]", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -180,7 +180,7 @@ def _check_name(kind: GuestKind | None, name: str) -> None:
 
 def _check_unprivileged(name: str) -> None:
     text = read_definition(make_guest_key("container", name))
-    if text is not None and not _UNPRIVILEGED.search(text):
+    if text is not None and ContainerConfig(text).is_privileged:
         raise SlipwayError(
             f"the container {name} is privileged, so only an administrator of the whole cluster "
             "may change, enter or clone it",

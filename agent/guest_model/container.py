@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from itertools import takewhile
 from pathlib import PurePosixPath
 
 from agent.guest_model.parts import DeviceKind, DeviceOrSetting, DeviceSource
@@ -72,6 +73,13 @@ class ContainerConfig:
     def mac(self) -> str:
         """The MAC address of the first network interface, in lower case; empty without one."""
         return self.values.get("lxc.net.0.hwaddr", ("",))[0].lower()
+
+    @property
+    def is_privileged(self) -> bool:
+        """Whether the container's root is the node's root."""
+        # An empty value clears the mappings before it.
+        mappings = takewhile(bool, reversed(self.values.get("lxc.idmap", ())))
+        return not any(re.match(r"u\s+0\s+[1-9]", each) for each in mappings)
 
     @property
     def starts_at_boot(self) -> bool:
