@@ -20,7 +20,7 @@ from pydantic import BeforeValidator, Field, SecretStr, ValidationError
 
 from agent.api.errors import ApiError, invalid
 from agent.api.parameters import Flag, Parameters, list_numbered_keys, parse_flag, split_words
-from agent.api.properties import format_properties, parse_properties
+from agent.api.properties import OptionTexts, format_properties, parse_properties
 from agent.core.errors import SlipwayError
 from agent.guest_model.metadata import GuestMetadata
 from agent.guests.metadata import MetadataRequest
@@ -89,7 +89,7 @@ def choose_spelling(spelled: str | None, actual: str, parse: Callable[[str], obj
     return actual
 
 
-def parse_metadata(texts: Mapping[str, str]) -> dict[str, Any]:
+def parse_metadata(texts: OptionTexts) -> dict[str, Any]:
     """Return the fields of MetadataRequest for a change, with `spellings`. Raises ApiError."""
     fields: dict[str, Any] = {}
     spellings = {}

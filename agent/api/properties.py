@@ -7,6 +7,9 @@ from collections.abc import Collection, Mapping
 from agent.api.errors import invalid
 from agent.api.parameters import REASONS, parse_flag
 
+# The values of options by name, as a client has written them.
+OptionTexts = Mapping[str, str]
+
 
 def parse_properties(
     name: str, text: str, *, implied: str = "", allowed: Collection[str] | None = None

@@ -13,6 +13,7 @@ from agent.api.backups.options import KEEP_ALL, BackupOptions, parse_retention
 from agent.api.errors import ApiError, invalid
 from agent.api.guests import find_guest, list_guests
 from agent.api.parameters import Flag, Parameters, Words
+from agent.api.properties import OptionTexts
 from agent.api.routing import route
 from agent.api.spellings.operations import Text
 from agent.api.spellings.texts import check_deletable, merge_texts, read_texts, write_texts
@@ -157,7 +158,7 @@ def _list_recorded(params: JobOptions) -> dict[str, object]:
 
 
 def _describe(
-    found: ListedSchedule, numbers: Mapping[str, int], texts: Mapping[str, str]
+    found: ListedSchedule, numbers: Mapping[str, int], texts: OptionTexts
 ) -> dict[str, object]:
     job = found.job
     vmids = ",".join(str(numbers[name]) for name in job.guests if name in numbers)

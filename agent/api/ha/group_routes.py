@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from contextlib import suppress
 from http import HTTPStatus
 from typing import Literal
@@ -13,6 +12,7 @@ from pydantic import Field
 from agent.api.errors import ApiError, invalid
 from agent.api.ha.state import has_no_failback, list_resources, read_overview
 from agent.api.parameters import Flag, Parameters, Words, split_words
+from agent.api.properties import OptionTexts
 from agent.api.routing import route
 from agent.api.spellings.operations import Text
 from agent.api.spellings.texts import check_deletable, merge_texts, read_texts, write_texts
@@ -140,7 +140,7 @@ def _list_recorded(params: GroupOptions) -> dict[str, object]:
     return params.model_dump(include={"nodes", "nofailback", "comment"})
 
 
-def _describe(overview: HaOverview, group: HaGroup, texts: Mapping[str, str]) -> dict[str, object]:
+def _describe(overview: HaOverview, group: HaGroup, texts: OptionTexts) -> dict[str, object]:
     nodes = ",".join(f"{node}:{priority}" for node, priority in sorted(group.nodes.items()))
     with suppress(ApiError):
         nodes = texts["nodes"] if parse_nodes(texts.get("nodes", "")) == group.nodes else nodes

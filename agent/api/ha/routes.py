@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from http import HTTPStatus
 from typing import Annotated, Literal
 
@@ -18,6 +17,7 @@ from agent.api.ha.state import (
     read_overview,
 )
 from agent.api.parameters import Flag, NodeName, Parameters, Words
+from agent.api.properties import OptionTexts
 from agent.api.routing import route
 from agent.api.spellings.operations import Text, WriteGuestRequest, write_guest_spellings
 from agent.api.spellings.texts import check_deletable, merge_texts, read_texts
@@ -175,7 +175,7 @@ def _find_resource(overview: HaOverview, params: IdParameters) -> tuple[GuestRef
     raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, f"no such resource '{params.sid}'")
 
 
-def _fails_back(group: str | None, texts: Mapping[str, str]) -> bool:
+def _fails_back(group: str | None, texts: OptionTexts) -> bool:
     if not group or texts.get("failback") == "0":
         return False
     return not has_no_failback(read_overview(), group, read_texts("ha-group").get(group, {}))
@@ -196,7 +196,7 @@ def _write_texts(guest: GuestRef, texts: dict[str, str]) -> None:
         call(write_guest_spellings, request)
 
 
-def _describe(guest: GuestRef, resource: HaGuest, texts: Mapping[str, str]) -> dict[str, object]:
+def _describe(guest: GuestRef, resource: HaGuest, texts: OptionTexts) -> dict[str, object]:
     is_disabled = resource.wanted == "stopped" and texts.get("state") == "disabled"
     values = {
         "sid": format_sid(guest),

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
 from agent.api.guests import GuestRef, list_guests
+from agent.api.properties import OptionTexts
 from agent.cluster import local_daemons
 from agent.core.operation import Request
 from agent.dispatch.router import call
@@ -35,7 +34,7 @@ def format_sid(guest: GuestRef) -> str:
     return f"{RESOURCE_TYPES[guest.kind]}:{guest.vmid}"
 
 
-def has_no_failback(overview: HaOverview, group: str, texts: Mapping[str, str]) -> bool:
+def has_no_failback(overview: HaOverview, group: str, texts: OptionTexts) -> bool:
     """Return a group's option `nofailback`. In Slipway, failback is a setting of each guest."""
     if "nofailback" in texts:
         return texts["nofailback"] == "1"

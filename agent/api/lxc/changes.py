@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 
 from agent.api.errors import invalid
 from agent.api.guest_config import assign_unused_keys, check_firewall_flag
@@ -11,6 +11,7 @@ from agent.api.inventory import call_as_reader
 from agent.api.lxc import disks, nics
 from agent.api.lxc.config import format_config
 from agent.api.lxc.options import parse_hostname, parse_settings
+from agent.api.properties import OptionTexts
 from agent.api.steps import Step
 from agent.api.volume_ids import resolve_storage
 from agent.core.operation import Request
@@ -21,12 +22,12 @@ from agent.guests.container_lifecycle.model import ContainerDetails, DiskDetails
 from agent.guests.container_lifecycle.nics import operations as nic_operations
 
 
-def select_keys(texts: Mapping[str, str], pattern: str) -> dict[str, str]:
+def select_keys(texts: OptionTexts, pattern: str) -> dict[str, str]:
     """Return the entries whose keys match a regular expression."""
     return {key: text for key, text in texts.items() if re.fullmatch(pattern, key)}
 
 
-def check_firewall(name: str, texts: Mapping[str, str]) -> None:
+def check_firewall(name: str, texts: OptionTexts) -> None:
     """Raise ApiError if a NIC asks for a firewall that the container does not have."""
     for key, text in select_keys(texts, r"net\d+").items():
         if nics.asks_for_firewall(key, text):
@@ -41,7 +42,7 @@ def plan_claim(details: ContainerDetails) -> Step:
     return operations.change_settings, request
 
 
-def plan_changes(details: ContainerDetails, vmid: int, texts: Mapping[str, str]) -> list[Step]:
+def plan_changes(details: ContainerDetails, vmid: int, texts: OptionTexts) -> list[Step]:
     """Return the operations for a change. Repeated values need none. Raises ApiError."""
     name, before = details.name, format_config(details, vmid)
     texts = {key: text for key, text in texts.items() if text != str(before.get(key, ""))}
@@ -69,7 +70,7 @@ def plan_changes(details: ContainerDetails, vmid: int, texts: Mapping[str, str])
     return steps
 
 
-def _plan_nics(details: ContainerDetails, texts: Mapping[str, str]) -> Iterator[Step]:
+def _plan_nics(details: ContainerDetails, texts: OptionTexts) -> Iterator[Step]:
     name, existing = details.name, {nic.id: nic for nic in details.nics}
     for key, text in select_keys(texts, r"net\d+").items():
         if not text:
@@ -84,7 +85,7 @@ def _plan_nics(details: ContainerDetails, texts: Mapping[str, str]) -> Iterator[
             yield nic_operations.change_nic, change
 
 
-def _plan_disks(details: ContainerDetails, texts: Mapping[str, str]) -> Iterator[Step]:
+def _plan_disks(details: ContainerDetails, texts: OptionTexts) -> Iterator[Step]:
     name, existing = details.name, disks.index_disks(details)
     root_storage = existing[disks.ROOT_KEY].storage_name
     for key, text in select_keys(texts, r"rootfs|mp\d+").items():
@@ -101,7 +102,7 @@ def _plan_disks(details: ContainerDetails, texts: Mapping[str, str]) -> Iterator
             yield disk_operations.detach_disk, disk_operations.DiskRequest(name=name, disk=disk.id)
 
 
-def _spell_unused(details: ContainerDetails, texts: Mapping[str, str]) -> dict[str, str | None]:
+def _spell_unused(details: ContainerDetails, texts: OptionTexts) -> dict[str, str | None]:
     """Record the keys of the disks that are detached, or that the change detaches."""
     existing = disks.index_disks(details)
     known = {key: disk.id for key, disk in existing.items() if not disk.path}
@@ -111,7 +112,7 @@ def _spell_unused(details: ContainerDetails, texts: Mapping[str, str]) -> dict[s
 
 
 def _plan_deletions(
-    details: ContainerDetails, texts: Mapping[str, str], disk_steps: Sequence[Step]
+    details: ContainerDetails, texts: OptionTexts, disk_steps: Sequence[Step]
 ) -> Iterator[Step]:
     """A client that attaches an unused disk may also delete its key, and that erases nothing."""
     attached = {x.disk for _, x in disk_steps if isinstance(x, disk_operations.AttachRequest)}

@@ -20,7 +20,7 @@ from agent.api.guest_config import (
     parse_metadata,
 )
 from agent.api.parameters import Flag, Numbered, split_words
-from agent.api.properties import parse_flag_property, parse_properties
+from agent.api.properties import OptionTexts, parse_flag_property, parse_properties
 from agent.guests.container_lifecycle.model import ContainerDetails, DnsRequest, RunningSettings
 from agent.guests.containers.lxc import DEFAULT_WEIGHT
 from agent.guests.containers.model import (
@@ -96,7 +96,7 @@ def parse_hostname(text: str) -> str:
     raise invalid("hostname", "use up to 63 of a-z, 0-9 and -, without dots")
 
 
-def parse_settings(texts: Mapping[str, str], before: Config) -> dict[str, Any]:
+def parse_settings(texts: OptionTexts, before: Config) -> dict[str, Any]:
     """Return the request's fields for a change of the configuration `before`. Raises ApiError."""
     _check_neutral(texts)
     fields = parse_metadata(texts)
@@ -123,7 +123,7 @@ def parse_settings(texts: Mapping[str, str], before: Config) -> dict[str, Any]:
     return fields
 
 
-def _check_neutral(texts: Mapping[str, str]) -> None:
+def _check_neutral(texts: OptionTexts) -> None:
     if texts.get("unprivileged") == "0":
         raise invalid("unprivileged", "all containers are unprivileged; set unprivileged=1")
     for key, values in NEUTRAL_VALUES.items():
@@ -146,7 +146,7 @@ def _parse_weight(text: str) -> int:
     return DEFAULT_WEIGHT if text in ("", OLD_DEFAULT_WEIGHT) else parse_integer(text)
 
 
-def _compute_quota(texts: Mapping[str, str]) -> float:
+def _compute_quota(texts: OptionTexts) -> float:
     """Return the lower of the two limits, or 0 without any."""
     limits = []
     for key in CPU_KEYS:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from http import HTTPStatus
 from typing import Annotated, Any, Literal
 
@@ -19,6 +18,7 @@ from agent.api.lxc.changes import check_firewall, select_keys
 from agent.api.lxc.config_routes import CONTAINER, ContainerParameters, read_details
 from agent.api.lxc.options import ContainerOptions, parse_hostname, parse_settings
 from agent.api.parameters import Flag, NodeParameters, Vmid
+from agent.api.properties import OptionTexts
 from agent.api.routing import route
 from agent.api.steps import Step
 from agent.api.tasks import start_task
@@ -104,7 +104,7 @@ def create_container(params: CreateParameters) -> str:
     return start_task(kind, params.vmid, params.node, steps)
 
 
-def _plan_restore(params: CreateParameters, texts: Mapping[str, str]) -> tuple[str, list[Step]]:
+def _plan_restore(params: CreateParameters, texts: OptionTexts) -> tuple[str, list[Step]]:
     """Return the container's name and the steps. The given settings replace the saved ones."""
     login = {"password": params.password, "ssh-public-keys": params.ssh_public_keys}
     if keys := [*select_keys(texts, r"rootfs|(net|mp)\d+"), *(x for x in login if login[x])]:
@@ -128,7 +128,7 @@ def _plan_restore(params: CreateParameters, texts: Mapping[str, str]) -> tuple[s
     return name, steps
 
 
-def _plan_creation(params: CreateParameters, name: str, texts: Mapping[str, str]) -> Step:
+def _plan_creation(params: CreateParameters, name: str, texts: OptionTexts) -> Step:
     with blaming("ostemplate"):
         template = to_template_name(params.ostemplate)
     check_firewall(name, texts)
@@ -157,7 +157,7 @@ def _plan_creation(params: CreateParameters, name: str, texts: Mapping[str, str]
 
 
 def _parse_new_disks(
-    params: CreateParameters, texts: Mapping[str, str]
+    params: CreateParameters, texts: OptionTexts
 ) -> tuple[dict[str, Any], dict[str, str]]:
     """Return the request's fields for the disks, and their spellings."""
     volumes, spellings = [], {}

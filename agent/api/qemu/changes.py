@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from contextlib import suppress
 from http import HTTPStatus
 
 from agent.api.errors import ApiError, invalid
 from agent.api.guest_config import blaming
 from agent.api.inventory import call_as_reader
+from agent.api.properties import OptionTexts
 from agent.api.qemu.drives_change import DrivesChange
 from agent.api.qemu.hardware_keys import SYSTEMS
 from agent.api.qemu.nics import asks_for_firewall
@@ -34,7 +34,7 @@ IMPLIED = {
 }
 
 
-def _expand_cdrom(texts: Mapping[str, str]) -> dict[str, str]:
+def _expand_cdrom(texts: OptionTexts) -> dict[str, str]:
     expanded = dict(texts)
     if (medium := expanded.pop("cdrom", None)) is not None:
         if "ide2" in texts:
@@ -43,7 +43,7 @@ def _expand_cdrom(texts: Mapping[str, str]) -> dict[str, str]:
     return expanded
 
 
-def choose_name(texts: Mapping[str, str], vmid: int) -> str:
+def choose_name(texts: OptionTexts, vmid: int) -> str:
     """Return the name of a new VM."""
     name = texts.get("name") or f"vm-{vmid}"
     with blaming("name"):
@@ -51,7 +51,7 @@ def choose_name(texts: Mapping[str, str], vmid: int) -> str:
 
 
 def translate_creation(
-    texts: Mapping[str, str], vmid: int, node: str, *, pool: str | None, start: bool
+    texts: OptionTexts, vmid: int, node: str, *, pool: str | None, start: bool
 ) -> list[Step]:
     """Return the steps that create a VM. The first does all that can fail."""
     texts, name = _expand_cdrom(texts), choose_name(texts, vmid)
@@ -85,7 +85,7 @@ def translate_creation(
     return [(operations.create_new_vm, request), *template]
 
 
-def _is_filtered(name: str, texts: Mapping[str, str]) -> bool:
+def _is_filtered(name: str, texts: OptionTexts) -> bool:
     """A firewall may be configured before its guest exists."""
     with suppress(ApiError, ValueError):
         if any(asks_for_firewall(key, texts[key]) for key in texts if key.startswith("net")):
@@ -94,7 +94,7 @@ def _is_filtered(name: str, texts: Mapping[str, str]) -> bool:
 
 
 def translate_change(
-    texts: Mapping[str, str],
+    texts: OptionTexts,
     vm: VmConfiguration,
     vmid: int,
     node: str,

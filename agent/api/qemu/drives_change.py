@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from contextlib import suppress
 
 from agent.api.errors import invalid
 from agent.api.guest_config import blaming
+from agent.api.properties import OptionTexts
 from agent.api.qemu.drive_options import parse_options
 from agent.api.qemu.drives import DriveText, format_volume, list_unused, parse_drive
 from agent.api.sizes import parse_allocation
@@ -39,7 +39,7 @@ class DrivesChange:
 
     def __init__(
         self,
-        texts: Mapping[str, str],
+        texts: OptionTexts,
         vm: VmConfiguration | None,
         vmid: int,
         node: str,

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 
 from agent.api.errors import invalid
 from agent.api.guest_config import blaming, parse_metadata
+from agent.api.properties import OptionTexts
 from agent.api.qemu import boot
 from agent.api.qemu.cloud_init_keys import parse_password
 from agent.api.qemu.config import KEYS
@@ -57,7 +58,7 @@ class SettingsChange:
             MetadataRequest(spellings={name: self._spellings[name]})
         self._wanted |= values
 
-    def translate(self, texts: Mapping[str, str], *, is_filtered: bool) -> Fields:
+    def translate(self, texts: OptionTexts, *, is_filtered: bool) -> Fields:
         """Return the fields of SetRequest for the keys. `is_filtered`: the firewall is in force."""
         for name, text in texts.items():
             if name in KEYS:
@@ -136,7 +137,7 @@ class SettingsChange:
                     self._spellings[name.replace("net", "ipconfig")] = f"{HIDDEN}ip=dhcp"
         return CloudInitChange.model_validate({**values, "networks": networks or None})
 
-    def _make_boot_order(self, texts: Mapping[str, str]) -> tuple[str, ...] | None:
+    def _make_boot_order(self, texts: OptionTexts) -> tuple[str, ...] | None:
         vm = self._vm
         given = {key: texts[key] for key in ("boot", "bootdisk") if key in texts}
         merged = (boot.find_valid_spellings(vm.next, vm.spellings) if vm else {}) | given

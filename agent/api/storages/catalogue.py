@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from http import HTTPStatus
@@ -13,6 +12,7 @@ from pydantic import Field
 from agent.api.errors import ApiError, invalid
 from agent.api.inventory import call_as_reader
 from agent.api.parameters import NodeParameters
+from agent.api.properties import OptionTexts
 from agent.api.spellings.texts import read_texts
 from agent.api.volume_ids import LVM_ALIAS, STORAGE_NAME
 from agent.core.errors import SlipwayError
@@ -55,7 +55,7 @@ class StorageParameters(NodeParameters):
 class ListedStorage:
     """A storage. `id` is the client's name for it, and `settings.name` is Slipway's.
 
-    `texts` has the options that a client has written, and that Slipway does not store otherwise.
+    `written` has the options that a client has written, and that Slipway does not store otherwise.
     """
 
     id: str
@@ -63,7 +63,7 @@ class ListedStorage:
     content: tuple[str, ...]
     shared: bool
     settings: StorageSettings
-    texts: Mapping[str, str]
+    written: OptionTexts
 
     @property
     def name(self) -> str:
@@ -118,7 +118,7 @@ def _read_storages(node: str) -> tuple[list[ListedStorage], bool]:
     return [storages[name] for name in sorted(storages)], isinstance(found.own, LvmThin)
 
 
-def _describe(settings: StorageSettings, texts: Mapping[str, str]) -> ListedStorage:
+def _describe(settings: StorageSettings, texts: OptionTexts) -> ListedStorage:
     word, content, shared = describe_kind(settings.name, settings.kind)
     chosen = tuple(texts.get("content", "").split(","))
     content = chosen if set(chosen) <= set(content) else content

@@ -148,7 +148,7 @@ def change_storage(params: UpdateParameters) -> dict[str, object]:
     if secret is not None or (nodes is not None and set(nodes) != set(found.settings.nodes)):
         request = operations.SetStorageRequest(name=found.name, nodes=nodes, secret=secret)
         call(operations.change_storage, request)
-    _record(found.name, found.texts, params, params.delete)
+    _record(found.name, found.written, params, params.delete)
     return {"storage": found.id, "type": found.type}
 
 
@@ -203,7 +203,7 @@ def _describe(found: ListedStorage) -> dict[str, object]:
         "content": ",".join(found.content),
         "shared": int(found.shared),
         "disable": 0,
-        **{option: int(value) for option, value in FIXED.items() if option in found.texts},
+        **{option: int(value) for option, value in FIXED.items() if option in found.written},
     }
     if "is_mountpoint" in values:
         # This option may also be a path, so clients compare it as text.

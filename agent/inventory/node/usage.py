@@ -117,14 +117,14 @@ def _read_active_guests(only: str) -> dict[str, GuestUsage]:
 
 
 def _measure_disks(
-    texts: Mapping[str, str],
+    definitions: Mapping[str, str],
     summaries: Mapping[str, GuestSettings],
     active: Mapping[str, GuestUsage],
     sizes: dict[str, int],
     used: dict[str, int],
 ) -> None:
     pools = hypervisor.read_directory_pools()
-    for key, text in texts.items():
+    for key, text in definitions.items():
         kind, name = parse_guest_key(key)
         if disk := summaries[key].disk:
             sizes[key] = vms.read_disk_size(disk, pools)
