@@ -229,10 +229,14 @@ def test_a_dead_node_delays_no_answer(members, token):
     assert "node3 did not confirm" in slipway(first, "api token revoke own --user team").stderr
 
 
-def test_a_member_without_quorum_keeps_its_tokens(members, token, api):
-    first, second, _ = members
-    second.power_off()
-    wait_for(lambda: why_not_quorate(first), "the loss of quorum")
+def test_a_member_without_quorum_keeps_its_tokens(members, token):
+    first, second, third = members
+    api = connect(second, **token)
     assert api.version.get()["release"]
-    assert connect(first, user="anna@pam", password=PASSWORD).version.get()["release"]
-    assert "quorum" in slipway(first, "api token revoke tests --user anna", check=False).stderr
+    # The tie-breaker would let the first member keep quorum after two successive failures.
+    for node in (third, first):
+        node.power_off()
+    wait_for(lambda: why_not_quorate(second), "the loss of quorum")
+    assert api.version.get()["release"]
+    assert connect(second, user="anna@pam", password=PASSWORD).version.get()["release"]
+    assert "quorum" in slipway(second, "api token revoke tests --user anna", check=False).stderr
