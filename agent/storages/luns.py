@@ -26,6 +26,8 @@ QUERY_SECONDS = 20
 def plan_connect_luns(name: str, storage: SharedLvm, server: str) -> Iterator[Command]:
     """Yield the commands that create a multipath device for each LUN. `server` is reachable."""
     values = {"name": name, "storage": storage}
+    # `multipath` fails without its driver, which nothing loads before multipathd starts.
+    yield command("modprobe", "dm-multipath")
     for wwid in storage.wwids:
         # Multipath would take a disk of the node away from it, and remove its partitions.
         whole = require_absent(

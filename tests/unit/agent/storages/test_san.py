@@ -104,6 +104,7 @@ def test_every_portal_is_used_and_only_root_can_read_the_password(tmp_path, monk
     assert "--portal 192.0.2.5:3260 --login -W" in text
     assert "--portal '[2001:db8::5]:3260' --login ||" in text
     assert text.index(f"multipath -a {WWID}") < text.index("--login")
+    assert text.index("modprobe dm-multipath") < text.index("multipath -a")
     assert "Zq7" not in text and "virsh" not in text
     run_plan(step for step in plan if step.call and not step.writes)
     records = list((tmp_path / "nodes" / TARGET).iterdir())
