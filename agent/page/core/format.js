@@ -21,3 +21,24 @@ export function duration(seconds) {
 export function count(number, one, many = `${one}s`) {
     return `${number} ${number === 1 ? one : many}`;
 }
+
+/* share: 0 to 1. */
+export function percent(share) {
+    return `${Math.round(share * 100)}%`;
+}
+
+let dateFormat = null;
+
+/* seconds: since 1970. */
+export function time(seconds) {
+    dateFormat ??= new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
+    return dateFormat.format(seconds * 1000);
+}
+
+/* The service's messages begin in lower case, as the command line prints them after a prefix. */
+export function capitalize(text) {
+    return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/* Natural order: node2 comes before node10. */
+export const compareText = new Intl.Collator("en", { numeric: true }).compare;
