@@ -123,6 +123,7 @@ OPEN_FIELDS = {
     "tasks.operations.TaskListRequest": "last",
     "tasks.operations.TaskLogRequest": "follow skip",
     "tasks.operations.TaskRequest": "id",
+    "inventory.node.operations.NodeGuestsRequest": "known",
 }
 
 

@@ -1,27 +1,30 @@
 /* The cluster's nodes and guests, for all views. Every account may read them. */
 
-/* global cockpit */
-
 import { compareText } from "./format.js";
+import { mergeGuests } from "./guest-list.js";
+import { hasRole } from "./rights.js";
+import { call } from "./service.js";
 import { subscribe } from "./store.js";
 
-const COMMAND = ["slipway", "overview", "--json", "--follow", "5"];
+const POLL_SECONDS = 5;
+
+/* Return a copy with one change of `overview.follow`. Unchanged parts keep their identity. */
+export function applyChange(old, [[key, ...rest], ...value]) {
+    if (key === undefined)
+        return value[0];
+    const { [key]: part, ...others } = old;
+    return rest.length || value.length ? { ...old, [key]: applyChange(part, [rest, ...value]) } : others;
+}
 
 function followOverview(publish, signal) {
-    let rest = "";
-    const process = cockpit.spawn(COMMAND, { err: "message" });
-    signal.addEventListener("abort", () => process.close("cancelled"));
-    return process.stream(text => {
-        const lines = (rest + text).split("\n");
-        rest = lines.pop();
-        if (lines.length)
-            publish(JSON.parse(lines.at(-1)));
-    });
+    let value;
+    const onMessage = ({ kind, text }) => kind === "output" && publish(value = JSON.parse(text).reduce(applyChange, value));
+    return call("overview.follow", {}, { onMessage, signal });
 }
 
 /* The state of a query whose value is that of `slipway overview --json`. */
 export function overview() {
-    return subscribe("overview", followOverview, 5);
+    return subscribe("overview", followOverview, POLL_SECONDS);
 }
 
 /* The value of a section of the cluster's report, such as "ha", or undefined. */
@@ -42,46 +45,48 @@ export function nodes() {
     }).sort((one, other) => compareText(one.name, other.name));
 }
 
+/* A node sends its guests' settings only if they have changed. The name "" is this node. */
+function followNode(name) {
+    let known;
+    return subscribe(`guests of ${name}`, async (publish, signal) => {
+        const reading = await call("inventory.guests", { known: known?.digest ?? "" }, { node: name, signal });
+        publish(known = { ...reading, guests: reading.guests ?? known.guests });
+    }, POLL_SECONDS);
+}
+
+/* The state of each node's query, by name. It does not wait for the overview, which takes longer. */
+function followNodes() {
+    const local = hasRole() && followNode("");
+    if (!local?.value)
+        return {};
+    const { node, members } = local.value;
+    return Object.fromEntries(members.map(name => [name, name === node ? local : followNode(name)]));
+}
+
+/* A node's latest result of `inventory.guests`, or undefined if it is unavailable. */
+export function readNode(name) {
+    const state = followNodes()[name];
+    return state?.error ? undefined : state?.value;
+}
+
+/* Whether the first list of guests has yet to arrive. */
+export function areGuestsLoading() {
+    return overview().loading || (hasRole() && followNode("").loading);
+}
+
+let merged = { inputs: [], guests: [] };
+
 /* The guests, each as { id, kind, name, node, state, ha, cores, memory_bytes, addresses, tags, template, usage }.
- * The kind is "vm" or "container". ha is the guest's row of `slipway ha list --json`, or null. */
+ * The kind is "vm" or "container". ha is the guest's row of `slipway ha list --json`, or null. Only an active guest has
+ * usage. The list is shared, and must not be changed. */
 export function guests() {
-    const { value } = overview();
-    return value ? mergeGuests(value) : [];
+    const readings = followNodes();
+    const inputs = [overview().value, ...Object.values(readings)];
+    if (inputs.length !== merged.inputs.length || inputs.some((input, index) => input !== merged.inputs[index]))
+        merged = { inputs, guests: mergeGuests(overview().value, readings) };
+    return merged.guests;
 }
 
 export function findGuest(kind, name) {
     return guests().find(guest => guest.kind === kind && guest.name === name);
-}
-
-/* Merge each guest's owner, its node's report and its HA status. */
-export function mergeGuests({ cluster, nodes: reports }) {
-    const found = new Map();
-    const entry = ({ kind: reported, name }) => {
-        const kind = reported === "machine" ? "vm" : reported;
-        const id = `${kind}-${name}`;
-        if (!found.has(id))
-            found.set(id, { id, kind, name, node: "", state: "unknown", ha: null, addresses: [], tags: [] });
-        return found.get(id);
-    };
-    const current = new Set();
-    for (const owned of cluster.parts.guests?.value?.guests ?? [])
-        entry(owned).node = owned.node;
-    for (const [node, report] of Object.entries(reports)) {
-        for (const seen of report.parts.guests?.value?.guests ?? []) {
-            const guest = entry(seen);
-            // Neither the last report of an unreachable node nor a stopped copy overrides another node's report.
-            if (current.has(guest) && (report.error || seen.state === "stopped"))
-                continue;
-            Object.assign(guest, seen, { kind: guest.kind, node, state: report.error ? "unknown" : seen.state });
-            if (!report.error)
-                current.add(guest);
-        }
-    }
-    for (const ha of cluster.parts.ha?.value?.guests ?? []) {
-        const guest = Object.assign(entry(ha), { ha });
-        // For an HA-managed guest, Pacemaker's location overrides the report of its previous node.
-        if (!current.has(guest) || (ha.node !== null && ha.node !== guest.node))
-            Object.assign(guest, { node: ha.node ?? guest.node, state: ha.state === "started" ? "running" : ha.state });
-    }
-    return [...found.values()];
 }
