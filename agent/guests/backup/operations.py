@@ -24,6 +24,7 @@ from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_pla
 from agent.core.progress import report_output
 from agent.dispatch import router
 from agent.guests.backup import disaster_recovery, executor, failures, schedule, status
+from agent.guests.backup.folders import resolve_backup_target
 from agent.guests.backup.model import DEFAULT_RETENTION, BackupKind, list_all_backups
 from agent.guests.backup.permissions import RestoreScope
 from agent.guests.backup.plan import plan_delete_backup
@@ -183,10 +184,10 @@ def _back_up_here(request: BackupRequest) -> Plan:
     if request.here and not names and not settings:
         return Plan()
     if request.dry_run:
-        place = executor.resolve_backup_target(request.target)
+        place = resolve_backup_target(request.target)
         return _return_unless_failed(*executor.plan_backups(names, place, request.keep))
     try:
-        place = executor.resolve_backup_target(request.target)
+        place = resolve_backup_target(request.target)
         failed = executor.back_up_guests(names, place, request.keep, notes=request.notes)
     except (SlipwayError, OSError) as error:
         reason = describe_error_with_remedy(error).what
@@ -220,7 +221,7 @@ def _record_result(target: str, tried: Sequence[str], failed: Mapping[str, str])
 )
 def restore_backup(request: RestoreRequest) -> Plan:
     """Restore a guest; it is not started."""
-    place, name = executor.resolve_backup_target(request.target), request.name or request.guest
+    place, name = resolve_backup_target(request.target), request.name or request.guest
     return executor.restore_guest(
         request.guest,
         place,
@@ -237,7 +238,7 @@ def restore_backup(request: RestoreRequest) -> Plan:
 @operation("backup.delete", role=Role.ADMINISTRATOR, changes=True, scope=SHARED)
 def delete_backup(request: DeleteRequest) -> Plan:
     """Delete one backup."""
-    place = executor.resolve_backup_target(request.target)
+    place = resolve_backup_target(request.target)
     backup = executor.find_backup(request.guest, place, request.time, request.kind)
     with uninterruptible():
         return apply_plan(plan_delete_backup(backup), dry_run=request.dry_run)
@@ -246,7 +247,7 @@ def delete_backup(request: DeleteRequest) -> Plan:
 @operation("backup.list", role=Role.ADMINISTRATOR, changes=False)
 def list_target_backups(request: TargetRequest) -> tuple[ListedBackup, ...]:
     """Return every complete backup in a target."""
-    found = list_all_backups(executor.resolve_backup_target(request.target))
+    found = list_all_backups(resolve_backup_target(request.target))
     return tuple(ListedBackup(each.kind, each.time, each.guest) for each in found)
 
 
@@ -290,7 +291,7 @@ def save_schedule(request: ScheduleRequest) -> Plan:
     if not request.calendar or not request.target:
         raise SlipwayError("a schedule needs --on and --to", code=ErrorCode.INVALID)
     schedule.check_calendar(request.calendar)
-    executor.resolve_backup_target(request.target)
+    resolve_backup_target(request.target)
     new = schedule.BackupSchedule(request.keep, request.target, request.guests, request.calendar)
     shared = local_daemons.is_cluster_configured()
     commands = schedule.plan_install_units(request.name, new, shared=shared)

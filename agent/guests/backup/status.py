@@ -12,6 +12,7 @@ from agent.core.errors import SlipwayError
 from agent.core.model import Model
 from agent.core.process import run
 from agent.guests.backup import executor, failures, schedule
+from agent.guests.backup.folders import resolve_backup_target
 from agent.guests.backup.model import TIME_FORMAT, Backup, BackupKind, list_all_backups
 from agent.guests.backup.schedule import BackupSchedule
 from agent.guests.definitions.model import JSON_GUEST_KINDS, JsonGuestKind
@@ -59,7 +60,7 @@ def read_backup_status() -> BackupStatus:
     errors: dict[str, str] = {}
     for place in {each.place for each in known.values()} if own else ():
         try:
-            found[place] = list_all_backups(Path(executor.resolve_backup_target(place)))
+            found[place] = list_all_backups(Path(resolve_backup_target(place)))
         except (SlipwayError, OSError) as error:
             errors[place] = str(error)
     pauses = {name: _pause(each.calendar) for name, each in known.items()}

@@ -1,0 +1,26 @@
+"""The section `backup-repositories` of the cluster's configuration."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from agent.configuration import Section
+from agent.core.field_types import Name
+from agent.guests.backup.repository.model import Repositories, Repository
+
+
+def check_repositories(_old: Repositories, new: Repositories) -> Iterator[str]:
+    """Yield a sentence for each reason to reject the repositories."""
+    names: dict[str, str] = {}
+    for name, each in sorted(new.items()):
+        if each.copy_to == name:
+            yield f"the repository {name} cannot be copied to itself"
+        elif each.copy_to and each.copy_to not in new:
+            yield f"the repository {name} is copied to {each.copy_to}, which would not exist"
+        if (first := names.setdefault(each.location, name)) != name:
+            yield f"the repositories {first} and {name} have the same location"
+
+
+SECTION = Section[Repositories](
+    name="backup-repositories", type=dict[Name, Repository], default={}, check=check_repositories
+)
