@@ -1,6 +1,6 @@
 /* The views, each of which is a directory whose index.js exports view(path, options). */
 
-import { hasRole, may } from "./rights.js";
+import { hasRole, rights } from "./rights.js";
 
 /* The entries of the main navigation. `name` is the first segment of the URL. */
 export const SECTIONS = [
@@ -8,7 +8,7 @@ export const SECTIONS = [
     { name: "guests", title: "Guests", directory: "guests" },
     { name: "nodes", title: "Nodes", directory: "nodes" },
     { name: "storage", title: "Storage", directory: "storage" },
-    { name: "cluster", title: "Cluster", directory: "cluster", isOffered: () => may("viewer") },
+    { name: "cluster", title: "Cluster", directory: "cluster", isOffered: () => !rights().is_limited },
     { name: "tasks", title: "Tasks", directory: "tasks" },
 ];
 
