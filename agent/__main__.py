@@ -53,6 +53,7 @@ COMMANDS = {
     "token": "agent.commands.token",
     "join": "agent.commands.join",
     "certificates": "agent.commands.certificates",
+    "ceph": "agent.commands.ceph",
     "enrolment": "agent.commands.enrolment",
     "agent": "agent.commands.agent",
     "watch": "agent.commands.watch",

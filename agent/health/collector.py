@@ -14,6 +14,7 @@ from pydantic import ValidationError
 
 from agent.core.files import write_atomically
 from agent.health import (
+    ceph,
     certificates,
     clock,
     fail_counts,
@@ -62,6 +63,7 @@ HEALTH_CHECKS: Mapping[str, HealthCheck] = {
     "hot": HealthCheck(sensors.read_overheated_sensors),
     "beyond": HealthCheck(sensors.read_bmc_faults, TEN_MINUTES),
     "restarts": HealthCheck(fail_counts.read_fail_counts),
+    "ceph": HealthCheck(ceph.read_ceph_checks),
 }
 
 

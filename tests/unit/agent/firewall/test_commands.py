@@ -298,3 +298,29 @@ def test_bad_input_changes_nothing(capsys, line, reason):
     before = read_section(SECTION)
     assert main(["firewall", *shlex.split(line)]) == 1
     assert reason in capsys.readouterr().err and read_section(SECTION) == before
+
+
+@pytest.mark.parametrize("has_node_firewall", [False, True])
+def test_cephs_ports_are_open_only_to_its_peers(stations, monkeypatch, has_node_firewall):
+    node, monitor, other = stations
+    conf = SimpleNamespace(nodes=[SimpleNamespace(addresses=[node.address()])])
+    monkeypatch.setattr(enforcement, "read_corosync_conf", lambda: conf)
+    if has_node_firewall:
+        firewall("set --management ''", "enable", "confirm")
+
+    def load_rules():
+        links = [cluster_firewall.ClusterLink(node.address(), ())]
+        cluster_firewall.write_rules([ip_network("192.0.2.0/24")], links=links)
+        # The tools tree lacks the accounts of a node.
+        rules = cluster_firewall.PATH.read_text().replace("slipway-enrolment", "nobody")
+        run(["nft", "-f", "-"], input=rules)
+        firewall("sync")
+
+    load_rules()
+    assert other.is_blocked(node, 3300) == has_node_firewall
+    cluster_firewall.CEPH_PEERS.write_text(f"{monitor.address()}\n")
+    load_rules()
+    for port in (3300, 6800, 7568):
+        monitor.connect(node, port)
+        assert other.is_blocked(node, port)
+    assert monitor.is_blocked(node, 2224)

@@ -1,0 +1,1 @@
+"""Keeps the data in Ceph available while members stop, upgrade, or leave the cluster."""
