@@ -26,7 +26,7 @@ _LOCATIONS: dict[LocationKind, str] = {
     "rest": rf"rest:https?://{_SERVER}{_PATH}*",
 }
 _DEFAULT_PORTS = {"sftp": 22, "http": 80, "https": 443}
-_CLOCK = r"(?:[01][0-9]|2[0-3]):[0-5][0-9]"
+_CLOCK = r"(?:[01][0-9]|2[0-3]):00"
 RETENTION_KEYS = ("keep_last", "keep_daily", "keep_weekly", "keep_monthly", "keep_yearly")
 
 
@@ -55,8 +55,8 @@ def _check_location(value: str) -> str:
 
 
 def _check_window(value: str) -> str:
-    if not re.fullmatch(f"{_CLOCK}-{_CLOCK}", value) or value[:5] == value[6:]:
-        raise invalid_value_error('two different times of day, like "10:00-16:00"')
+    if not re.fullmatch(f"{_CLOCK}-{_CLOCK}", value) or value[:2] == value[6:8]:
+        raise invalid_value_error('two different full hours, like "10:00-16:00"')
     return value
 
 
@@ -101,9 +101,6 @@ class Repository(Model):
     )
     verify_days: int = Field(
         30, ge=0, le=250, description="Days in which all data is verified once; 0 for never"
-    )
-    restore_test_days: int = Field(
-        0, ge=0, le=365, description="Days between restore tests of each VM; 0 for never"
     )
     copy_to: Name | None = Field(None, description="Repository that gets a copy of each backup")
 

@@ -17,8 +17,16 @@ def check_repositories(_old: Repositories, new: Repositories) -> Iterator[str]:
             yield f"the repository {name} cannot be copied to itself"
         elif each.copy_to and each.copy_to not in new:
             yield f"the repository {name} is copied to {each.copy_to}, which would not exist"
+        elif each.copy_to and _have_conflicting_logins(each, new[each.copy_to]):
+            yield f"{name} and its copy {each.copy_to} need the same login, or different protocols"
         if (first := names.setdefault(each.location, name)) != name:
             yield f"the repositories {first} and {name} have the same location"
+
+
+def _have_conflicting_logins(source: Repository, copy: Repository) -> bool:
+    """restic has one set of credentials for each protocol, and would send it to both servers."""
+    logins = [(x.username, x.secret, x.host_key, x.region) for x in (source, copy)]
+    return source.kind == copy.kind and logins[0] != logins[1]
 
 
 SECTION = Section[Repositories](
