@@ -30,7 +30,6 @@ usage: ./build.sh [COMMAND] [OPTIONS]
   bench api               measure the REST API with 1,000 guests and a dead node
   bench build             measure a cold build beside the bare tools
   bench import            measure the extraction of a Proxmox VE backup
-  bench storage           compare writes to Ceph and to a local disk
   bench serve|guests      measure the netboot server, or a cluster with 1,000 guests
   bench cluster [SIZE ...]
                           measure how fast a cluster forms, from a kit and by joining
@@ -167,14 +166,11 @@ HELP
         ;;
     bench)
         cat <<HELP
-usage: ./build.sh bench api|serve|guests|import|storage|build [zfs]
+usage: ./build.sh bench api|serve|guests|import|build [zfs]
 
 api measures /cluster/resources beside a static file, on three nodes in namespaces.
 
 import compares the extraction of a VMA archive with zstd and a sparse copy.
-
-storage compares writes to the storages cluster (Ceph) and local on three nodes in
-namespaces, and reports the memory of each Ceph daemon.
 
 serve measures the netboot server with simulated servers. guests measures three nodes in
 namespaces with 100 and 1,000 guests, after a build. build measures a cold build
@@ -467,8 +463,8 @@ parse_arguments() {
     done
     case $command in
     bench)
-        [[ ${arguments[0]-} == cluster || ${arguments[*]-} =~ ^(api|serve|guests|import|storage|build( zfs)?)$ ]] ||
-            fail "the benchmarks are: ./build.sh bench api, ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench import, ./build.sh bench serve, ./build.sh bench storage, and ./build.sh bench guests"
+        [[ ${arguments[0]-} == cluster || ${arguments[*]-} =~ ^(api|serve|guests|import|build( zfs)?)$ ]] ||
+            fail "the benchmarks are: ./build.sh bench api, ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench import, ./build.sh bench serve, and ./build.sh bench guests"
         ;;
     clean)
         [[ " ${arguments[*]-}" =~ ^(\ (--all|--yes)?)+$ ]] ||

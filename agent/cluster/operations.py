@@ -15,6 +15,7 @@ from agent.cluster import (
     peer_config,
     qdevice,
     readdress,
+    remove_node,
     status,
 )
 from agent.cluster.clock import peers
@@ -44,6 +45,13 @@ class CreateClusterRequest(Request):
 
     name: str
     ha: bool = False
+
+
+class RemoveMemberRequest(Request):
+    """The member to remove. `off` confirms that it is powered off."""
+
+    node: str
+    off: bool = False
 
 
 class LinksRequest(ChangeRequest):
@@ -116,6 +124,13 @@ def create_cluster(request: CreateClusterRequest) -> None:
     create.create_cluster(
         new, Systemd(), say=lambda text: report_output(f"slipway cluster create: {text}")
     )
+
+
+@operation("cluster.remove", role=Role.ADMINISTRATOR, changes=True)
+def remove_member(request: RemoveMemberRequest) -> None:
+    """Remove another node from the cluster."""
+    state, _ = status.read_cluster(local_node_name())
+    remove_node.remove_member(request.node, state, off=request.off)
 
 
 @operation("cluster.renew-authority", role=Role.ADMINISTRATOR, changes=True)

@@ -6,7 +6,6 @@ import argparse
 import json
 import sys
 
-from agent.ceph.lifecycle.operations import RemovalRequest
 from agent.cluster import operations
 from agent.cluster.status import format_cluster_state
 from agent.commands.calls import call_change, call_operation
@@ -337,8 +336,8 @@ def show_status(options: argparse.Namespace) -> int:
 
 def remove_member(options: argparse.Namespace) -> int:
     """Remove a node, and show the cluster."""
-    request = RemovalRequest(node=options.node, off=options.off)
-    call_operation(options, membership.remove_member, request)
+    request = operations.RemoveMemberRequest(node=options.node, off=options.off)
+    call_operation(options, operations.remove_member, request)
     return _print(options)
 
 

@@ -146,8 +146,6 @@ def drain_node(options: argparse.Namespace) -> int:
         drain_plan = reported = _fetch_drain_plan(node)
     print(format_drain_plan(drain_plan), flush=True)
     if options.dry_run:
-        if reported is None:
-            call_operation(options, operations.check_ceph_allows_stop, NodeRequest(node=node))
         return 0
     seconds = options.limit.total_seconds()
     request = DrainRequest(node=node, stay=options.stay, timeout=seconds, plan=reported)

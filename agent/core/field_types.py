@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from pathlib import Path
 from typing import Annotated, TypeVar
 
@@ -62,17 +62,6 @@ def check_host(value: str) -> str:
     raise invalid_value_error('an IP address or a name, like "192.0.2.1" or "server.example.com"')
 
 
-def check_network(text: str) -> str:
-    """Validate and normalize a network of several addresses. Raises PydanticCustomError."""
-    try:
-        network = ip_network(text)
-    except ValueError:
-        network = None
-    if network is None or network.num_addresses == 1 or "%" in text:
-        raise invalid_value_error('a network, like "198.51.100.0/24" or "2001:db8:1::/64"')
-    return str(network)
-
-
 def check_absolute(value: AbsolutePath) -> AbsolutePath:
     """Validate an absolute path without "..". Raises PydanticCustomError."""
     text = str(value)
@@ -86,5 +75,4 @@ ClusterName = Annotated[str, Field(pattern=f"^{CLUSTER_NAME}$")]
 Name = Annotated[str, Field(pattern=f"^{PLAIN_NAME}$")]
 TemplateName = Annotated[str, Field(pattern=f"^{TEMPLATE_NAME}$")]
 Host = Annotated[str, AfterValidator(check_host)]
-Network = Annotated[str, AfterValidator(check_network)]
 Port = Annotated[int, Field(ge=1, le=65535)]

@@ -18,9 +18,6 @@ LIBVIRT = 16514
 CSYNC2 = 30865
 # The quorum device's server listens here.
 QNETD = 5403
-# Ceph's monitors, and the range from which its OSDs and managers take their ports.
-CEPH_MONITOR = 3300
-CEPH_DAEMONS = "6800-7568"
 # Corosync's knet has a port for each of its eight links.
 COROSYNC = "5405-5412"
 # libvirt assigns these to QEMU for the memory and disks of migrating VMs.

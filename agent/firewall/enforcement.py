@@ -49,7 +49,7 @@ def apply_firewall(config: FirewallConfig, node: str) -> list[str]:
     members = _list_member_addresses()
     with file_lock(LOCK):
         # This comes first, so that a change is reverted even if the disk is full.
-        _load(_render_node_table(config, node, members))
+        _load(nftables.render_node_table(config, node, members))
         _write_if_changed(SETTINGS, config.model_dump_json(by_alias=True, exclude_defaults=True))
         _write_if_changed(GUEST_NAMES, "".join(f"{name}\n" for name in config.filtered_guests))
     run(["systemctl", "start", "--no-block", WATCH_UNIT])
@@ -82,13 +82,9 @@ def _load_node_table() -> None:
     members = _list_member_addresses()
     with file_lock(LOCK):
         if (config := _read_settings()).enabled:
-            rules = _render_node_table(config, local_node_name(), members)
+            rules = nftables.render_node_table(config, local_node_name(), members)
             _load(rules)
             _write_if_changed(BOOT_RULES, rules)
-
-
-def _render_node_table(config: FirewallConfig, node: str, members: list[str]) -> str:
-    return nftables.render_node_table(config, node, members, ceph=cluster_firewall.protects_ceph())
 
 
 def _list_member_addresses() -> list[str]:

@@ -10,7 +10,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from ipaddress import IPv4Network, IPv6Address, IPv6Network, collapse_addresses, ip_network
 from urllib.parse import quote
 
-from agent.cluster.network.firewall import CEPH_TCP
 from agent.cluster.network.firewall import TCP as CLUSTER_PORTS
 from agent.core import ports
 from agent.core.model import LenientModel
@@ -42,19 +41,14 @@ class GuestPort(LenientModel):
     arrived: int = 0
 
 
-def render_node_table(
-    settings: FirewallConfig, node: str, members: Sequence[str], *, ceph: bool = False
-) -> str:
-    """Render the node's table. `members` has the addresses of all members of its cluster.
-
-    With `ceph`, Ceph's ports are left to the cluster's table too.
-    """
+def render_node_table(settings: FirewallConfig, node: str, members: Sequence[str]) -> str:
+    """Render the node's table. `members` has the addresses of all members of its cluster."""
     return render(
         "agent/firewall/node.nft",
         table=NODE_TABLE,
         members=_by_family(members),
         corosync=ports.COROSYNC,
-        cluster_ports=_format_set((*CLUSTER_PORTS, *CEPH_TCP) if ceph else CLUSTER_PORTS),
+        cluster_ports=_format_set(CLUSTER_PORTS),
         ntp=ports.NTP,
         networks_group=GROUP,
         rules=_format_rules(list_node_rules(settings, node), "node", can_reject=True),

@@ -14,7 +14,6 @@ from pydantic import ValidationError
 
 from agent.core.files import write_atomically
 from agent.health import (
-    ceph,
     certificates,
     clock,
     fail_counts,
@@ -63,7 +62,6 @@ HEALTH_CHECKS: Mapping[str, HealthCheck] = {
     "hot": HealthCheck(sensors.read_overheated_sensors),
     "beyond": HealthCheck(sensors.read_bmc_faults, TEN_MINUTES),
     "restarts": HealthCheck(fail_counts.read_fail_counts),
-    "ceph": HealthCheck(ceph.read_ceph_checks),
 }
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Literal
 
-from agent.ceph.model import HealthCheck as CephCheck
 from agent.core.model import LenientModel
 
 DAY = 86400.0
@@ -269,7 +268,6 @@ class HealthReport(LenientModel):
         hot: Readings of hwmon sensors above their critical temperature.
         beyond: Readings of BMC sensors that report a fault.
         restarts: Failures by Pacemaker resource.
-        ceph: The problems of the whole Ceph cluster; None on a node without Ceph's commands.
         failed: The error of each check that failed.
     """
 
@@ -289,6 +287,5 @@ class HealthReport(LenientModel):
     hot: dict[str, str] = {}
     beyond: dict[str, str] = {}
     restarts: dict[str, DailyCounter] = {}
-    ceph: tuple[CephCheck, ...] | None = None
     delivery: NotificationDeliveryHealth = NotificationDeliveryHealth()
     failed: dict[str, str] = {}

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from agent.ceph.lifecycle.operations import RemovalRequest, check_removal
-from agent.cluster import leave, local_daemons, remove_node, status
+from agent.cluster import leave, local_daemons, status
 from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.kit_state import is_forming
 from agent.cluster.names import local_node_name
@@ -17,12 +16,10 @@ from agent.core.caller import Role
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Request, Secret, operation
 from agent.core.progress import report_output
-from agent.dispatch import router
 from agent.guests import leave_cluster as guests
 from agent.guests.definitions import query as definitions_query
 from agent.guests.definitions import report
 from agent.guests.definitions.model import definition_copy_path
-from agent.guests.definitions.owner import is_member_responding
 from agent.guests.migration import cpu_model
 from agent.membership import joining
 from agent.node.config import FORMING_KIT
@@ -86,18 +83,6 @@ def join_cluster(request: JoinClusterRequest) -> None:
     joining.join_with_token(request.token.get_secret_value(), request.links)
 
 
-@operation("cluster.remove", role=Role.ADMINISTRATOR, changes=True)
-def remove_member(request: RemovalRequest) -> None:
-    """Remove another node from the cluster."""
-    state, _ = status.read_cluster(local_node_name())
-    remove_node.check_removal(request.node, state, TrustRecords(Cib().texts()), off=request.off)
-    # This node may lack Ceph's commands, but a running node with Ceph disks has them.
-    is_online = any(x.name == request.node and x.state == "online" for x in state.members)
-    responds = is_online and is_member_responding(request.node)
-    router.call(check_removal, request, request.node if responds else "")
-    remove_node.remove_member(request.node, state, off=request.off)
-
-
 @operation("cluster.leave", role=Role.ROOT, changes=True)
 def leave_cluster(request: ChangeRequest) -> None:
     """Leave the cluster, or resume an interrupted departure."""
@@ -114,7 +99,6 @@ def leave_cluster(request: ChangeRequest) -> None:
         report_output(guests.format_leave_plan(departure))
         guests.check_guests_can_leave(departure)
         _check_shared_storages(own)
-        check_removal(RemovalRequest(node=own))
         if request.dry_run:
             return
         guests.detach_guests(departure, shared)

@@ -102,7 +102,6 @@ class NodeConfig(Model):
         adopted: The node is a Debian that `slipway adopt` has prepared. Slipway manages neither its
             uplink nor its boot loader.
         data_pools: Additional guest storage pools by name.
-        ceph_disks: The installer has given disks to Ceph.
         first_boot: When the first-boot script runs; None if there is no script.
         shutdown_seconds: How long guests may take to shut down with the node. systemd forces the
             power off after half an hour in any case.
@@ -113,7 +112,6 @@ class NodeConfig(Model):
     management_interface: str = "vmbr0"
     storage: GuestStorage
     data_pools: dict[str, GuestStorage] = {}
-    ceph_disks: bool = False
     boot: BootConfig
     first_boot: FirstBootOrdering | None = None
     shutdown_seconds: int = Field(default=SHUTDOWN_SECONDS, ge=0, le=1500)

@@ -23,7 +23,6 @@ WEB = "web"
 ROLE_COMMANDS = {
     HYPERVISOR: ("backup", "container", "guest", "image", "network", "storage", "template", "vm"),
     CLUSTER: (
-        "ceph",
         "certificates",
         "cluster",
         "ha",
@@ -37,9 +36,6 @@ ROLE_COMMANDS = {
     WEB: ("certificate",),
 }
 ROLELESS_OPERATIONS = ("cluster.status",)
-# What a node with Ceph has beyond its roles, and the units of these packages that it does not run.
-CEPH_PACKAGES = ("ceph-mgr", "ceph-mon", "ceph-osd")
-CEPH_UNWANTED_UNITS = ("ceph-crash.service", "rbdmap.service")
 
 
 def _check_inside_root(pattern: str) -> str:

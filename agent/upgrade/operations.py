@@ -22,7 +22,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.progress import report_output
 from agent.node import config
-from agent.upgrade import ceph_packages, checks, order, query, releases, rollback, steps, trigger
+from agent.upgrade import checks, order, query, releases, rollback, steps, trigger
 from agent.upgrade.checks import CheckName, FailedCheck
 from agent.upgrade.model import (
     PLAN,
@@ -59,12 +59,6 @@ class StartRequest(ReleaseRequest):
 
     accept: tuple[CheckName, ...] = ()
     pause: bool = False
-
-
-class CephInstallRequest(ReleaseRequest):
-    """`node` is the member, by default this one. Without a source, it uses Debian's archive."""
-
-    node: str = ""
 
 
 class ResumeRequest(Request):
@@ -170,25 +164,6 @@ def begin_rollback(request: RollbackRequest) -> None:
     _check_node(request.node, _require_upgrade(place.texts()))
     steps.publish_progress(request.node, "returning", place)
     trigger.start_upgrade_if_needed(local_node_name(), place.texts())
-
-
-@operation(
-    "ceph.install",
-    role=Role.ADMINISTRATOR,
-    changes=True,
-    task=True,
-    locate=lambda request: request.node,
-)
-def install_ceph(request: CephInstallRequest) -> None:
-    """Install Ceph's packages on a node that was installed without Ceph disks."""
-    with ExitStack() as stack:
-        if request.source or request.release:
-            release, source = _find(request, stack)
-            with uninterruptible():
-                ceph_packages.install_from_release(release.name, _locate(release, source))
-        else:
-            with uninterruptible():
-                ceph_packages.install_from_debian()
 
 
 @operation("upgrade.node", role=Role.ROOT, changes=False)

@@ -8,7 +8,6 @@ import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
-from agent.ceph.lifecycle import planned_stop
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
@@ -111,8 +110,6 @@ def run_node_checks(own: str) -> Iterator[FailedCheck]:
     yield from _check_snapshot(own)
     yield from _check_esps(own)
     yield from _check_modules(own)
-    for reason in planned_stop.list_obstacles(own):
-        yield FailedCheck(name="disks", what=reason, todo="see: slipway ceph status", node=own)
 
 
 def _check_snapshot(own: str) -> Iterator[FailedCheck]:

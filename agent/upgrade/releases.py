@@ -217,12 +217,8 @@ def read_node_version_and_key() -> NodeVersionAndKey:
     return NodeVersionAndKey(version=read_versions(NODE).get(NODE, ""), key=key)
 
 
-@contextmanager
-def open_release(name: str, source: str) -> Iterator[tuple[list[str], str]]:
-    """Verify a release's index without changing the node's APT sources. Raises SlipwayError.
-
-    Yields the options with which APT uses it, and the text of its InRelease file.
-    """
+def simulate(name: str, source: str, *, zfs: bool) -> UpgradeDryRunResult:
+    """Find out what a release would do, and change nothing. Raises SlipwayError."""
     with TemporaryDirectory() as folder:
         sources, lists = Path(folder, SOURCES.name), Path(folder, "lists")
         sources.write_text(_sources(name, source))
@@ -232,16 +228,11 @@ def open_release(name: str, source: str) -> Iterator[tuple[list[str], str]]:
         own = (f"Dir::Etc::SourceList={sources}", f"Dir::State::Lists={lists}")
         options = [f"--option={each}" for each in (*own, f"Dir::Cache={folder}")]
         _update([*APT, *options])
-        yield options, "".join(path.read_text() for path in lists.glob("*InRelease"))
-
-
-def simulate(name: str, source: str, *, zfs: bool) -> UpgradeDryRunResult:
-    """Find out what a release would do, and change nothing. Raises SlipwayError."""
-    with open_release(name, source) as (options, signed):
         offered = _read_offered(options)
         if zfs:
             _require_zfs(name, options)
         said = run([*APT, *options, *DIST_UPGRADE_ARGUMENTS, "--simulate", *_wanted(zfs)]).stdout
+        signed = "".join(path.read_text() for path in lists.glob("*InRelease"))
     return UpgradeDryRunResult(
         offered=offered,
         present=read_node_version_and_key().version,

@@ -11,7 +11,6 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 
-from agent.ceph.lifecycle import planned_stop
 from agent.cluster import local_daemons
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker.cib import Cib
@@ -45,8 +44,6 @@ READY_SECONDS = 1500.0
 DRAIN_SECONDS = 7200.0
 # The previous node has only just rebooted, so checks may fail for this long.
 SETTLE_SECONDS = 180.0
-# Ceph must first copy to the previous node what was written while it rebooted.
-CEPH_RECOVERY_SECONDS = 7200.0
 POLL_SECONDS = 5.0
 EMPTY_PLAN = UpgradePlan(release="", source="", order=())
 NOT_READY = "the new system was not ready in time"
@@ -124,7 +121,6 @@ def _begin(_own: str, _what: UpgradePlan, _place: RecordStore) -> UpgradeStep:
 
 
 def _check(own: str, what: UpgradePlan, place: RecordStore) -> UpgradeStep:
-    planned_stop.require_may_stop(own, seconds=CEPH_RECOVERY_SECONDS)
     texts = place.texts()
     skipped = [node for node in what.order if parse_upgrade_progress(texts, node).step == "skipped"]
 
@@ -174,8 +170,6 @@ def _install(own: str, what: UpgradePlan, place: RecordStore) -> None:
     # The copy must not contain half of a security update.
     with installed.pause_apt_daily_jobs():
         _install_beside_copy(own, what, place)
-    # Another node may have failed during the installation.
-    planned_stop.delay_reboot(own)
     _restart()
 
 

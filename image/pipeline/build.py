@@ -35,7 +35,6 @@ from image.pipeline.steps import (
     StepResult,
     collect_medium_files,
 )
-from image.rootfs.ceph import list_ceph_packages
 from image.rootfs.unit_names import check_unit_names
 from image.rootfs.zfs_modules import EXPORT_NAME
 from installer.core.medium import NODE_IMAGE, ZFS_IMAGE
@@ -85,15 +84,10 @@ class Build:
         deb = add(steps.package(tree if has_files else None))
         node_image = add(steps.node(tree, deb))
         zfs = add(steps.zfs(tree, zfs_packages, node_image)) if zfs_packages else None
-        ceph: list[StepResult] = []
-        if list_ceph_packages(steps.stack):
-            ceph.append(add(steps.ceph(tree, node_image)))
-            if zfs_packages:
-                ceph.append(add(steps.zfs_on_ceph(tree, zfs_packages, node_image, ceph[0])))
         upgrades = add(steps.upgrades(deb, zfs_packages))
         template = add(steps.debian_template())
-        installer = add(steps.installer(live_system, node_image, zfs, template, ceph))
-        files = collect_medium_files(live_system, node_image, zfs, template, installer, ceph)
+        installer = add(steps.installer(live_system, node_image, zfs, template))
+        files = collect_medium_files(live_system, node_image, zfs, template, installer)
         # The installer's ID covers the other parts, because it holds their digests.
         parts, loaders = [installer], add(steps.boot_loaders())
         add(steps.iso(files, None, parts, loaders))

@@ -34,8 +34,8 @@ from image.core.version import compose_version, read_source_date
 from image.media import iso, netboot
 from image.packaging import agent_deb, bill_of_materials, repository
 from image.packaging.deb import MANUAL_FILES
-from image.pipeline.locking import BOOT, CEPH, COMPILER, LIVE, NODE, SOURCE, TEMPLATE, ZFS
-from image.rootfs import base, ceph, debian_template, live, node, zfs, zfs_modules
+from image.pipeline.locking import BOOT, COMPILER, LIVE, NODE, SOURCE, TEMPLATE, ZFS
+from image.rootfs import base, debian_template, live, node, zfs, zfs_modules
 from installer.core import medium
 
 NAME_PREFIX = f"slipway-{__version__}-amd64"
@@ -254,46 +254,9 @@ class BuildSteps:
 
         return _define_step("zfs", inputs, make, self.epoch)
 
-    def ceph(self, tree: StepResult, node_image: StepResult) -> BuildStep:
-        """The layer for nodes with Ceph. Like that for ZFS, it depends on the node image."""
-        inputs = {
-            **_list_ids(tree, node_image),
-            "versions": self.lock.compute_digest(CEPH),
-            "code": self._hash_code(ceph.build_ceph_layer),
-        }
-        lower = [node_image.folder / "layer", tree.folder / "root"]
-
-        def make(folder: Path, hear: OutputListener) -> None:
-            with self._serve(hear, CEPH) as apt:
-                ceph.build_ceph_layer(lower, apt, folder, hear)
-
-        return _define_step("ceph", inputs, make, self.epoch)
-
-    def zfs_on_ceph(
-        self,
-        tree: StepResult,
-        zfs_packages: StepResult,
-        node_image: StepResult,
-        ceph_layer: StepResult,
-    ) -> BuildStep:
-        """The layer that adds ZFS to a node with the Ceph layer."""
-        inputs = {
-            **_list_ids(tree, zfs_packages, node_image, ceph_layer),
-            "versions": self.lock.compute_digest(ZFS),
-            "code": self._hash_code(zfs.build_zfs_layer),
-        }
-        lower = [ceph_layer.folder / "layer", node_image.folder / "layer", tree.folder / "root"]
-
-        def make(folder: Path, hear: OutputListener) -> None:
-            with self._serve(hear, ZFS) as apt:
-                zfs.build_zfs_layer(lower, zfs_packages.folder, apt, folder, hear)
-            (folder / medium.ZFS_IMAGE).rename(folder / medium.ZFS_ON_CEPH_IMAGE)
-
-        return _define_step("zfs-on-ceph", inputs, make, self.epoch)
-
     def upgrades(self, deb: StepResult, zfs_packages: StepResult | None) -> BuildStep:
         """The signed repository with all node packages, for upgrades."""
-        groups = (NODE, CEPH, ZFS) if zfs_packages else (NODE, CEPH)
+        groups = (NODE, ZFS) if zfs_packages else (NODE,)
         own = [deb, zfs_packages] if zfs_packages else [deb]
         date = max(read_source_date(self.top), self.lock.date, self.keys.read_date())
         inputs = {
@@ -337,16 +300,15 @@ class BuildSteps:
         node_image: StepResult,
         zfs_layer: StepResult | None,
         template: StepResult,
-        ceph_layers: Sequence[StepResult] = (),
     ) -> BuildStep:
         """The live system's image with the installer."""
         inputs = {
-            **_list_ids(live_system, node_image, zfs_layer, template, *ceph_layers),
+            **_list_ids(live_system, node_image, zfs_layer, template),
             "installer": hash_paths([self.top / "installer"], self.top),
             "templates": _hash_templates("."),
             "code": self._hash_code(live.build_installer_image),
         }
-        images = list(_locate_images(node_image, zfs_layer, template, *ceph_layers).values())
+        images = list(_locate_images(node_image, zfs_layer, template).values())
 
         def make(folder: Path, hear: OutputListener) -> None:
             live.build_installer_image(self.top, live_system.folder, images, folder, hear)
@@ -395,7 +357,7 @@ class BuildSteps:
 
     def bill(self, tree: StepResult, deb: StepResult, zfs_packages: StepResult | None) -> BuildStep:
         """The bill of materials. The source of OpenZFS stands for its modules' licenses."""
-        groups = (NODE, LIVE, CEPH, TEMPLATE, BOOT, *((ZFS, SOURCE) if zfs_packages else ()))
+        groups = (NODE, LIVE, TEMPLATE, BOOT, *((ZFS, SOURCE) if zfs_packages else ()))
         own = [deb, zfs_packages] if zfs_packages else [deb]
         inputs = {
             **_list_ids(tree, *own),
@@ -436,11 +398,10 @@ def collect_medium_files(
     zfs_layer: StepResult | None,
     template: StepResult,
     installer: StepResult,
-    ceph_layers: Sequence[StepResult] = (),
 ) -> dict[str, Path]:
     """Return the large files that the ISO image and the netboot tree share: source by path."""
     files = {name: live_system.folder / name for name in (medium.KERNEL, medium.INITRD)}
-    files |= _locate_images(node_image, zfs_layer, template, *ceph_layers)
+    files |= _locate_images(node_image, zfs_layer, template)
     return {
         **{medium.PATHS_ON_MEDIUM[name]: path for name, path in files.items()},
         live.INSTALLER_FILE: installer.folder / live.INSTALLER_IMAGE,
@@ -448,17 +409,11 @@ def collect_medium_files(
 
 
 def _locate_images(
-    node_image: StepResult,
-    zfs_layer: StepResult | None,
-    template: StepResult,
-    ceph_layer: StepResult | None = None,
-    zfs_on_ceph: StepResult | None = None,
+    node_image: StepResult, zfs_layer: StepResult | None, template: StepResult
 ) -> dict[str, Path]:
     steps = {
         medium.NODE_IMAGE: node_image,
         medium.ZFS_IMAGE: zfs_layer,
-        medium.CEPH_IMAGE: ceph_layer,
-        medium.ZFS_ON_CEPH_IMAGE: zfs_on_ceph,
         medium.TEMPLATE_IMAGE: template,
     }
     return {name: result.folder / name for name, result in steps.items() if result}

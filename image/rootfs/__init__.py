@@ -1,1 +1,1 @@
-"""The root file systems: the node, the live system, their layers and the container template."""
+"""The root file systems: the node, the live system, the ZFS layer and the container template."""

@@ -72,9 +72,5 @@ LAYOUTS = {
 HOME_CLUSTER_LAYOUT = DiskLayout(
     _names(1), {"filesystem": "ext4", "data": EXTRA_POOLS[:1]}, ("vdb",)
 )
-# Every node gives its second disk to the cluster's Ceph storage.
-CEPH_LAYOUT = DiskLayout(
-    _names(1), {"filesystem": "ext4", "data": [{"layout": "ceph", "disk-list": ["vdb"]}]}, ("vdb",)
-)
 # The layouts that survive the loss of a disk.
 REDUNDANT_LAYOUTS = tuple(name for name in LAYOUTS if "raid" in name and not name.endswith("raid0"))

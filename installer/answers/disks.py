@@ -12,7 +12,6 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 
-from agent.ceph.model import STORAGE as CEPH_STORAGE
 from agent.core.field_types import Name, invalid_value_error
 from installer.answers.table import (
     AnswerTable,
@@ -118,8 +117,8 @@ class DiskSelect(DiskMatch):
         None,
         ge=1,
         le=1024,
-        description="Number of disks to select; default: all matching disks, or one for a local "
-        "layout without RAID. If more disks match, `sort` is required",
+        description="Number of disks to select; default: all matching disks, or one for a layout "
+        "without RAID. If more disks match, `sort` is required",
     )
     sort: Literal["name", "smallest", "largest"] | None = Field(
         None, description="Order of the matching disks; the first `count` are selected"
@@ -249,26 +248,18 @@ class DiskLayout(AnswerTable):
         options = self.zfs or self.btrfs or self.lvm
         return options.raid if options else None
 
-    @property
-    def has_one_disk(self) -> bool:
-        """Whether the layout takes exactly one disk."""
-        return self.raid is None
-
-    def _check_option_tables(self) -> None:
-        for name in {"zfs", "lvm", "btrfs"} - {self.option_table}:
-            if getattr(self, name) is not None:
-                raise conflict_error(f"only [{self.option_table}] options apply here, not [{name}]")
-        if self.option_table != "lvm" and self.raid is None:
-            raise conflict_error(f"{self.option_table}.raid is needed")
-
     @model_validator(mode="after")
     def _check_layout(self) -> DiskLayout:
         given = [name for name in ("disk_list", "filter", "select") if getattr(self, name)]
         if len(given) != 1:
             raise conflict_error("exactly one of disk-list, filter and select is needed")
-        self._check_option_tables()
+        for name in {"zfs", "lvm", "btrfs"} - {self.option_table}:
+            if getattr(self, name) is not None:
+                raise conflict_error(f"only [{self.option_table}] options apply here, not [{name}]")
+        if self.option_table != "lvm" and self.raid is None:
+            raise conflict_error(f"{self.option_table}.raid is needed")
         if self.disk_list is not None:
-            _check_disk_list(self.disk_list, self.raid, one=self.has_one_disk)
+            _check_disk_list(self.disk_list, self.raid)
         count = self.select.count if self.select else len(self.disk_list or ())
         width = self.zfs.vdev_width if self.zfs else None
         if count and width and count % width:
@@ -276,10 +267,10 @@ class DiskLayout(AnswerTable):
         return self
 
 
-def _check_disk_list(names: tuple[str, ...], raid: str | None, *, one: bool) -> None:
+def _check_disk_list(names: tuple[str, ...], raid: str | None) -> None:
     if len(set(names)) != len(names):
         raise conflict_error("disk-list names a disk twice")
-    if one and len(names) != 1:
+    if raid is None and len(names) != 1:
         raise conflict_error(
             f"disk-list must name exactly one disk for this layout, not {len(names)}"
         )
@@ -290,50 +281,18 @@ def _check_disk_list(names: tuple[str, ...], raid: str | None, *, one: bool) -> 
 class DataPool(DiskLayout):
     """A `[[disk-setup.data]]` table: a storage pool for guests on additional disks."""
 
-    name: Name = Field(
-        CEPH_STORAGE,
-        description="Name of the storage pool, and of its volume group or ZFS pool. Required, "
-        "except with `ceph`, whose storage always has the default name",
-    )
-    layout: Literal["lvm-thin", "zfs", "btrfs", "ceph"] = Field(
-        description="Storage type of the pool. `ceph` gives the disks to the cluster's "
-        "[replicated storage](ceph.md)"
-    )
-    keep_osds: bool = Field(
-        False,
-        description="Do not erase selected disks that already hold Ceph data, for reinstalling a "
-        "member; only with `ceph`",
-    )
+    name: Name = Field(description="Name of the storage pool, and of its volume group or ZFS pool")
+    layout: Literal["lvm-thin", "zfs", "btrfs"] = Field(description="Storage type of the pool")
 
     @property
     def option_table(self) -> Literal["lvm", "zfs", "btrfs"]:
-        return self.layout if self.layout == "zfs" or self.layout == "btrfs" else "lvm"
-
-    @property
-    def has_one_disk(self) -> bool:
-        return self.raid is None and self.layout != "ceph"
-
-    def _check_option_tables(self) -> None:
-        if self.layout != "ceph":
-            super()._check_option_tables()
-        elif self.zfs or self.lvm or self.btrfs:
-            raise conflict_error("Ceph uses whole disks, so no [zfs], [lvm] or [btrfs] applies")
-
-    @model_validator(mode="after")
-    def _check_name(self) -> DataPool:
-        if self.layout != "ceph" and "name" not in self.model_fields_set:
-            raise conflict_error(f'layout "{self.layout}" needs name')
-        if self.layout == "ceph" and self.name != CEPH_STORAGE:
-            raise conflict_error(f'the storage on Ceph is always "{CEPH_STORAGE}"; remove name')
-        return self
+        return "lvm" if self.layout == "lvm-thin" else self.layout
 
     @model_validator(mode="after")
     def _check_sizes(self) -> DataPool:
         for name in ("swapsize", "maxroot", "minfree", "maxvz"):
             if self.lvm and getattr(self.lvm, name) is not None:
                 raise conflict_error(f"lvm.{name} has no meaning for a data pool")
-        if self.keep_osds and self.layout != "ceph":
-            raise conflict_error(f'keep-osds has no meaning with layout "{self.layout}"')
         return self
 
 
@@ -351,15 +310,8 @@ class DiskSetup(DiskLayout):
             return self.filesystem
         return "lvm"
 
-    @property
-    def ceph(self) -> DataPool | None:
-        """The table that gives disks to Ceph, if there is one."""
-        return next((pool for pool in self.data if pool.layout == "ceph"), None)
-
     @model_validator(mode="after")
     def _check_data(self) -> DiskSetup:
-        if sum(pool.layout == "ceph" for pool in self.data) > 1:
-            raise conflict_error('only one data pool can have layout "ceph"; it takes many disks')
         names = [pool.name for pool in self.data]
         if len(set(names)) != len(names):
             raise conflict_error("two data pools have the same name")

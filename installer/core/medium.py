@@ -23,9 +23,6 @@ MEDIUM_DIR = Path(LIVE_MEDIUM_MOUNT_POINT)
 NODE_IMAGE = "node.squashfs"
 KERNEL, INITRD = "vmlinuz", "initrd.img"
 ZFS_IMAGE = "zfs.squashfs"
-CEPH_IMAGE = "ceph.squashfs"
-# Each layer holds a whole dpkg database, so a node with Ceph needs its own layer for ZFS.
-ZFS_ON_CEPH_IMAGE = "zfs-on-ceph.squashfs"
 TEMPLATE_IMAGE = "debian-template.squashfs"
 # live-boot stacks the images in /live, in the order of their names.
 PATHS_ON_MEDIUM = {
@@ -33,8 +30,6 @@ PATHS_ON_MEDIUM = {
     INITRD: "live/initrd.img",
     NODE_IMAGE: "live/10-node.squashfs",
     ZFS_IMAGE: "layers/zfs.squashfs",
-    CEPH_IMAGE: "layers/ceph.squashfs",
-    ZFS_ON_CEPH_IMAGE: "layers/zfs-on-ceph.squashfs",
     TEMPLATE_IMAGE: "layers/debian-template.squashfs",
 }
 CHUNK_BYTES = 1 << 20
@@ -101,14 +96,8 @@ class MediumManifest(BaseModel):
                 )
 
     def require(self, names: Collection[str]) -> None:
-        """Raise SlipwayError if the names include a layer that the medium was built without."""
-        missing = set(names) - self.files.keys()
-        if CEPH_IMAGE in missing:
-            raise SlipwayError(
-                "this installation medium was built without Ceph; no disk was changed",
-                hint="Ceph needs a stack with the roles cluster and hypervisor.",
-            )
-        if missing & {ZFS_IMAGE, ZFS_ON_CEPH_IMAGE}:
+        """Raise SlipwayError if the names include the ZFS layer and the medium has none."""
+        if ZFS_IMAGE in names and ZFS_IMAGE not in self.files:
             raise SlipwayError(
                 "this installation medium was built without ZFS; no disk was changed",
                 hint="Choose another file system, or build the medium again without --without-zfs.",

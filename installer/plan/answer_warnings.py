@@ -7,7 +7,6 @@ from collections.abc import Iterator
 
 from agent.node.boot.layout import strip_quotes
 from installer.answers.schema import Answer
-from installer.plan.ceph import collect_ceph_warnings
 from installer.plan.join import list_required_dns_names
 
 
@@ -18,7 +17,6 @@ def collect_answer_warnings(answer: Answer) -> Iterator[str]:
             f"the join token has only host names, so the node joins only if DNS resolves "
             f"{names[0]}; a kit created with --addresses needs no DNS"
         )
-    yield from collect_ceph_warnings(answer)
     for parameter in answer.system.kernel_parameters:
         if strip_quotes(parameter) != parameter:
             yield (

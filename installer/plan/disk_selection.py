@@ -30,8 +30,6 @@ from installer.plan.install_marker import check_attempt_limit, count_attempts
 REMOVABLE_REASON = (
     'a removable or USB disk: selected only by its name, serial number or with bus = "usb"'
 )
-# What wipefs and udev call the data of a Ceph OSD.
-OSD_SIGNATURE = "ceph_bluestore"
 
 
 @dataclass(frozen=True)
@@ -41,13 +39,11 @@ class DiskSelection:
     Attributes:
         data: The disks of each data pool, by pool name.
         reasons: Why each disk of the server was or was not selected, by path.
-        kept: The selected Ceph disks that keep their data. They are not in `data`.
     """
 
     system: tuple[Disk, ...]
     data: dict[str, tuple[Disk, ...]]
     reasons: dict[str, str]
-    kept: tuple[Disk, ...] = ()
 
 
 @dataclass
@@ -84,17 +80,13 @@ def select_disks(
     machine = sorted(inventory.disks, key=disk_sort_key)
     system = _select(setup, machine, where="disk-setup")
     selections = [system]
-    data, kept = {}, list[Disk]()
+    data = {}
     for pool in setup.data:
         taken = {disk.path for selection in selections for disk in selection.disks}
         selection = _select(pool, machine, where=f"disk-setup.data.{pool.name}", taken=taken)
         selections.append(selection)
-        for disk in selection.disks if pool.keep_osds else ():
-            if any(content.kind == OSD_SIGNATURE for content in disk.contents):
-                kept.append(disk)
-                selection.reasons[disk.path] = "holds Ceph data, and keep-osds is set"
-        data[pool.name] = tuple(disk for disk in selection.disks if disk not in kept)
-    chosen = [disk for selection in selections for disk in selection.disks if disk not in kept]
+        data[pool.name] = tuple(selection.disks)
+    chosen = [disk for selection in selections for disk in selection.disks]
     consented = {disk.path for disk in chosen if count_attempts(disk, installation)}
     if wipe != "unfinished":
         consented.update(*(selection.consented for selection in selections))
@@ -111,7 +103,7 @@ def select_disks(
             **{f"disk-setup.data.{name}": disks for name, disks in data.items()},
         },
     )
-    return DiskSelection(tuple(system.disks), data, _merge_reasons(machine, selections), (*kept,))
+    return DiskSelection(tuple(system.disks), data, _merge_reasons(machine, selections))
 
 
 def disk_sort_key(disk: Disk) -> tuple[str, int, str]:
@@ -145,7 +137,7 @@ def _select(
         _by_filter(layout, layout.filter, usable, selection)
     elif layout.select is not None:
         _by_conditions(
-            layout.select, usable, selection, machine, one=layout.has_one_disk, where=where
+            layout.select, usable, selection, machine, one=layout.raid is None, where=where
         )
     _check_found(layout, selection, machine, where)
     return selection
@@ -261,7 +253,7 @@ def _check_found(
         raise SlipwayError(
             "no disk matches", where=where, hint=_format_reasons(machine, selection.reasons)
         )
-    if layout.has_one_disk and len(selection.disks) > 1:
+    if layout.raid is None and len(selection.disks) > 1:
         raise SlipwayError(
             f"{len(selection.disks)} disks match and one is wanted",
             where=where,

@@ -48,7 +48,6 @@ def plan_node_files(
         management_interface=network.management_interface,
         storage=storage.guests,
         data_pools=storage.data_pools,
-        ceph_disks=answer.disk_setup.ceph is not None,
         boot=BootConfig(
             esps=tuple(volume_id for _, _, volume_id in storage.esps),
             kernel_parameters=kernel_parameters,

@@ -10,17 +10,10 @@ from pydantic import SecretStr
 from agent.core.errors import SlipwayError
 from agent.node.config import FIRST_BOOT, ZFS_POOL
 from installer.answers.schema import Answer
-from installer.core.medium import (
-    CEPH_IMAGE,
-    NODE_IMAGE,
-    TEMPLATE_IMAGE,
-    ZFS_IMAGE,
-    ZFS_ON_CEPH_IMAGE,
-)
+from installer.core.medium import NODE_IMAGE, TEMPLATE_IMAGE, ZFS_IMAGE
 from installer.inventory.model import Inventory
 from installer.plan.alerts import plan_alerts_file, serialize_alert_settings
 from installer.plan.answer_warnings import collect_answer_warnings
-from installer.plan.ceph import check_ceph
 from installer.plan.cluster import (
     build_cluster_secrets,
     check_cluster,
@@ -108,7 +101,7 @@ def make_plan(answer: Answer, inventory: Inventory) -> InstallationPlan:
             plan_storage_preflight(storage.prepare),
             *storage.prepare,
             UnpackImage(image=NODE_IMAGE),
-            *(UnpackImage(image=layer) for layer in _select_layers(answer, storage)),
+            *((UnpackImage(image=ZFS_IMAGE),) if has_zfs(storage) else ()),
             UnpackImage(image=TEMPLATE_IMAGE),
             CopyKernel(),
             *_accounts(answer),
@@ -129,13 +122,6 @@ def make_plan(answer: Answer, inventory: Inventory) -> InstallationPlan:
         files=files,
         reboot=answer.global_.reboot_mode,
     )
-
-
-def _select_layers(answer: Answer, storage: StoragePlan) -> Iterator[str]:
-    if answer.disk_setup.ceph:
-        yield CEPH_IMAGE
-    if has_zfs(storage):
-        yield ZFS_ON_CEPH_IMAGE if answer.disk_setup.ceph else ZFS_IMAGE
 
 
 def _module_options(storage: StoragePlan) -> Iterator[str]:
@@ -229,7 +215,6 @@ def check_answer(answer: Answer) -> None:
     check_storages(answer.storage, pools)
     check_sections(answer, pools)
     check_cluster(answer)
-    check_ceph(answer)
     for file in plan_hardware_independent_files(answer):
         check_agent_can_parse(file.path, file.content)
     secrets = collect_secrets(answer)

@@ -7,7 +7,7 @@ from typing import Literal
 from agent.core.model import Model
 
 # GPT partition types by the names that sfdisk and systemd use for them.
-PartitionType = Literal["bios-boot", "esp", "lvm", "raid", "zfs", "linux", "ceph"]
+PartitionType = Literal["bios-boot", "esp", "lvm", "raid", "zfs", "linux"]
 
 
 class Partition(Model):

@@ -175,12 +175,11 @@ def why_not_quorate(member: Node) -> str | None:
 
 @contextmanager
 def laboratory(
-    name: str, *, ipv6: bool = False, released: Path | None = None, ceph: bool = False
+    name: str, *, ipv6: bool = False, released: Path | None = None
 ) -> Iterator[Laboratory]:
     """A laboratory with its own switch, while the context lasts; logs stay in out/cluster/.
 
     released: the layer of an older release's node, to begin with.
-    ceph: whether the nodes have the layer with Ceph.
     """
     folder = TOP / "out/cluster-lab" / name
     shutil.rmtree(folder, ignore_errors=True)
@@ -192,7 +191,7 @@ def laboratory(
     own.mkdir(exist_ok=True)
     try:
         with (
-            shared_tree(CACHE.parent / f"lab-{name}", released, ceph=ceph) as lower,
+            shared_tree(CACHE.parent / f"lab-{name}", released) as lower,
             switch(f"{name}sw", ipv6=ipv6) as bridges,
         ):
             lab = Laboratory(name, bridges, folder, lower, own)

@@ -19,7 +19,6 @@ CACHE = Path(os.environ.get("SLIPWAY_CACHE", "/var/cache/slipway")) / "steps"
 SBD_UNIT = "[Service]\nEnvironmentFile=/etc/default/sbd-laboratory\n"
 SBD_SETTINGS = "SBD_WATCHDOG_DEV=/dev/null\n"
 # What a node of the laboratory starts by itself is what its cluster enables, and D-Bus.
-# Ceph's targets stay enabled, because its daemons start through them.
 WANTS = "etc/systemd/system/*.wants/*"
 MASKED = (
     "apparmor.service",
@@ -65,16 +64,6 @@ def layers() -> tuple[Path, Path]:
     raise FileNotFoundError("no built node in the cache; run ./build.sh")
 
 
-def ceph_layer() -> Path:
-    """The newest built layer with Ceph that fits the packages of `layers`."""
-    packages = layers()[1].parent.name
-    found = sorted((CACHE / "ceph").glob("*/inputs.json"), key=lambda path: path.stat().st_mtime)
-    for inputs in reversed(found):
-        if json.loads(inputs.read_text())["packages"] == packages:
-            return inputs.parent / "layer"
-    raise FileNotFoundError("no built layer with Ceph in the cache; run ./build.sh")
-
-
 def template() -> Path:
     """The image with the newest built template for containers."""
     found = (CACHE / "debian-template").glob("*/*.squashfs")
@@ -82,21 +71,17 @@ def template() -> Path:
 
 
 @contextmanager
-def shared_tree(
-    folder: Path, released: Path | None = None, *, ceph: bool = False
-) -> Iterator[list[Path]]:
+def shared_tree(folder: Path, released: Path | None = None) -> Iterator[list[Path]]:
     """The lower folders of every node's overlay, the first on top.
 
     folder: on the file system of the cache, whose trees are linked and not used in place, as a
-    build may remove them meanwhile; released: the layer of an older release's node, to begin with;
-    ceph: whether the nodes have the layer with Ceph.
+    build may remove them meanwhile; released: the layer of an older release's node, to begin with.
     """
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     lower = []
     node, packages = layers()
-    sources = {"ceph": ceph_layer()} if ceph else {}
-    for name, source in (sources | {"node": released or node, "packages": packages}).items():
+    for name, source in (("node", released or node), ("packages", packages)):
         lower.append(folder / name)
         run(["cp", "--archive", "--link", source, folder / name])
     upper, merged, work = (folder / name for name in ("checkout", "merged", "work"))
@@ -131,8 +116,7 @@ def lay_checkout(root: Path) -> None:
 def prepare(root: Path) -> None:
     """Leave out what a namespace cannot do."""
     for path in root.glob(WANTS):
-        if not path.match("ceph*.target"):
-            path.unlink()
+        path.unlink()
     units = root / "etc/systemd/system"
     for unit in MASKED:
         (units / unit).unlink(missing_ok=True)

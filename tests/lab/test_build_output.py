@@ -23,7 +23,7 @@ pytestmark = pytest.mark.lab
 
 SLOW_STEPS = (
     *("packages", "zfs-modules", "zfs-packages", "live", "node", "zfs", "debian-template"),
-    *("ceph", "zfs-on-ceph", "bill"),
+    "bill",
 )
 
 
@@ -45,8 +45,7 @@ def test_the_installation_iso_lacks_only_the_repository(built_iso: Path, out: Pa
     small, full = map(why_big.measure_iso, (out / INSTALL_ISO_NAME, built_iso))
     assert full.pop("repository") > 100e6
     assert small == full and "layers/zfs.squashfs" in small
-    ceph = small["layers/ceph.squashfs"] + small["layers/zfs-on-ceph.squashfs"]
-    assert ceph <= 80e6 and (out / INSTALL_ISO_NAME).stat().st_size - ceph <= 550e6
+    assert (out / INSTALL_ISO_NAME).stat().st_size <= 550e6
 
 
 def test_why_big_names_the_kernel(built_iso: Path, out: Path) -> None:
@@ -59,8 +58,7 @@ def test_the_bill_of_materials_is_valid_and_complete(out: Path) -> None:
     assert JsonStrictValidator(SchemaVersion.V1_6).validate_str(text) is None
     components = json.loads(text)["components"]
     listed = {(each["name"], each["version"]) for each in components}
-    layers = ("layers/zfs", "layers/ceph", "layers/zfs-on-ceph")
-    for image in ("live/10-node", "live/20-installer", *layers):
+    for image in ("live/10-node", "live/20-installer", "layers/zfs"):
         status = ["unsquashfs", "-cat", out / f"netboot/{image}.squashfs", "var/lib/dpkg/status"]
         installed = parse_paragraphs(run(status).stdout)
         assert {(each["Package"], each["Version"]) for each in installed} <= listed
@@ -69,18 +67,7 @@ def test_the_bill_of_materials_is_valid_and_complete(out: Path) -> None:
     assert any("CDDL" in name for x in licenses if "slipway-zfs-" in x for name in licenses[x])
 
 
-def test_only_the_ceph_layers_have_its_daemons(out: Path) -> None:
-    def list_installed(image: str) -> set[str]:
-        status = ["unsquashfs", "-cat", out / f"netboot/{image}.squashfs", "var/lib/dpkg/status"]
-        return {each["Package"] for each in parse_paragraphs(run(status).stdout)}
-
-    node, zfs, ceph = map(list_installed, ("live/10-node", "layers/zfs", "layers/ceph"))
-    assert "ceph-osd" in ceph - node - zfs
-    assert list_installed("layers/zfs-on-ceph") == zfs | ceph
-    assert list((rebuild.find_release(out) / "pool").glob("ceph-osd_*.deb"))
-
-
-@pytest.mark.parametrize("image", ["live/20-installer", "layers/zfs", "layers/ceph"])
+@pytest.mark.parametrize("image", ["live/20-installer", "layers/zfs"])
 def test_a_layer_has_no_attributes_of_overlayfs(out: Path, image: str, scratch: Path) -> None:
     """They differ in every build, and the quick steps alone would not show that."""
     run(

@@ -29,10 +29,6 @@ TCP = (
     ports.CSYNC2,
     ports.MIGRATION,
 )
-CEPH_TCP = (ports.CEPH_MONITOR, ports.CEPH_DAEMONS)
-# The addresses that may reach Ceph's ports beside the members' own, one in each line. Only a node
-# with Ceph has this file, so other nodes may use these ports for their own services.
-CEPH_PEERS = Path("/etc/slipway/ceph-peers")
 
 
 def find_join_networks(
@@ -103,12 +99,10 @@ def render_rules(
     allowed: Sequence[IPv4Network | IPv6Network],
     links: Sequence[ClusterLink] = (),
     dedicated: Sequence[str] = (),
-    ceph: Sequence[str] | None = None,
 ) -> str:
     """Render the nft rules. Nodes may join from `allowed`; without `links`, all are members.
 
-    `dedicated` holds the members' addresses on the networks for migration and replication. `ceph`
-    holds the lines of CEPH_PEERS, and is None on a node without Ceph.
+    `dedicated` holds the members' addresses on the networks for migration and replication.
     """
     addresses = [each for link in links for each in (link.own, *link.others)]
     members = [ip_network(each) for each in dict.fromkeys((*addresses, *dedicated))] or allowed
@@ -121,8 +115,6 @@ def render_rules(
         members=_by_family(members),
         networks=_by_family(allowed),
         links=links,
-        ceph_tcp=() if ceph is None else CEPH_TCP,
-        ceph_peers=_by_family(dict.fromkeys((*members, *map(ip_network, ceph or ())))),
     )
 
 
@@ -138,11 +130,6 @@ def _by_family(found: Iterable[IPv4Network | IPv6Network]) -> dict[str, list[str
     }
 
 
-def protects_ceph() -> bool:
-    """Return whether this node's rules close Ceph's ports to other hosts."""
-    return PATH.exists() and "chain ceph {" in PATH.read_text()
-
-
 def write_rules(
     allowed: Sequence[IPv4Network | IPv6Network],
     path: Path = PATH,
@@ -150,8 +137,7 @@ def write_rules(
     dedicated: Sequence[str] = (),
 ) -> bool:
     """Write the rules, and return whether they changed. Raises OSError."""
-    ceph = CEPH_PEERS.read_text().split() if CEPH_PEERS.exists() else None
-    after = render_rules(allowed, links, dedicated, ceph)
+    after = render_rules(allowed, links, dedicated)
     if path.exists() and path.read_text() == after:
         return False
     write_atomically(path, after)

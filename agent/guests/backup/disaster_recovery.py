@@ -68,25 +68,14 @@ def sync_encryption_certificate(texts: Mapping[str, str]) -> None:
         write_atomically(CERTIFICATE, certificate)
 
 
-def _require_certificate() -> None:
+def back_up_configuration(place: Path, keep: int) -> Path:
+    """Back up the configuration of this node and its cluster. Raises SlipwayError."""
     if not CERTIFICATE.exists():
         raise SlipwayError(
             "no backup encryption certificate is configured",
             hint="create a key pair (see docs/backup.md), then run: slipway backup key CERTIFICATE",
             code=ErrorCode.CONFLICT,
         )
-
-
-def write_encrypted_settings(path: Path) -> None:
-    """Encrypt the configuration of this node and its cluster to a file. Raises SlipwayError."""
-    _require_certificate()
-    how = ("-binary", "-aes-256-gcm", "-outform", "DER", "-out", path, CERTIFICATE)
-    run(["openssl", "cms", "-encrypt", *how], input=_archive(_files()))
-
-
-def back_up_configuration(place: Path, keep: int) -> Path:
-    """Back up the configuration of this node and its cluster. Raises SlipwayError."""
-    _require_certificate()
     folder = place / "cluster" / local_node_name()
     check_inside_target(folder, place)
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -96,7 +85,16 @@ def back_up_configuration(place: Path, keep: int) -> Path:
     made = folder / f"{make_backup_name(datetime.now(UTC), before)}{ARCHIVE_SUFFIX}"
     # The name is random, so it cannot be a planted symbolic link that openssl would follow.
     partial = temporary_path(made)
-    write_encrypted_settings(partial)
+    how: list[str | Path] = [
+        "-binary",
+        "-aes-256-gcm",
+        "-outform",
+        "DER",
+        "-out",
+        partial,
+        CERTIFICATE,
+    ]
+    run(["openssl", "cms", "-encrypt", *how], input=_archive(_files()))
     partial.replace(made)
     for old in before[: max(len(before) + 1 - keep, 0)]:
         (folder / f"{old}{ARCHIVE_SUFFIX}").unlink()

@@ -13,7 +13,7 @@ from agent.cluster import local_daemons
 from agent.core import schema_version
 from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import Command, run_plan
-from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
+from agent.core.errors import CommandFailed, ErrorCode, SlipwayError, TransientError
 from agent.core.lock import file_lock
 from agent.core.operation import Plan, apply_plan
 from agent.core.process import run
@@ -21,7 +21,6 @@ from agent.core.progress import report_note, warn
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guests.backup import containers, files, labels, local_guests, permissions, plan, vms
-from agent.guests.backup.folders import make_unknown_storage_error
 from agent.guests.backup.model import (
     KINDS,
     Backup,
@@ -48,10 +47,57 @@ from agent.node.storage import Directory
 from agent.storages import registry
 from agent.storages.images import POOL_PATH
 
+# The backup directory on a storage, beside the disks.
+BACKUP_DIR_NAME = "backup"
 UNKNOWN_GUEST = "there is no guest"
 LOCK = Path("/run/slipway-backup.lock")
 # The types of libvirt pools whose volumes are files, and those whose volumes are block devices.
 FILE_POOL_TYPES, BLOCK_POOL_TYPES = ("dir", "fs", "netfs"), ("zfs", "logical")
+
+
+def resolve_backup_target(word: str) -> Path:
+    """Return the directory of a backup target: a path or a storage name. Raises SlipwayError."""
+    if word.startswith("/"):
+        if not Path(word).is_dir():
+            raise SlipwayError(
+                "the backup directory does not exist", where=word, code=ErrorCode.NOT_FOUND
+            )
+        return Path(word)
+    storage = registry.load().get(word)
+    root = storage.folder(word) if storage else _find_pool_folder(word)
+    if root is None:
+        raise SlipwayError(
+            "this storage cannot hold backup files", where=f"storage {word}", code=ErrorCode.INVALID
+        )
+    if storage and storage.MOUNTED and not root.is_mount():
+        raise SlipwayError(
+            "the storage is not mounted", where=f"storage {word}", code=ErrorCode.UNAVAILABLE
+        )
+    files.check_inside_target(root / BACKUP_DIR_NAME, root)
+    return root / BACKUP_DIR_NAME
+
+
+def _find_pool_folder(name: str) -> Path | None:
+    """Return the directory of a pool that was not added as a storage, such as `local`."""
+    try:
+        pool = next((each for each in hypervisor.list_pools() if each.name == name), None)
+    except TransientError as error:
+        raise _make_unknown_storage_error(name) from error
+    if pool is None:
+        raise _make_unknown_storage_error(name)
+    if not pool.active:
+        raise SlipwayError(
+            "the storage is not active", where=f"storage {name}", code=ErrorCode.UNAVAILABLE
+        )
+    return Path(pool.path) if pool.path else None
+
+
+def _make_unknown_storage_error(name: str) -> SlipwayError:
+    return SlipwayError(
+        f"there is no storage {name}",
+        hint=f"see: slipway storage list; {registry.OTHER_NODE_HINT}",
+        code=ErrorCode.NOT_FOUND,
+    )
 
 
 def list_guests_to_back_up() -> dict[str, BackupKind]:
@@ -244,7 +290,7 @@ def _pool(name: str) -> tuple[Path, bool]:
     except CommandFailed as error:
         if name in hypervisor.read_pool_states():
             raise
-        raise make_unknown_storage_error(name) from error
+        raise _make_unknown_storage_error(name) from error
     kind, path = pool.get("type"), pool.findtext("target/path")
     if path is None or kind not in (*FILE_POOL_TYPES, *BLOCK_POOL_TYPES):
         raise SlipwayError(

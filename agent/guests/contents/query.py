@@ -11,8 +11,8 @@ from agent.guest_model.disks import list_disks
 from agent.guest_model.parts import DeviceSource
 from agent.guest_model.vm import Vm
 from agent.guest_model.volume_record import read_volume_record
+from agent.guests.backup.executor import resolve_backup_target
 from agent.guests.backup.files import DISK_SIZE
-from agent.guests.backup.folders import resolve_backup_target
 from agent.guests.backup.labels import read_label
 from agent.guests.backup.model import TIME_FORMAT, list_all_backups
 from agent.guests.containers.query import find_storage_name

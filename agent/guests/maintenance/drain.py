@@ -12,7 +12,6 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
-from agent.ceph.lifecycle import planned_stop
 from agent.cluster import package_holds
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
@@ -38,7 +37,6 @@ from agent.guests.maintenance.model import (
     MAINTENANCE,
     DrainPlanRow,
     MaintenanceRecord,
-    list_other_drained_nodes,
     parse_home_nodes,
     parse_maintenance_records,
 )
@@ -59,8 +57,6 @@ NODE_SHUTDOWN_SECONDS = 1700
 ABORT_SECONDS = 30.0
 # The storages of a node that has just booted may become available a little later.
 RETURN_RETRIES = Backoff(first=15, longest=60, total=900)
-# Ceph needs a moment to settle after a change, and a drain may take long.
-CEPH_SETTLE_SECONDS = 300.0
 # The reason must fit into a CIB attribute and a line of output.
 MAX_REASON_LENGTH = 300
 log = logging.getLogger(__name__)
@@ -95,7 +91,7 @@ def has_pending_work(
     waiting = (
         any(stopped.glob("*")) or containers.parse_arrivals(texts, own) or _returning(texts, own)
     )
-    return bool(waiting) or planned_stop.NOOUT_MARKER.exists() or not package_holds.are_held()
+    return bool(waiting) or not package_holds.are_held()
 
 
 def start_maintenance_if_needed(own: str, texts: Mapping[str, str]) -> None:
@@ -114,7 +110,6 @@ def run_maintenance(own: str, shared: RecordStore = Cib()) -> None:
             package_holds.hold_packages()
         except CommandFailed as error:
             log.warning("cannot hold packages yet, apt may be running: %s", error)
-        planned_stop.unset_noout(own)
         containers.accept_containers(own, shared, STOPPED_GUESTS_DIR)
         shutdown.schedule_guest_restart(STOPPED_GUESTS_DIR)
         for one, home in _returning(shared.texts(), own).items():
@@ -235,9 +230,6 @@ def _empty(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
         return
     what = "Pacemaker to move its guests"
     wait_until(lambda: not query.list_local_ha_guests(own), HA_DRAIN_TIMEOUT_SECONDS, what, pause=2)
-    drained = list_other_drained_nodes(shared.texts(), own)
-    planned_stop.require_may_stop(own, drained, CEPH_SETTLE_SECONDS)
-    planned_stop.set_noout(own)
     package_holds.release_packages()
     _write_state(own, MaintenanceRecord("empty", state.time, state.stay), shared)
 

@@ -105,12 +105,6 @@ def parse_maintenance_records(texts: Mapping[str, str]) -> dict[str, Maintenance
     return MAINTENANCE.read_all(texts)
 
 
-def list_other_drained_nodes(texts: Mapping[str, str], own: str) -> list[str]:
-    """Return the other nodes that are drained or being drained, and so may stop at any time."""
-    records = parse_maintenance_records(texts)
-    return [node for node, record in records.items() if node != own and not record.why]
-
-
 def parse_home_nodes(texts: Mapping[str, str]) -> dict[str, str]:
     """Return the node that each moved guest returns to, by guest key."""
     return registry.HOME_NODES.read_all(texts)

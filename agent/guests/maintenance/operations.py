@@ -6,7 +6,6 @@ import time
 from typing import Literal
 
 from agent.access.scopes import ListScope, Visibility
-from agent.ceph.lifecycle import planned_stop
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
@@ -25,7 +24,6 @@ from agent.guests.maintenance.model import (
     DrainPlan,
     MaintenanceStatus,
     NodeMaintenance,
-    list_other_drained_nodes,
     parse_home_nodes,
     parse_maintenance_records,
 )
@@ -116,25 +114,11 @@ def read_drain_table(_request: DrainPlanRequest) -> DrainPlan:
     return read_drain_plan(local_node_name())
 
 
-@operation(
-    "maintenance.ceph",
-    role=Role.VIEWER,
-    changes=False,
-    locate=lambda request: _check_member(request.node),
-)
-def check_ceph_allows_stop(request: NodeRequest) -> None:
-    """Raise an error if data in Ceph would be unavailable without the node."""
-    drained = list_other_drained_nodes(Cib().texts(), request.node)
-    planned_stop.require_may_stop(request.node, drained)
-
-
 @operation("maintenance.on", role=Role.ADMINISTRATOR, changes=True)
 def turn_maintenance_on(request: DrainRequest) -> None:
     """Request a drain, and wait for it. The node does the work, also if the caller goes away."""
     node, shared = _check_member(request.node), Cib()
     check_drain_plan(request.plan or router.call(read_drain_table, DrainPlanRequest(node=node)))
-    if request.plan is None:
-        router.call(check_ceph_allows_stop, NodeRequest(node=node))
     drain.enter_maintenance(node, shared, stay=request.stay)
     drain.start_maintenance_if_needed(local_node_name(), shared.texts())
     state = poll_until(

@@ -5,20 +5,30 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 from ipaddress import ip_address, ip_network
-from typing import Literal
+from typing import Annotated, Literal
 
-from pydantic import Field
+from pydantic import AfterValidator, Field
 
-from agent.core.field_types import Network
+from agent.core.field_types import invalid_value_error
 from agent.core.model import Model
 
 TransferKind = Literal["migration", "replication"]
 
 
+def _check_network(text: str) -> str:
+    try:
+        network = ip_network(text)
+    except ValueError:
+        network = None
+    if network is None or network.num_addresses == 1 or "%" in text:
+        raise invalid_value_error('a network, like "198.51.100.0/24" or "2001:db8:1::/64"')
+    return str(network)
+
+
 class TransferSettings(Model):
     """The settings of migration or of replication."""
 
-    network: Network | None = Field(
+    network: Annotated[str, AfterValidator(_check_network)] | None = Field(
         default=None,
         description="The network that carries the data. Each member needs one address in it.",
     )

@@ -8,7 +8,6 @@ from typing import Any
 from agent.cluster.pacemaker.corosync_conf import NO_CLUSTER
 from agent.core.obstacle import describe_error_with_remedy
 from agent.overview.model import NodeReport, Overview, Problem
-from agent.overview.problems.ceph import evaluate_ceph
 from agent.overview.problems.cluster import evaluate_cluster
 from agent.overview.problems.common import (
     EVALUATION_FAILED_SUFFIX,
@@ -29,7 +28,6 @@ def find_problems(found: Overview) -> tuple[Problem, ...]:
     detected = [
         *_isolate(evaluate_cluster(found), "cluster"),
         *_isolate(evaluate_upgrade(found), "upgrade"),
-        *_isolate(evaluate_ceph(found), "cluster/ceph"),
     ]
     for name, answer in found.nodes.items():
         detected += _isolate(evaluate_node(name, answer, _state(found, name)), name, node=name)

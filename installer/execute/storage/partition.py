@@ -9,7 +9,6 @@ from uuid import UUID
 import _ped
 import parted
 
-from agent.ceph.model import PARTITION_TYPE as CEPH_TYPE
 from agent.core.errors import SlipwayError
 from agent.node.boot.partition import BIOS_BOOT_TYPE, ESP_TYPE
 from agent.node.disk.devices import wait_for_devices
@@ -25,7 +24,6 @@ GPT_TYPE_UUIDS = {
     "raid": UUID("a19d880f-05fc-4d3b-a006-743f0f84911e"),
     "zfs": UUID("6a898cc3-1dd2-11b2-99a6-080020736631"),
     "linux": UUID("0fc63daf-8483-4772-8e79-3d69d8477de4"),
-    "ceph": UUID(CEPH_TYPE),
 }
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
 from agent.core.errors import SlipwayError
 from agent.node.boot.partition import esp_options
@@ -15,7 +15,6 @@ from installer.plan.install_marker import make_install_attempt_marker
 from installer.plan.model import PlanAction, PlannedDisk, StoragePlan
 from installer.plan.storage import lvm, zfs
 from installer.plan.storage.btrfs import plan_btrfs, plan_btrfs_data
-from installer.plan.storage.ceph import plan_ceph_partitions, summarize_ceph
 from installer.plan.storage.existing_storage import (
     check_no_active_bcache,
     find_existing_storage,
@@ -27,9 +26,7 @@ from installer.plan.storage.layout import StorageLayout, derive_fat_volume_id
 from installer.plan.storage.layout_warnings import collect_layout_warnings
 from installer.plan.storage.pool_names import check_pool_name
 from installer.plan.storage.zfs_arc import calculate_arc_max_bytes
-from installer.plan.storage_actions import MakeFilesystem, Partition, PartitionDisk, WipeDisk
-
-PartitionTables = Mapping[str, tuple[Partition, ...]]
+from installer.plan.storage_actions import MakeFilesystem, PartitionDisk, WipeDisk
 
 
 def plan_storage(
@@ -52,20 +49,13 @@ def plan_storage(
     """
     choice = select_disks(setup, wipe, inventory, installation)
     system = _plan_system(setup, choice.system, inventory.memory_mib)
-    local = [pool for pool in setup.data if pool.layout != "ceph"]
-    pools = {pool.name: _plan_pool(pool, choice.data[pool.name]) for pool in local}
+    pools = {pool.name: _plan_pool(pool, choice.data[pool.name]) for pool in setup.data}
     layouts = (system, *pools.values())
-    tables = {device: table for layout in layouts for device, table in layout.partitions.items()}
-    summary = [layout.summary for layout in layouts]
-    if setup.ceph:
-        disks = choice.data[setup.ceph.name]
-        tables |= plan_ceph_partitions(disks)
-        summary.append(summarize_ceph(disks, choice.kept, inventory.memory_mib))
     _check_modules(layouts, inventory)
     esps = tuple(_esp(disk, system) for disk in choice.system)
     return StoragePlan(
-        disks=_planned_disks(choice, system, tables, inventory),
-        prepare=tuple(_prepare(choice, layouts, tables, inventory, rename_old, installation)),
+        disks=_planned_disks(choice, system, layouts, inventory),
+        prepare=tuple(_prepare(choice, layouts, inventory, rename_old, installation)),
         finish=tuple(action for layout in layouts for action in layout.finish),
         kernel_root=(*system.kernel_root, *_host_id(choice, layouts)),
         fstab=tuple(line for layout in layouts for line in layout.fstab),
@@ -73,7 +63,7 @@ def plan_storage(
         guests=system.guests,
         data_pools={name: layout.guests for name, layout in pools.items()},
         zfs_arc_max_bytes=calculate_arc_max_bytes(inventory.memory_mib, _requested_arc_max(setup)),
-        summary="\n".join(summary),
+        summary="\n".join(layout.summary for layout in layouts),
         warnings=tuple(_collect_warnings(setup, choice, system, pools)),
     )
 
@@ -82,7 +72,7 @@ def _collect_warnings(
     setup: DiskSetup, choice: DiskSelection, system: StorageLayout, pools: dict[str, StorageLayout]
 ) -> Iterator[str]:
     yield from collect_layout_warnings(setup, choice.system, system, "disk-setup")
-    for pool in (pool for pool in setup.data if pool.name in pools):
+    for pool in setup.data:
         where = f"disk-setup.data.{pool.name}"
         yield from collect_layout_warnings(pool, choice.data[pool.name], pools[pool.name], where)
 
@@ -132,7 +122,6 @@ def _requested_arc_max(setup: DiskSetup) -> int | None:
 def _prepare(
     choice: DiskSelection,
     layouts: tuple[StorageLayout, ...],
-    tables: PartitionTables,
     inventory: Inventory,
     rename_old: bool,
     installation: str,
@@ -150,8 +139,9 @@ def _prepare(
     yield from renamed
     yield from (_wipe(disk) for disk in disks)
     mark = make_install_attempt_marker(disks, installation)
-    for device, partitions in tables.items():
-        yield PartitionDisk(device=device, partitions=partitions, mark=mark)
+    for layout in layouts:
+        for device, partitions in layout.partitions.items():
+            yield PartitionDisk(device=device, partitions=partitions, mark=mark)
     yield from (_make_esp(disk, layouts[0]) for disk in choice.system)
     yield from create
 
@@ -183,9 +173,10 @@ def _wipe(disk: Disk) -> WipeDisk:
 def _planned_disks(
     choice: DiskSelection,
     system: StorageLayout,
-    tables: PartitionTables,
+    layouts: tuple[StorageLayout, ...],
     inventory: Inventory,
 ) -> tuple[PlannedDisk, ...]:
+    tables = {device: table for layout in layouts for device, table in layout.partitions.items()}
     return tuple(
         PlannedDisk(
             path=disk.path,

@@ -82,20 +82,6 @@ def test_a_lockout_is_reverted_unless_it_is_confirmed(stations, capsys, monkeypa
     assert admin.is_blocked(node, 22)
 
 
-def test_replacing_a_rule_keeps_its_place_and_needs_confirmation(stations, capsys):
-    firewall("rule add accept --protocol tcp --ports 80", "rule add drop", "enable", "confirm")
-    web, drop = read_section(SECTION).rule
-    capsys.readouterr()
-    firewall("rule replace 1 accept --protocol tcp --ports 80 --disabled")
-    assert "reverted in 60 seconds" in capsys.readouterr().err
-    assert read_section(SECTION).rule == (web.model_copy(update={"enabled": False}), drop)
-    firewall("confirm", "rule replace 1 accept --protocol tcp --ports 80 --position 2")
-    assert read_section(SECTION).rule == (drop, web)
-    with pytest.raises(SlipwayError, match="has changed meanwhile"):
-        operations.remove_firewall_rule(operations.RemoveRuleRequest(number=1, expected=web))
-    assert read_section(SECTION).rule == (drop, web)
-
-
 def test_enabling_is_reverted_although_the_disk_was_full(stations, monkeypatch):
     def fail(*_):
         raise OSError("No space left on device")
@@ -298,29 +284,3 @@ def test_bad_input_changes_nothing(capsys, line, reason):
     before = read_section(SECTION)
     assert main(["firewall", *shlex.split(line)]) == 1
     assert reason in capsys.readouterr().err and read_section(SECTION) == before
-
-
-@pytest.mark.parametrize("has_node_firewall", [False, True])
-def test_cephs_ports_are_open_only_to_its_peers(stations, monkeypatch, has_node_firewall):
-    node, monitor, other = stations
-    conf = SimpleNamespace(nodes=[SimpleNamespace(addresses=[node.address()])])
-    monkeypatch.setattr(enforcement, "read_corosync_conf", lambda: conf)
-    if has_node_firewall:
-        firewall("set --management ''", "enable", "confirm")
-
-    def load_rules():
-        links = [cluster_firewall.ClusterLink(node.address(), ())]
-        cluster_firewall.write_rules([ip_network("192.0.2.0/24")], links=links)
-        # The tools tree lacks the accounts of a node.
-        rules = cluster_firewall.PATH.read_text().replace("slipway-enrolment", "nobody")
-        run(["nft", "-f", "-"], input=rules)
-        firewall("sync")
-
-    load_rules()
-    assert other.is_blocked(node, 3300) == has_node_firewall
-    cluster_firewall.CEPH_PEERS.write_text(f"{monitor.address()}\n")
-    load_rules()
-    for port in (3300, 6800, 7568):
-        monitor.connect(node, port)
-        assert other.is_blocked(node, port)
-    assert monitor.is_blocked(node, 2224)

@@ -124,15 +124,6 @@ def test_a_storage_is_added_once_and_removed_once(cluster):
     assert cluster.run("node2", "remove nas --all-nodes") == 1
 
 
-def test_set_changes_the_nodes_of_a_storage(cluster):
-    assert cluster.run("node1", ADD) == 0
-    assert cluster.run("node1", "set nas") == 1
-    assert cluster.run("node1", "set nas --nodes node1,node3") == 0
-    assert cluster.sync() == {} and cluster.find() == [NAS, None, NAS]
-    assert cluster.run("node1", "set nas --nodes=") == 0
-    assert cluster.sync() == {} and cluster.find() == [NAS] * 3
-
-
 @pytest.mark.parametrize("synchronized", [False, True])
 @pytest.mark.parametrize("second", [ADD, ADD_OTHER])
 def test_a_script_that_runs_on_each_node_keeps_working(cluster, second, synchronized):

@@ -298,23 +298,3 @@ def test_a_lost_quorum_is_no_reason_to_roll_back(monkeypatch: pytest.MonkeyPatch
 
 def test_damaged_progress_stops_the_upgrade():
     assert parse_upgrade_progress({"upgrade-node1": "{"}, "node1").step == "failed"
-
-
-def let_ceph_answer(monkeypatch: pytest.MonkeyPatch, answer: Callable[[], object]) -> None:
-    monkeypatch.setattr(steps.planned_stop.client, "is_available", lambda: True)
-    monkeypatch.setattr(steps.planned_stop.query, "list_reasons_not_to_stop", lambda _: answer())
-    monkeypatch.setattr(steps.planned_stop, "POLL_SECONDS", 0)
-
-
-def test_a_node_is_not_upgraded_while_ceph_needs_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    let_ceph_answer(monkeypatch, lambda: ("too few copies",))
-    monkeypatch.setattr(steps, "CEPH_RECOVERY_SECONDS", 0)
-    world = World()
-    end = upgrade(world, monkeypatch)
-    assert (end.why, world.root) == ("node1 must not stop now: too few copies", "old")
-
-
-def test_the_reboot_waits_for_a_node_that_fails_meanwhile(monkeypatch: pytest.MonkeyPatch) -> None:
-    world, answers = World(), [(), ("too few copies",), ("too few copies",)]
-    let_ceph_answer(monkeypatch, lambda: answers.pop() if world.root == "new" else ())
-    assert upgrade(world, monkeypatch).step == "done" and answers == []

@@ -2,7 +2,6 @@
 
 import shutil
 import time
-from types import SimpleNamespace
 
 import pytest
 
@@ -12,15 +11,11 @@ from agent.api.guests import find_guest
 from agent.api.tasks import start_task
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
-from agent.access.rights import pool_of
-from agent.core.operation import Request
 from agent.dispatch.router import call
 from agent.guest_model.container import ContainerConfig
 from agent.guests.backup import operations, schedule
 from agent.guests.containers.model import LXC_DIR
 from agent.guests.definitions.query import LIBVIRT_DEFINITIONS_DIR
-from agent.guests.offers.operations import read_offer
-from agent.guests.replacement.operations import ReplaceRequest, replace_guest
 from tests.unit.agent.api.client import ADMINISTRATOR
 from tests.unit.agent.api.storages.conftest import (
     FILES,
@@ -120,39 +115,6 @@ def test_a_guest_is_replaced_only_by_a_backup_that_can_be_restored(api):
     api.finish(api.post("/nodes/node1/lxc", values))
     assert letter.read_text() == "Dear reader"
     assert [path.name for path in LXC_DIR.iterdir()] == ["mail"]
-
-
-def test_a_pools_user_replaces_a_guest_which_keeps_its_number_and_pool(api):
-    shop, office = give_pool("shop", "nobody", "mail"), give_pool("office", "daemon", "web")
-    api.finish(api.post(DUMP, vmid=MAIL, storage="files"))
-    [data] = FILES.glob("backup/container/mail/*/root.tar.zst")
-    letter, intact = LOCAL / "container-mail/letter", data.read_bytes()
-    letter.write_text("changed")
-    request = ReplaceRequest(guest="mail", target="files")
-    with acting_as(office), pytest.raises(SlipwayError, match="lacks the role"):
-        call(replace_guest, request)
-    with acting_as(shop):
-        assert len(call(replace_guest, request.model_copy(update={"dry_run": True})).commands) == 5
-        data.write_bytes(intact[: len(intact) // 2])
-        with pytest.raises(SlipwayError):
-            call(replace_guest, request)
-        assert letter.read_text() == "changed"
-        data.write_bytes(intact)
-        call(replace_guest, request)
-        assert find_guest(MAIL).name == "mail"
-    assert (letter.read_text(), pool_of("container-mail")) == ("Dear reader", "shop")
-    assert [path.name for path in LXC_DIR.iterdir()] == ["mail"]
-
-
-def test_a_pools_user_is_offered_the_storages_that_can_hold_backups(api, monkeypatch):
-    monkeypatch.setattr(
-        "agent.guests.offers.operations.read_capabilities", lambda: SimpleNamespace(kind="qemu")
-    )
-    monkeypatch.setattr("agent.guests.query.list_guests", lambda: [])
-    with acting_as(give_pool("shop", "nobody")):
-        offer = call(read_offer, Request())
-    assert offer.available and not offer.kvm
-    assert [each.name for each in offer.storages if each.files] == ["files", "local"]
 
 
 def test_a_guest_is_not_replaced_if_the_saved_name_cannot_be_used(api):

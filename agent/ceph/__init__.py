@@ -1,1 +1,0 @@
-"""Replicated storage on the members' own disks, with Debian's Ceph."""

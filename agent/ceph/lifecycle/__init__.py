@@ -1,1 +1,0 @@
-"""Keeps the data in Ceph available while members stop, upgrade, or leave the cluster."""

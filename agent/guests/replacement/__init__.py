@@ -1,1 +1,0 @@
-"""Replaces an existing guest with one of its backups."""
