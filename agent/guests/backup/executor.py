@@ -21,6 +21,7 @@ from agent.core.progress import report_note, warn
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guests.backup import containers, files, labels, local_guests, permissions, plan, vms
+from agent.guests.backup.checksums import verify_checksums, with_checksums
 from agent.guests.backup.model import (
     KINDS,
     Backup,
@@ -126,7 +127,7 @@ def back_up_guests(
     def back_up(name: str, kind: BackupKind) -> None:
         with lock_guest(name, "backup"):
             label = labels.make_label(make_guest_key(kind, name), (notes or {}).get(name, ""))
-            run_plan(labels.with_label(_plan(name, kind, place), label))
+            run_plan(labels.with_label(with_checksums(_plan(name, kind, place)), label))
         # A partly deleted backup would look complete.
         with uninterruptible():
             run_plan(plan.plan_prune(_outdated(name, kind, place, keep)))
@@ -140,7 +141,7 @@ def plan_backups(names: Sequence[str], place: Path, keep: int) -> tuple[Plan, tu
     commands: list[Command] = []
 
     def add(name: str, kind: BackupKind) -> None:
-        commands.extend(_plan(name, kind, place))
+        commands.extend(with_checksums(_plan(name, kind, place)))
         commands.extend(plan.plan_prune(_outdated(name, kind, place, keep)))
 
     failed = _try_each_guest(names, add)
@@ -251,6 +252,8 @@ def _restore(
         commands = _restore_vm(backup, name, storage, dry_run=dry_run)
     else:
         commands = _restore_container(backup, name, storage)
+    if not dry_run:
+        verify_checksums(backup.path)
     if local_daemons.is_cluster_configured():
         commands += (plan.SYNC_DEFINITIONS_COMMAND,)
     with joining_pool(backup.kind, name, pool, dry_run=dry_run):

@@ -13,6 +13,7 @@ import pytest
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.guests.backup import executor, model
+from agent.guests.backup.checksums import write_checksums
 from agent.guests.containers import lxc, query
 from agent.guests.containers.model import (
     LXC_DIR,
@@ -162,6 +163,7 @@ def test_a_container_comes_back_to_another_kind_of_storage(
     record = ContainerMetadata.model_validate_json(path.read_text())
     old = LvmThin(volume_group="guests", thin_pool="data")
     path.write_text(record.model_copy(update={"storage": old}).model_dump_json())
+    write_checksums(path.parent)
     with config.PATH.open("a") as settings:
         settings.write(f'[data_pools.fast]\nkind = "directory"\npath = "{disks}"\n')
     executor.restore_guest("mail", tmp_path, None, "mail", asked)
@@ -248,6 +250,7 @@ def test_a_backup_that_others_changed_makes_nobody_root(
     (backup / "config").write_text("\n".join([text, hook, root, *more, "lxc.net.2.type = phys"]))
     record = (backup / "slipway.json").read_text()
     (backup / "slipway.json").write_text(record.replace(str(disks), "/etc"))
+    write_checksums(backup)
     executor.restore_guest("mail", tmp_path, None, "mail")
     made = (LXC_DIR / "mail/config").read_text()
     assert hook not in made and root not in made and "phys" not in made

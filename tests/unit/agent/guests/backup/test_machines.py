@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import socket
 from collections.abc import Iterator
 from pathlib import Path
@@ -110,6 +111,16 @@ def test_a_lost_machine_comes_back_with_all_its_disks(lost: Path) -> None:
         run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", disk, lost / target])
         assert disk.stat().st_blocks * 512 < 4 << 20
     assert len(images()) == len(DISKS)
+
+
+def test_a_backup_with_a_changed_byte_is_not_restored(lost: Path, tmp_path: Path) -> None:
+    shutil.copytree(lost / "vm", tmp_path / "vm")
+    (data,) = tmp_path.glob("vm/web/*/vdb.copy.data")
+    with data.open("r+b") as file:
+        os.pwrite(file.fileno(), b"x", 4 << 20)
+    with pytest.raises(SlipwayError, match="does not match its checksum"):
+        executor.restore_guest("web", tmp_path, None, "web")
+    assert machines() == [] and images() == []
 
 
 def test_disks_come_back_to_the_storage_that_is_asked_for(lost: Path) -> None:

@@ -13,6 +13,7 @@ import pytest
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.guests.backup import executor, files
+from agent.guests.backup.checksums import write_checksums
 from agent.guests.backup.files import UnsafeBackupError
 from tests.unit.agent.guests.backup.test_vm_parts import (  # noqa: F401
     DISK,
@@ -69,6 +70,7 @@ def test_a_definition_gives_no_access_to_the_node(made, capsys, legacy):
         text = text.replace("</os>", "<kernel>/etc/outside.kernel</kernel></os>")
         (made / name).write_text(text.replace("readonly='yes'", "readonly='no'"))
     (made / OUTSIDE.name).write_text("from the backup")
+    write_checksums(made)
     if legacy:
         make_legacy(made)
     restore(made)
@@ -81,6 +83,7 @@ def test_a_definition_gives_no_access_to_the_node(made, capsys, legacy):
 def test_image_options_beside_a_stream_are_ignored(made):
     options = made / "vda.copy.qcow.json"
     options.write_text(options.read_text().replace('"1.1"', f'"1.1,data_file={OUTSIDE}"'))
+    write_checksums(made)
     restore(made)
     assert (IMAGES / "web-vda.qcow2").exists()
 

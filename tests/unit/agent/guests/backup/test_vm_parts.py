@@ -19,6 +19,7 @@ from agent.guest_model.vm import Vm
 from agent.guests.backup import executor
 from agent.guests.backup import files as backup_files
 from agent.guests.backup import local_guests, virtnbd
+from agent.guests.backup.checksums import CHECKSUM_FILE, write_checksums
 from agent.guests.definitions.model import OwnershipClaim, definition_copy_path
 from agent.node import config, hypervisor
 from tests.unit.agent.guests.backup.test_machines import IMAGES, LOADER, SETTINGS, images
@@ -72,7 +73,7 @@ def back_up(name, place):
 
 def make_legacy(made):
     """Leave what 0.1.0 and 0.2.0 saved."""
-    for name in (backup_files.STORED_DEFINITION, backup_files.FIRMWARE_STATE):
+    for name in (backup_files.STORED_DEFINITION, backup_files.FIRMWARE_STATE, CHECKSUM_FILE):
         (made / name).unlink()
 
 
@@ -117,10 +118,12 @@ def test_state_that_a_removed_vm_left_is_replaced_unless_the_restore_fails(tmp_p
     run(["virsh", "undefine", "win", "--keep-nvram", "--keep-tpm"])
     stored = made / backup_files.STORED_DEFINITION
     stored.write_text(vm.xml.replace("tpm-crb", "no-such-model"))
+    write_checksums(made)
     with pytest.raises(SlipwayError, match="virsh"):
         executor.restore_guest("win", tmp_path, None, "win")
     assert firmware.read_state(vm) == newer
     stored.write_text(vm.xml)
+    write_checksums(made)
     executor.restore_guest("win", tmp_path, None, "win")
     assert firmware.read_state(vm) == STATE
 
