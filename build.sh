@@ -31,6 +31,7 @@ usage: ./build.sh [COMMAND] [OPTIONS]
   bench build             measure a cold build beside the bare tools
   bench import            measure the extraction of a Proxmox VE backup
   bench serve|guests      measure the netboot server, or a cluster with 1,000 guests
+  bench ui                measure the web UI with 100 and 1,000 guests
   bench cluster [SIZE ...]
                           measure how fast a cluster forms, from a kit and by joining
   run -- COMMAND ...      run a command in the tools tree
@@ -166,9 +167,11 @@ HELP
         ;;
     bench)
         cat <<HELP
-usage: ./build.sh bench api|serve|guests|import|build [zfs]
+usage: ./build.sh bench api|ui|serve|guests|import|build [zfs]
 
 api measures /cluster/resources beside a static file, on three nodes in namespaces.
+
+ui measures the web UI in Chromium, on three nodes with 100 and 1,000 guests.
 
 import compares the extraction of a VMA archive with zstd and a sparse copy.
 
@@ -463,8 +466,8 @@ parse_arguments() {
     done
     case $command in
     bench)
-        [[ ${arguments[0]-} == cluster || ${arguments[*]-} =~ ^(api|serve|guests|import|build( zfs)?)$ ]] ||
-            fail "the benchmarks are: ./build.sh bench api, ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench import, ./build.sh bench serve, and ./build.sh bench guests"
+        [[ ${arguments[0]-} == cluster || ${arguments[*]-} =~ ^(api|ui|serve|guests|import|build( zfs)?)$ ]] ||
+            fail "the benchmarks are: ./build.sh bench api, ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench import, ./build.sh bench serve, ./build.sh bench ui, and ./build.sh bench guests"
         ;;
     clean)
         [[ " ${arguments[*]-}" =~ ^(\ (--all|--yes)?)+$ ]] ||

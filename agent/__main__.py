@@ -23,6 +23,7 @@ COMMANDS = {
     "problems": "agent.commands.problems",
     "alerts": "agent.commands.alerts",
     "events": "agent.commands.events",
+    "usage": "agent.commands.usage",
     "task": "agent.commands.task",
     "cluster": "agent.commands.cluster",
     "config": "agent.commands.config",

@@ -35,6 +35,8 @@ OPEN_FIELDS = {
     "guests.backup.operations.BackupRequest": "guests keep here forward notes",
     "guests.backup.operations.DeleteRequest": "guest time kind",
     "guests.backup.operations.RestoreRequest": "guest time name storage number pool",
+    "guests.consoles.model.ConsoleRequest": "type force",
+    "guests.consoles.model.ConsolesQuery": "kind name",
     "guests.container_lifecycle.disks.operations.AttachRequest": "path",
     "guests.container_lifecycle.disks.operations.DiskRequest": "disk",
     "guests.container_lifecycle.disks.operations.MoveRequest": "storage delete_snapshots",
@@ -79,6 +81,7 @@ OPEN_FIELDS = {
     "guests.migration.operations.MigrateRequest": "guest node",
     "guests.operations.StartRequest": "name kind",
     "guests.operations.StopRequest": "force",
+    "guests.replacement.operations.ReplaceRequest": "guest time storage",
     "guests.vms.clones.operations.CloneRequest": "new_name description linked storage number pool",
     "guests.vms.clones.operations.TemplateRequest": "template",
     "guests.vms.disks.model.AddRequest": "bus slot",
@@ -123,6 +126,8 @@ OPEN_FIELDS = {
     "tasks.operations.TaskListRequest": "last",
     "tasks.operations.TaskLogRequest": "follow skip",
     "tasks.operations.TaskRequest": "id",
+    "inventory.node.operations.NodeGuestsRequest": "known",
+    "usage.operations.GuestHistoryRequest": "name kind period",
 }
 
 
@@ -165,6 +170,7 @@ RESTRICTED_FIELDS = {
         "start_order": Restriction("a start order"),
         "start_delay": Restriction("a start delay"),
     },
+    "guests.replacement.operations.ReplaceRequest": _BACKUP_TARGET,
     "guests.vms.model.CreateRequest": {
         "image": Restriction("a path or a URL as the image", _is_path_or_url)
     },

@@ -42,6 +42,7 @@ REPLICATION_KEYS = "/etc/slipway/replication/authorized_keys"
 SESSION_KEYS = "/run/slipway/sessions/authorized_keys"
 CLUSTER_UNITS = ("corosync.service", "pacemaker.service", "pcsd.service", "sbd.service")
 AGENT_UNIT, WATCH_UNIT = "slipway-agent.service", "slipway-watch.service"
+USAGE_UNIT = "slipway-usage.service"
 
 
 def plan_adoption(
@@ -87,7 +88,7 @@ def plan_agent_start() -> tuple[Command, ...]:
     """Return the commands that run the agent once. Its status tells whether it succeeded."""
     return (
         Command(("systemctl", "restart", AGENT_UNIT), may_fail=True),
-        command("systemctl", "start", WATCH_UNIT),
+        command("systemctl", "start", WATCH_UNIT, USAGE_UNIT),
     )
 
 

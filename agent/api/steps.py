@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 from contextlib import nullcontext, suppress
-from contextvars import Context
 from dataclasses import replace
 from typing import Any
 
@@ -14,7 +13,7 @@ from pydantic import Field, SecretStr
 from agent.access.fields import check_fields
 from agent.access.scopes import CreationScope
 from agent.core import audit
-from agent.core.caller import Caller, Role, acting_as, current_caller
+from agent.core.caller import Caller, Role, current_caller
 from agent.core.cancellation import raise_if_cancelled
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import ChangeRequest, Operation, Request, Secret, load_operations
@@ -135,14 +134,7 @@ def run_steps(request: RunStepsRequest) -> None:
 
 
 def _call_separately(operation: Operation[Any, Any], request: Request) -> None:
-    """Call an operation in a new context, so that it cleans up before the next step begins."""
-    caller = current_caller()
     if isinstance(operation.scope, CreationScope) and not operation.scope.source:
         # The client has named the new guest's node, so the operation must not choose one.
         operation = replace(operation, locate=None)
-
-    def call() -> None:
-        with acting_as(caller):
-            router.call_as_step(operation, request)
-
-    Context().run(call)
+    router.call_separately(operation, request)

@@ -22,6 +22,7 @@ from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.guests.backup import operations
 from agent.guests.backup.model import DEFAULT_RETENTION
+from agent.guests.replacement.operations import ReplaceRequest, replace_guest
 from agent.overview.reports import delete_cached_report
 
 TARGET_HELP = "backup target: a directory, or the name of a storage"
@@ -39,6 +40,7 @@ def add_parser(commands: Subcommands) -> None:
     _add_run(actions)
     _add_schedule(actions)
     _add_restore(actions)
+    _add_replace(actions)
     _add_delete(actions)
     _add_disaster_recovery(actions)
     parser = add_command(
@@ -146,6 +148,30 @@ def _add_restore(actions: Subcommands) -> None:
         parser,
         restore_guest,
         report=lambda options: "Restored guest {guest}" + (" as {name}." if options.name else "."),
+    )
+
+
+def _add_replace(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "replace",
+        "restore a backup over a stopped guest",
+        "Replace a stopped guest with one of its backups. The guest is deleted, with its disks and "
+        "snapshots, only after a temporary copy has been restored from the backup.",
+        "slipway backup replace web --from nas",
+    )
+    add = parser.add_argument
+    add("guest", metavar="GUEST", help="name of the guest")
+    add("--from", dest="place", required=True, metavar="TARGET", help=TARGET_HELP)
+    add("--time", help="time of the backup, as `list` shows it; default: the newest")
+    add("--storage", metavar="POOL", help="storage for its disks; default: the guest's own")
+    add_dry_run_option(parser)
+    add_no_wait_option(parser)
+    set_handler(
+        parser,
+        restore_over_guest,
+        question="Delete the disks and snapshots of {guest}, and restore it from the backup?",
+        report="Replaced guest {guest}.",
     )
 
 
@@ -296,6 +322,18 @@ def restore_guest(options: argparse.Namespace) -> int:
         dry_run=options.explain,
     )
     return call_change(options, operations.restore_backup, request)
+
+
+def restore_over_guest(options: argparse.Namespace) -> int:
+    """Replace a stopped guest with a backup."""
+    request = ReplaceRequest(
+        guest=options.guest,
+        target=options.place,
+        time=options.time,
+        storage=options.storage,
+        dry_run=options.explain,
+    )
+    return call_change(options, replace_guest, request)
 
 
 def delete_backup(options: argparse.Namespace) -> int:

@@ -25,6 +25,7 @@ from agent.firewall import model, operations
 
 POLICIES = get_args(model.Policy)
 ADDRESSES_HELP = "IP addresses, networks and @SETS, separated by commas"
+NUMBER_HELP = "number of the rule in `slipway firewall show`"
 LEVELS = {
     "node": "a node",
     "guest": "a VM or container",
@@ -157,10 +158,32 @@ def _add_rules(actions: Subcommands) -> None:
     example = "rule add accept --guest web --protocol tcp --ports 80,443"
     description = "Manage rules. Without --node, --guest or --group, they apply to all nodes."
     rules = add_command_group(
-        actions, "rule", "add and remove rules", description, f"slipway firewall {example}"
+        actions, "rule", "add, replace and remove rules", description, f"slipway firewall {example}"
     )
     description = "Add a rule. The first rule that matches a connection decides."
     parser = _add_change(rules, "add", "add a rule", description, example)
+    _add_rule_options(parser)
+    help = "number of the new rule; default: after the last"
+    parser.add_argument("--position", type=int, metavar="NUMBER", help=help)
+    set_handler(parser, add_rule, report="Added the rule.")
+
+    example = "rule replace 2 accept --guest web --protocol tcp --ports 443"
+    description = "Replace all settings of a rule, or move it, in one step."
+    parser = _add_change(rules, "replace", "replace or move a rule", description, example)
+    parser.add_argument("number", type=int, metavar="NUMBER", help=NUMBER_HELP)
+    _add_rule_options(parser)
+    help = "new number of the rule; default: unchanged"
+    parser.add_argument("--position", type=int, metavar="NUMBER", help=help)
+    set_handler(parser, replace_rule, report="Replaced rule {number}.")
+
+    example = "rule remove 2 --guest web"
+    parser = _add_change(rules, "remove", "remove a rule", "Remove a rule by its number.", example)
+    parser.add_argument("number", type=int, metavar="NUMBER", help=NUMBER_HELP)
+    _add_levels(parser, "node", "guest", "group")
+    set_handler(parser, remove_rule, report="Removed rule {number}.")
+
+
+def _add_rule_options(parser: argparse.ArgumentParser) -> None:
     what = parser.add_mutually_exclusive_group(required=True)
     what.add_argument("action", nargs="?", choices=get_args(model.Action), help="what to do")
     what.add_argument("--use-group", metavar="GROUP", help="apply a security group's rules")
@@ -178,16 +201,8 @@ def _add_rules(actions: Subcommands) -> None:
     parser.add_argument("--interface", help="a node's interface, or a guest's NIC such as net0")
     parser.add_argument("--log", action="store_true", help="log matches to the kernel's log")
     parser.add_argument("--comment", metavar="TEXT", help="note for other administrators")
-    help = "number of the new rule; default: after the last"
-    parser.add_argument("--position", type=int, metavar="NUMBER", help=help)
-    set_handler(parser, add_rule, report="Added the rule.")
-
-    example = "rule remove 2 --guest web"
-    parser = _add_change(rules, "remove", "remove a rule", "Remove a rule by its number.", example)
-    help = "number of the rule in `slipway firewall show`"
-    parser.add_argument("number", type=int, metavar="NUMBER", help=help)
-    _add_levels(parser, "node", "guest", "group")
-    set_handler(parser, remove_rule, report="Removed rule {number}.")
+    help = "keep the rule without applying it"
+    parser.add_argument("--disabled", dest="enabled", action="store_false", help=help)
 
 
 def _add_levels(parser: argparse.ArgumentParser, *levels: str, required: bool = False) -> None:
@@ -277,15 +292,22 @@ def remove(options: argparse.Namespace) -> int:
     return _report(options, call_operation(options, operations.remove_firewall_entry, request))
 
 
+def _select_rule(options: argparse.Namespace) -> dict[str, Any]:
+    rule = _select(options, *(model.Rule.model_fields.keys() - {"group", "spellings"}))
+    placed = {"rule": {**rule, "group": options.use_group}, "position": options.position}
+    return _select_entry(options) | placed
+
+
 def add_rule(options: argparse.Namespace) -> int:
     """Add a rule."""
-    rule = _select(options, *(model.Rule.model_fields.keys() - {"group", "enabled", "spellings"}))
-    request = operations.AddRuleRequest(
-        **_select_entry(options),
-        rule={**rule, "group": options.use_group},
-        position=options.position,
-    )
+    request = operations.AddRuleRequest(**_select_rule(options))
     return _report(options, call_operation(options, operations.add_firewall_rule, request))
+
+
+def replace_rule(options: argparse.Namespace) -> int:
+    """Replace or move a rule."""
+    request = operations.ReplaceRuleRequest(**_select_rule(options), number=options.number)
+    return _report(options, call_operation(options, operations.replace_firewall_rule, request))
 
 
 def remove_rule(options: argparse.Namespace) -> int:

@@ -79,6 +79,26 @@ def add_parser(commands: Subcommands) -> None:
 
     parser = add_command(
         actions,
+        "set",
+        "change the nodes or the password of a storage",
+        "Change which members use a storage, or its password or key. To change its location, "
+        "remove the storage and add it again.",
+        "slipway storage set nas --nodes node1,node2",
+    )
+    parser.add_argument("name", metavar="NAME", help="name of the storage")
+    parser.add_argument(
+        "--nodes", metavar="NODE,...", help="limit the storage to these members; '' means all"
+    )
+    parser.add_argument(
+        "--secret-file",
+        type=Path,
+        help='file with the new password or key; "-" reads standard input',
+    )
+    add_dry_run_option(parser)
+    set_handler(parser, change_storage, report="Changed storage {name}.")
+
+    parser = add_command(
+        actions,
         "remove",
         "disconnect a storage, and keep its data",
         "Disconnect a storage from this node, from some members or from all, and delete its "
@@ -185,8 +205,10 @@ def parse_storage_options(options: argparse.Namespace) -> Storage:
 
 
 def _read_secret(storage: Storage, path: Path | None) -> str:
-    if path is None or not needs_secret(storage):
-        return ""
+    return _read_secret_file(path) if path and needs_secret(storage) else ""
+
+
+def _read_secret_file(path: Path) -> str:
     text = sys.stdin.read() if str(path) == "-" else path.read_text()
     secret = text.strip("\r\n")
     if not secret or not secret.isprintable():
@@ -211,6 +233,19 @@ def show_storages(options: argparse.Namespace) -> int:
             ).rstrip()
         )
     return 0
+
+
+def change_storage(options: argparse.Namespace) -> int:
+    """Change the nodes or the secret of a storage. Raises SlipwayError."""
+    if options.nodes is None and options.secret_file is None:
+        raise SlipwayError("give --nodes, --secret-file or both", code=ErrorCode.INVALID)
+    request = operations.SetStorageRequest(
+        name=options.name,
+        nodes=None if options.nodes is None else _parse_nodes(options.nodes or None),
+        secret=options.secret_file and _read_secret_file(options.secret_file),
+        dry_run=options.explain,
+    )
+    return call_change(options, operations.change_storage, request)
 
 
 def remove_storage(options: argparse.Namespace) -> int:

@@ -16,6 +16,8 @@ from agent.core.progress import Message
 
 SOCKET = Path("/run/slipway/api.socket")
 ROUTE = "/v1/operations/{name}"
+# After its one Reply, the connection carries a console; see agent.guests.consoles.session.
+CONSOLE_ROUTE = "/v1/console"
 MAX_CALL_BYTES = 2**20
 KEEPALIVE_SECONDS = 5.0
 

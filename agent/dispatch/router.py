@@ -6,7 +6,7 @@ import os
 import socket
 from collections.abc import Collection
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextvars import copy_context
+from contextvars import Context, copy_context
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -58,6 +58,17 @@ def call_as_step(operation: Operation[RequestT, ResultT], request: RequestT) -> 
     return _wait_for_result(operation, outcome)
 
 
+def call_separately(operation: Operation[RequestT, Any], request: RequestT) -> None:
+    """Like `call_as_step`, in a new context, so that it cleans up before the next step begins."""
+    caller = current_caller()
+
+    def run() -> None:
+        with acting_as(caller):
+            call_as_step(operation, request)
+
+    Context().run(run)
+
+
 def _wait_for_result(operation: Operation[Any, ResultT], outcome: ResultT | StartedTask) -> ResultT:
     if not isinstance(outcome, StartedTask):
         return outcome
@@ -94,7 +105,7 @@ def submit(
         require_role(operation.name)
         with acting_as(admitted):
             node = node or (operation.locate(request) if operation.locate else "")
-        connection = _connect(node) if node and node != local_node_name() else None
+        connection = connect_to_node(node) if node and node != local_node_name() else None
         is_task = operation.task and operation.is_change(request)
         if not connection and is_task and runner.needs_own_unit(caller, waiting=waiting):
             return StartedTask(runner.start_task(operation, request, admitted))
@@ -207,7 +218,8 @@ def authorize(operation: Operation[Any, Any], caller: Caller) -> None:
     )
 
 
-def _connect(node: str) -> socket.socket:
+def connect_to_node(node: str) -> socket.socket:
+    """Connect to another member's service. Raises SlipwayError."""
     conf = corosync_conf.read_corosync_conf()
     for member in conf.nodes if conf else ():
         if member.name == node:

@@ -76,9 +76,14 @@ class AddRuleRequest(RulesRequest):
 
 
 class RemoveRuleRequest(RulesRequest):
-    """The number of a rule, counted from 1."""
+    """The number of a rule, counted from 1. With `expected`, it must still be that rule."""
 
     number: int
+    expected: Rule | None = None
+
+
+class ReplaceRuleRequest(RemoveRuleRequest, AddRuleRequest):
+    """A rule and its replacement, which by default keeps its number."""
 
 
 class ReplaceRequest(EntryRequest):
@@ -198,8 +203,23 @@ def add_firewall_rule(request: AddRuleRequest) -> Change:
 def remove_firewall_rule(request: RemoveRuleRequest) -> Change:
     """Remove a rule."""
     level, name = request.level, request.name
-    edit = partial(plan.remove_rule, level=level, name=name, number=request.number)
+    edit = partial(_without_rule, request)
     return _change(request, level, name, edit, f"remove rule {request.number} of")
+
+
+@operation("firewall.rule.replace", role=ADMINISTRATOR, changes=True)
+def replace_firewall_rule(request: ReplaceRuleRequest) -> Change:
+    """Change or move a rule in one step, so that no packet passes while it is missing."""
+    level, name, position = request.level, request.name, request.position or request.number
+
+    def edit(old: FirewallConfig) -> FirewallConfig:
+        return plan.insert_rule(_without_rule(request, old), level, name, request.rule, position)
+
+    return _change(request, level, name, edit, f"replace rule {request.number} of")
+
+
+def _without_rule(request: RemoveRuleRequest, config: FirewallConfig) -> FirewallConfig:
+    return plan.remove_rule(config, request.level, request.name, request.number, request.expected)
 
 
 @operation("firewall.replace", role=ADMINISTRATOR, changes=True)

@@ -62,11 +62,19 @@ def insert_rule(
     return update(config, level, name, {"rule": tuple(rules)})
 
 
-def remove_rule(config: FirewallConfig, level: Level, name: str, number: int) -> FirewallConfig:
-    """Remove the rule with this number. Raises SlipwayError if there is none."""
+def remove_rule(
+    config: FirewallConfig, level: Level, name: str, number: int, expected: Rule | None = None
+) -> FirewallConfig:
+    """Remove the rule with this number. Raises SlipwayError if it is missing or not `expected`."""
     rules = list(_find(config, level, name).rule)
     if not 1 <= number <= len(rules):
         raise _not_found_error(f"{describe_entry(level, name)} has no rule {number}")
+    if expected not in (None, rules[number - 1]):
+        raise SlipwayError(
+            f"rule {number} of {describe_entry(level, name)} has changed meanwhile",
+            hint="Read the rules again, and repeat the change.",
+            code=ErrorCode.CONFLICT,
+        )
     del rules[number - 1]
     return update(config, level, name, {"rule": tuple(rules)})
 

@@ -90,6 +90,16 @@ def read_display_port(running: Vm) -> int:
     return int(port) if port.isdigit() else 0
 
 
+def list_display_types(vm: Vm) -> list[str]:
+    """Return the protocols of a VM's displays, such as "vnc", in libvirt's order."""
+    return [each.get("type", "") for each in vm.copy_root().findall("devices/graphics")]
+
+
+def has_serial_console(running: Vm) -> bool:
+    """Return whether libvirt can open the VM's first console, which must be a pseudo-terminal."""
+    return get_attribute(running.copy_root(), "devices/console", "type") == "pty"
+
+
 def read_bytes(element: Element | None) -> int:
     """Return the size in an element with libvirt's `unit` attribute; 0 if there is no element."""
     if element is None:

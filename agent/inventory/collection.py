@@ -47,7 +47,7 @@ def collect_inventory() -> Inventory:
     """Read the whole cluster. Raises SlipwayError, OSError."""
     deadline, own = time.monotonic() + COLLECTION_SECONDS, local_node_name()
     conf = corosync_conf.read_corosync_conf()
-    online, quorate = _read_membership(conf)
+    online, quorate = read_membership(conf)
     readings = {
         node: Reading(
             partial(router.call, read_node_usage, Request(), node), deadline - time.monotonic()
@@ -88,7 +88,7 @@ def collect_guest(guest: NumberedGuest) -> GuestState:
     """Read one guest. Raises SlipwayError, also if its node does not respond in time."""
     deadline, conf = time.monotonic() + COLLECTION_SECONDS, corosync_conf.read_corosync_conf()
     request = GuestRequest(kind=guest.kind, name=guest.name)
-    if guest.node not in _read_membership(conf)[0]:
+    if guest.node not in read_membership(conf)[0]:
         raise TransientError(f"node {guest.node} is offline", hint="See: slipway cluster status")
     ask = partial(router.call, read_guest_usage, request, guest.node)
     reading = Reading(ask, deadline - time.monotonic())
@@ -141,13 +141,13 @@ def _read_ha_states() -> dict[str, str]:
 def invalidate_everywhere() -> None:
     """Make every member that responds collect the inventory again. Raises SlipwayError."""
     invalidate_inventory(Request())
-    others = _read_membership(corosync_conf.read_corosync_conf())[0] - {local_node_name()}
+    others = read_membership(corosync_conf.read_corosync_conf())[0] - {local_node_name()}
     call = partial(router.call, invalidate_inventory, Request())
     for reading in [Reading(partial(call, node), INVALIDATION_SECONDS) for node in others]:
         reading.wait()
 
 
-def _read_membership(conf: CorosyncConf | None) -> tuple[set[str], bool]:
+def read_membership(conf: CorosyncConf | None) -> tuple[set[str], bool]:
     """Return the reachable members, and whether they have quorum. Corosync responds at once."""
     if conf is None:
         return {local_node_name()}, True

@@ -6,22 +6,28 @@ service. The router limits them for a caller who has roles only on pools or gues
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Iterator
 from typing import Any
 
 from agent.access.operations import RightsRequest, read_effective_rights
-from agent.access.scopes import ListScope
+from agent.access.rights import read_rights
+from agent.access.scopes import ListScope, Visibility
 from agent.cluster.names import local_node_name
 from agent.core import event_log
 from agent.core.caller import Role, current_caller
 from agent.core.operation import Request, operation
+from agent.core.progress import report_output
 from agent.core.scope import Scope
 from agent.dispatch import router
+from agent.overview.changes import list_changes
 from agent.overview.client import OverviewPoller
 from agent.overview.events import fetch_events, merge_events
 from agent.overview.model import Overview, Problem
 from agent.overview.visibility import keep_own_guests
+
+FOLLOW_SECONDS = 5
 
 
 class EventsRequest(Request):
@@ -46,6 +52,18 @@ def follow_overview(seconds: float) -> Iterator[Overview]:
     while True:
         yield router.call(read_overview, Request())
         time.sleep(seconds)
+
+
+@operation("overview.follow", role=Role.ANYONE, changes=False, scope=Scope())
+def report_overview_changes(_request: Request) -> None:
+    """Report each change of the overview as a line of JSON, until the client disconnects."""
+    caller, shown = current_caller(), None
+    for overview in OverviewPoller(local_node_name()).follow(FOLLOW_SECONDS):
+        if caller.is_limited:
+            overview = keep_own_guests(overview, Visibility(read_rights(), caller))
+        current = overview.model_dump(mode="json")
+        report_output(json.dumps(list(list_changes(shown, current)), separators=(",", ":")))
+        shown = current
 
 
 @operation("problems", role=Role.ANYONE, changes=False, scope=Scope())

@@ -1,68 +1,75 @@
-/* The cluster dashboard: displays `slipway overview`, with the actions that the user's role allows. */
+/* The web UI: draws the navigation, the view that the URL names, the open dialog and the notifications. */
 
-import { Actions } from "./actions.js";
-import { cluster } from "./cluster.js";
-import { h, patch } from "./dom.js";
-import { guests } from "./guests.js";
-import { History } from "./history.js";
-import { nodes } from "./nodes.js";
-import { alert, quiet } from "./parts.js";
-import { problems } from "./problems.js";
-import { replicas } from "./replicas.js";
-import * as roles from "./role.js";
-import { steps } from "./steps.js";
-import { storages } from "./storages.js";
-import { templates } from "./templates.js";
-import * as theme from "./theme.js";
-import { Watch } from "./watch.js";
+/* global cockpit */
+
+import { overview } from "./core/cluster.js";
+import { h, patch } from "./core/dom.js";
+import { queryRights, rights } from "./core/rights.js";
+import { currentLocation } from "./core/router.js";
+import { SECTIONS, findRoute } from "./core/routes.js";
+import { drawWith, pause, redraw, subscribe } from "./core/store.js";
+import { followTheme } from "./core/theme.js";
+import { emptyState, failure, link, loaded, spinner, tabLinks } from "./widgets/basic.js";
+import { closeForms, drawDialog } from "./widgets/form.js";
+import { toasts } from "./widgets/toasts.js";
 
 const page = document.getElementById("page");
-let overview = null;
-let error = null;
-let role = roles.LOOK;
+const overlays = document.getElementById("overlays");
+const styles = new Map();
 
-/* Natural order: node2 comes before node10. */
-const byName = ([one], [other]) => one.localeCompare(other, "en", { numeric: true });
+function loadStyle(url) {
+    if (!styles.has(url))
+        styles.set(url, new Promise(resolve => document.head.append(h("link", { rel: "stylesheet", href: url, onload: resolve, onerror: resolve }))));
+    return styles.get(url);
+}
 
-const watch = new Watch(
-    seen => {
-        overview = { ...seen, nodes: Object.fromEntries(Object.entries(seen.nodes).sort(byName)) };
-        error = null;
-        show();
-    },
-    message => {
-        error = message;
-        show();
+/* A view's code and style sheets are loaded when it is first displayed. */
+function loadView(directory) {
+    return subscribe(`view ${directory}`, async publish => {
+        const module = await import(`./${directory}/index.js`);
+        await Promise.all((module.styles ?? []).map(loadStyle));
+        publish(module);
     });
-const actions = new Actions(() => role, again => {
-    show();
-    if (again)
-        watch.refresh();
-});
-
-const past = new History(show);
-
-function show() {
-    const name = overview?.cluster.parts.cluster?.value?.name;
-    const fresh = h("section", { class: page.className, id: page.id, "aria-busy": String(!overview), "data-role": role },
-                    h("h1", { class: "pf-v6-c-title pf-m-2xl", id: "title" }, name ? `Cluster ${name}` : "Cluster"),
-                    h("div", { id: "error", role: "status" },
-                      error && alert("danger", "The cluster status cannot be loaded", h("pre", {}, error))),
-                    overview ? cards() : quiet("Loading the cluster status …"));
-    patch(page, fresh);
 }
 
-function cards() {
-    return h("div", { id: "cards", class: "slipway-cards" },
-             problems(overview), nodes(overview, actions, role), guests(overview, actions, role), cluster(overview),
-             storages(overview), steps(overview), templates(overview), replicas(overview),
-             past.card());
+function drawView(route, { path, options }) {
+    const module = route && loadView(route.directory);
+    if (queryRights().loading)
+        return spinner();
+    if (!route)
+        return emptyState("This view does not exist, or you may not see it", "", link("Go to the dashboard", []));
+    try {
+        return loaded(module, ({ view }) => view(path.slice(1), options));
+    } catch (error) {
+        console.error(error);
+        return failure({ message: "This view cannot be displayed", hint: String(error) });
+    }
 }
 
-theme.follow();
-roles.follow(found => {
-    role = found;
-    show();
+function draw() {
+    const location = currentLocation();
+    const route = findRoute(location.path);
+    const sections = SECTIONS.filter(section => section.isOffered?.() ?? true).map(
+        ({ name, title }) => ({ title, path: [name], current: name === route?.section }));
+    const error = overview().error ?? queryRights().error;
+    patch(page, h("div", { id: page.id, class: page.className, "data-role": rights().role ?? "none" },
+                  tabLinks("Views", sections),
+                  error && h("div", { id: "error", role: "status" }, failure(error)),
+                  h("div", { id: `view-${route?.directory}`, class: "slipway-stack" }, drawView(route, location))));
+    patch(overlays, h("div", { id: overlays.id }, toasts(), drawDialog()));
+    overlays.querySelector("dialog:not([open])")?.showModal();
+}
+
+let shownPath = String(currentLocation().path);
+window.addEventListener("hashchange", () => {
+    const path = String(currentLocation().path);
+    if (path !== shownPath) {
+        closeForms();
+        page.scrollIntoView();
+    }
+    shownPath = path;
+    redraw();
 });
-show();
-watch.refresh();
+cockpit.addEventListener("visibilitychange", () => pause(cockpit.hidden));
+followTheme();
+drawWith(draw);

@@ -1,4 +1,4 @@
-"""The routes of the node's service: one for each operation, and the status reports."""
+"""The routes of the node's service: one for each operation, consoles, and the status reports."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from starlette.applications import Starlette
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response, StreamingResponse
 from starlette.routing import Route
+from starlette.types import Receive, Scope, Send
 
 from agent.cluster.names import local_node_name
 from agent.core.caller import acting_as
@@ -24,12 +25,32 @@ from agent.core.progress import Message, listening
 from agent.dispatch import protocol, router
 from agent.dispatch.protocol import Call, Reply
 from agent.overview.model import SUBJECTS, ReportSubject
+from agent.service.consoles import serve_console
 from agent.service.identity import LocalPeer, MemberPeer, identify_caller
-from agent.service.worker import stream_from_worker
+from agent.service.relay import Duplex, relay_streams
+from agent.service.worker import start_worker, stream_from_worker
 
 JSON_LINES = "application/x-ndjson"
 # The key of the connection's LocalPeer or MemberPeer in the ASGI state; None on loopback.
 PEER = "peer"
+# The key of a context manager that takes the connection from the HTTP server, and yields a Duplex.
+TAKE_OVER = "take over"
+
+
+class ConsoleResponse(Response):
+    """Connects the client to a worker, which writes the whole response."""
+
+    def __init__(self, call: Call, peer: LocalPeer | MemberPeer) -> None:
+        super().__init__()
+        self._work = partial(serve_console, call, peer)
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        async with (
+            scope["state"][TAKE_OVER]() as client,
+            start_worker(self._work, must_finish=False) as worker,
+        ):
+            writer = worker.writer
+            await relay_streams(client, Duplex(worker.reader, writer.transport, writer.drain))
 
 
 def make_application(
@@ -38,19 +59,22 @@ def make_application(
     """Create the application."""
 
     async def call(request: Request) -> Response:
-        peer, name = request.scope["state"][PEER], request.path_params["name"]
+        peer, name = request.scope["state"][PEER], request.path_params.get("name")
         # Every local user can reach the loopback port, also that of other members.
         if peer is None:
             return _refuse(HTTPStatus.FORBIDDEN, "this port serves only status reports")
-        if name not in operations:
+        if name is not None and name not in operations:
             return _refuse(HTTPStatus.NOT_FOUND, "this node has no such operation")
         try:
             body = await _read_body(request)
             if body is None:
                 return _refuse(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, "the request exceeds 1 MiB")
-            work = partial(_serve_call, operations[name], Call.model_validate_json(body), peer)
+            parsed = Call.model_validate_json(body)
         except (ValidationError, ClientDisconnect):
             return _refuse(HTTPStatus.BAD_REQUEST, "the request is not a valid call")
+        if name is None:
+            return ConsoleResponse(parsed, peer)
+        work = partial(_serve_call, operations[name], parsed, peer)
         lines = stream_from_worker(
             work, request.is_disconnected, must_finish=operations[name].changes
         )
@@ -68,7 +92,8 @@ def make_application(
         return respond
 
     reports = [Route(f"/{subject}", report(subject)) for subject in SUBJECTS]
-    return Starlette(routes=[Route(protocol.ROUTE, call, methods=["POST"]), *reports])
+    calls = [Route(x, call, methods=["POST"]) for x in (protocol.ROUTE, protocol.CONSOLE_ROUTE)]
+    return Starlette(routes=[*calls, *reports])
 
 
 async def _read_body(request: Request) -> bytes | None:

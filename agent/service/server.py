@@ -11,6 +11,8 @@ import importlib
 import logging
 import socket
 from collections import Counter
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
 from typing import Any
 
 import uvicorn
@@ -23,8 +25,9 @@ from agent.core.socket_activation import take_sockets
 from agent.core.tls_server import SERVER_OPTIONS
 from agent.dispatch.tls import make_tls_context, parse_peer_name
 from agent.overview.reports import read_report
-from agent.service.application import PEER, make_application
+from agent.service.application import PEER, TAKE_OVER, make_application
 from agent.service.identity import LocalPeer, MemberPeer, read_local_peer
+from agent.service.relay import Duplex, detect_dead_peer
 
 # Each connection may occupy a worker process. The loopback port counts as one client.
 CONNECTIONS_PER_CLIENT = 64
@@ -39,12 +42,16 @@ class IdentifyingProtocol(H11Protocol):
     """A connection that passes its peer to the application; uvicorn itself does not."""
 
     _counts: Counter[object] = Counter()
+    _client: object
+    # After a take-over, it receives what the client sends.
+    _reader: asyncio.StreamReader | None = None
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
         """Identify the peer, and close the connection if it has too many or sends no request."""
         super().connection_made(transport)
         peer = _identify_peer(transport)
-        self.app_state = {PEER: peer}
+        self.app_state = {PEER: peer, TAKE_OVER: self._take_over}
+        self._lost = asyncio.Event()
         self._client = peer.uid if isinstance(peer, LocalPeer) else peer
         self._counts[self._client] += 1
         if self._counts[self._client] > CONNECTIONS_PER_CLIENT:
@@ -56,6 +63,44 @@ class IdentifyingProtocol(H11Protocol):
         self._head_timer.cancel()
         self._counts[self._client] -= 1
         super().connection_lost(exc)
+        if self._reader:
+            self._reader.feed_eof()
+        self._lost.set()
+
+    def data_received(self, data: bytes) -> None:
+        """Parse HTTP, unless the connection was taken over."""
+        if self._reader:
+            self._reader.feed_data(data)
+        else:
+            super().data_received(data)
+
+    def shutdown(self) -> None:
+        """End a console at once, because it would never finish."""
+        if self._reader:
+            self.transport.abort()
+        else:
+            super().shutdown()
+
+    @asynccontextmanager
+    async def _take_over(self) -> AsyncIterator[Duplex]:
+        """Yield the bare connection after a complete request, and close it afterwards."""
+        self._reader = asyncio.StreamReader()
+        self._reader.set_transport(self.transport)
+        self.flow.resume_reading()
+        if self._lost.is_set():
+            self._reader.feed_eof()
+        elif isinstance(self._client, MemberPeer):
+            detect_dead_peer(self.transport.get_extra_info("socket"))
+            # The member limits each of its users. Their consoles must not block its other calls.
+            self._counts[self._client] -= 1
+            self._client = TAKE_OVER
+            self._counts[self._client] += 1
+        try:
+            yield Duplex(self._reader, self.transport, self.flow.drain)
+        finally:
+            self.transport.close()
+        # uvicorn would answer the request itself if the connection were still open.
+        await self._lost.wait()
 
     def _abort_if_idle(self) -> None:
         # uvicorn's annotation omits that this is None until a request has arrived.
@@ -133,6 +178,7 @@ def serve() -> None:
     """Serve until the process is terminated. Raises SlipwayError if systemd passed no socket."""
     sockets = take_sockets("slipway-api.service")
     logging.basicConfig(level=logging.WARNING, format="%(message)s")
-    # Workers inherit what is imported here.
-    importlib.import_module("libvirt")
+    # Workers inherit what is imported here. A node without a hypervisor has no libvirt.
+    with suppress(ImportError):
+        importlib.import_module("libvirt")
     NodeServer(make_application(load_operations(), read_report)).run(sockets)

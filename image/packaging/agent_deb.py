@@ -15,6 +15,7 @@ from image.core.chroot import PUBLIC_SOURCES_FILE
 from image.core.debian_archive import list_stack_packages
 from image.core.site_keys import SiteKeys
 from image.core.stack_source import read_stack_source
+from image.packaging.console_page import CONSOLE_SOURCES, copy_console_page
 from image.packaging.deb import MAINTAINER, MANUAL_FILES, build_deb
 from image.packaging.manpages import write_man_pages
 from image.packaging.metapackage import Metapackage, build_metapackage
@@ -41,7 +42,9 @@ def copy_sources(names: tuple[str, ...], top: Path, target: Path) -> None:
 def copy_agent(top: Path, tree: Path) -> None:
     """Copy the agent and its Cockpit dashboard from the checkout into a tree."""
     copy_sources(("agent",), top, tree / LIBRARY_DIR)
-    shutil.rmtree(tree / LIBRARY_DIR / DASHBOARD_SOURCES)
+    for sources in (DASHBOARD_SOURCES, CONSOLE_SOURCES):
+        shutil.rmtree(tree / LIBRARY_DIR / sources)
+    copy_console_page(top, tree)
     shutil.copytree(top / DASHBOARD_SOURCES, tree / DASHBOARD_DIR, dirs_exist_ok=True)
 
 

@@ -32,7 +32,7 @@ from image.core.site_keys import SiteKeys
 from image.core.stack_source import read_stack_source
 from image.core.version import compose_version, read_source_date
 from image.media import iso, netboot
-from image.packaging import agent_deb, bill_of_materials, repository
+from image.packaging import agent_deb, bill_of_materials, console_page, repository
 from image.packaging.deb import MANUAL_FILES
 from image.pipeline.locking import BOOT, COMPILER, LIVE, NODE, SOURCE, TEMPLATE, ZFS
 from image.rootfs import base, debian_template, live, node, zfs, zfs_modules
@@ -174,6 +174,7 @@ class BuildSteps:
             **_list_ids(tree),
             "version": version,
             "agent": hash_paths([self.top / "agent"], self.top),
+            "novnc": hash_paths(console_page.NOVNC_FOLDERS, console_page.NOVNC),
             "manual": hash_paths([self.top / name for name in MANUAL_FILES], self.top),
             "stack": source.compute_digest(),
             "keys": self.keys.packages.read_text() + self.keys.certificate.read_text(),

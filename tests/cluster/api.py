@@ -29,9 +29,8 @@ DECLARED = 'kind = "nfs"\nserver = "nas.example.org"\nexport = "/guests"\n'
 REQUEST_SECONDS, TASK_SECONDS = 60, 900
 
 
-@pytest.fixture(scope="module")
-def members(lab: Laboratory) -> Iterator[list[Node]]:
-    """Members with the shared storage `nas`, a bridge and the template for containers."""
+def form_guest_hosts(lab: Laboratory, *, ha: bool = False) -> list[Node]:
+    """Three members with the shared storage `nas`, a bridge and the template for containers."""
     share = lab.folder / "nas"
     share.mkdir()
     nodes = [blank_host(lab, number, stores_limits=True) for number in (1, 2, 3)]
@@ -41,7 +40,7 @@ def members(lab: Laboratory) -> Iterator[list[Node]]:
         (node.root / "etc/slipway/storages").mkdir(exist_ok=True)
         (node.root / "etc/slipway/storages/nas.toml").write_text(DECLARED)
         node.boot()
-    lab.form(nodes, lab.kit([1, 2, 3]))
+    lab.form(nodes, lab.kit([1, 2, 3], ha=ha))
     start_hosts(nodes)
     for node in nodes:
         start_bridge(node)
@@ -49,6 +48,13 @@ def members(lab: Laboratory) -> Iterator[list[Node]]:
         node.run(["virsh", "pool-start", "nas"])
         node.run(["ssh-keygen", "-A"])
         node.run(["systemctl", "enable", "--now", "lxc.service", "ssh.service"])
+    return nodes
+
+
+@pytest.fixture(scope="module")
+def members(lab: Laboratory) -> Iterator[list[Node]]:
+    """Members that can run guests, and serve the API."""
+    nodes = form_guest_hosts(lab)
     with cable(lab.switch):
         assert not any(map(is_serving, nodes))
         slipway(nodes[0], "api enable")

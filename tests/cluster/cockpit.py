@@ -24,8 +24,34 @@ from tests.cluster.person import PASSWORD
 LIMIT = 600
 # Cockpit's own complaints: fonts that Debian leaves out, and whether one is signed in already.
 OF_COCKPIT = ("/assets/fonts/", "/cockpit/login")
+# noVNC 1.6 causes this message when it checks for an H.264 decoder.
+OF_NOVNC = "A VideoFrame was garbage collected"
 # Of a page that is as wide as a phone.
 PHONE = (400, 800)
+ENTER = """
+const [control, value] = [document.getElementById(arguments[0]), arguments[1]];
+if (!control || control.matches(':disabled')) return false;
+if (control.type === 'checkbox') { if (control.checked !== value) control.click(); return true }
+if (control.options && ![...control.options].some(one => one.value === value)) return false;
+control.value = value;
+control.dispatchEvent(new Event(control.options ? 'change' : 'input', { bubbles: true }));
+return true;
+"""
+# The page is drawn in a timer, so the outcome is read after those that are already due.
+OUTCOME = """
+return new Promise(resolve => setTimeout(() => {
+    const form = document.getElementById(`${arguments[0]}-form`);
+    if (!form) return resolve('done');
+    if (document.getElementById(`${arguments[0]}-progress`)) return resolve(null);
+    const errors = form.querySelectorAll('[role=alert], p.slipway-danger');
+    resolve([...errors].map(one => `${one.id}: ${one.textContent}`).join('; ') || 'done');
+}, 10));
+"""
+ACT = """
+const [action, menu] = [...arguments].map(id => document.getElementById(id));
+(action ?? (menu?.ariaExpanded === 'false' ? menu : null))?.click();
+return !!action;
+"""
 
 
 class Cockpit:
@@ -75,7 +101,38 @@ class Cockpit:
         frame = "iframe[name='cockpit1:localhost/slipway']"
         self.wait(lambda: self.driver.find_element(By.CSS_SELECTOR, frame), "the page's frame")
         self.driver.switch_to.frame(self.driver.find_element(By.CSS_SELECTOR, frame))
-        self.wait(lambda: self.run("return !!document.getElementById('cards')"), "the page")
+        self.wait(lambda: self.has("title"), "the page")
+
+    def go(self, path: str) -> None:
+        """Open a view, such as "guests/vm/web". The next wait finds its contents."""
+        self.run("location.hash = '#/' + arguments[0]", path)
+
+    def fill(self, form: str = "dialog", /, **values: str | bool) -> None:
+        """Enter values into a form's fields, by name, as soon as each field offers its value."""
+        for name, value in values.items():
+            self.enter_value(f"{form}-input-{name}", value)
+
+    def enter_value(self, identity: str, value: str | bool) -> None:
+        """Set a text field, a select or a checkbox, as a user does."""
+        self.wait(lambda: self.run(ENTER, identity, value), f"{value!r} in {identity}")
+
+    def submit(self, form: str = "dialog", /, **values: str | bool) -> None:
+        """Fill and submit a form, and wait until it has succeeded. Its error fails the test."""
+        self.fill(form, **values)
+        self.click(f"{form}-submit")
+        self.wait(lambda: self.run(OUTCOME, form), f"the outcome of {form}")
+        outcome = self.run(OUTCOME, form)
+        assert outcome in ("done", None), outcome
+
+    def act(self, guest: str, verb: str) -> None:
+        """Choose an action of a guest, such as "vm-web", from its button or its menu."""
+        self.wait(lambda: self.run(ACT, f"{guest}-{verb}", f"{guest}-menu"), f"{verb} of {guest}")
+
+    def expand(self, identity: str) -> str:
+        """Open all folded sections in an element, and return its text."""
+        script = "document.querySelectorAll(`#${arguments[0]} details`).forEach(x => x.open = true)"
+        self.run(script, identity)
+        return self.text(identity)
 
     def wait(self, condition: Callable[[], object], what: str, limit: float = LIMIT) -> None:
         """Until something is true."""
@@ -147,7 +204,9 @@ class Cockpit:
         get_log = cast(Callable[[str], list[dict[str, str]]], self.driver.get_log)
         entries = get_log("browser")
         severe = [entry["message"] for entry in entries if entry["level"] == "SEVERE"]
-        return [said for said in severe if not any(part in said for part in OF_COCKPIT)]
+        return [
+            said for said in severe if not any(part in said for part in (*OF_COCKPIT, OF_NOVNC))
+        ]
 
 
 @contextmanager

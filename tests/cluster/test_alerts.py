@@ -54,10 +54,10 @@ class Person:
         cause()
         begun = self.mailbox.wait_for(words)
         assert words in self.listed()
-        self.page.shows("problems", words)
+        self.page.wait(lambda: words in self.page.expand("problems"), words)
         cure()
         over = self.mailbox.wait_for(words, "Resolved")
-        self.page.wait(lambda: words not in self.page.text("problems"), f"the end of {words}")
+        self.page.wait(lambda: words not in self.page.expand("problems"), f"the end of {words}")
         assert words not in self.listed()
         assert len(self.mailbox.having(words)) == len(self.mailbox.having(words, "Resolved")) == 1
         record(test=f"told: {words}", begun=begun, over=over)

@@ -1,4 +1,4 @@
-"""The cluster's page in a real browser, at real Cockpit, on three members, while one dies.
+"""The dashboard, the guest table and the tasks in Chromium, on three members, of which one fails.
 
 Screenshots are kept in out/cluster-page.
 """
@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import partial
 
 import pytest
 from selenium.webdriver.common.keys import Keys
@@ -17,17 +18,19 @@ from tests.cluster.cockpit import PHONE, Cockpit, browsing
 from tests.cluster.conftest import quorum_kept
 from tests.cluster.laboratory import Laboratory, record, wait_online
 from tests.cluster.members import Members, define, domain, three_hosts, wait_for_owner
+from tests.cluster.node import Node
 from tests.cluster.person import cable, open_page
 from tests.cluster.tree import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
 SCREENSHOTS = TOP / "out/cluster-page"
-MARK = "document.getElementById('node-node1').marked = true"
-MARKED = "return document.getElementById('node-node1').marked === true"
+MARK = "document.getElementById('vm-web').marked = true"
+MARKED = "return document.getElementById('vm-web').marked === true"
 # Fencing is off, as nobody has switched it on: Pacemaker would fence it first.
 DEAD = "to be fenced"
 FOCUSED = "return document.activeElement.id"
+GUESTS = "return [...document.querySelectorAll('#guest-table tbody tr')].map(row => row.id)"
 ROWS = "return [...document.querySelectorAll('#nodes [id^=node-]')].map(row => row.id)"
 
 
@@ -52,62 +55,124 @@ def cluster(lab: Laboratory) -> Iterator[Cluster]:
         yield Cluster(members, page)
 
 
-def test_every_node_is_shown_with_what_only_it_knows(cluster: Cluster) -> None:
+def state_of(node: Node, name: str) -> str:
+    return node.run(["virsh", "domstate", name]).stdout.strip()
+
+
+def has_alert(page: Cockpit, words: str) -> bool:
+    return words in page.expand("problems")
+
+
+def wait_for_rows(page: Cockpit, *names: str) -> None:
+    page.wait(lambda: page.run(GUESTS) == [f"vm-{name}" for name in names], f"the rows {names}")
+
+
+def test_the_dashboard_shows_every_node(cluster: Cluster) -> None:
     page = cluster.page
-    for number, guest in enumerate(("web", "db", "mail"), 1):
+    for number in (1, 2, 3):
         page.shows(f"node-node{number}", "online")
-        page.shows(f"node-node{number}", "now")
-        page.shows(f"machine-{guest}", f"node{number}")
-        page.shows(f"machine-{guest}", "running")
-        page.shows(f"storages-node{number}", "local")
-        page.shows(f"steps-node{number}", f"node{number}:")
+        page.shows(f"node-node{number}", "1 guest")
     page.shows("title", "Cluster lab")
+    page.shows("health", "3 of 3 nodes online")
+    page.shows("usage-guests", "3 running")
+    for tile in ("cpu", "memory", "storage"):
+        page.shows(f"usage-{tile}", "%")
     page.shows("cluster", "quorate")
     page.shows("cluster", "1 node")
-    page.shows("cluster", "HA")
-    page.shows("problems", "HA is disabled")
-    page.shows("problems", "slipway ha enable")
-    # What is under nobody's hand here is done on its own node's page.
-    assert not page.has("machine-db-stop")
+    page.wait(lambda: has_alert(page, "HA is disabled"), "the alert about HA")
+    assert "slipway ha enable" in page.expand("problems")
     page.screenshot("light")
     assert page.complaints() == []
 
 
-def test_it_is_asked_before_something_stops(cluster: Cluster) -> None:
-    page, first = cluster.page, cluster.members[0]
-    # With the keyboard alone.
-    page.run("document.getElementById('machine-web-stop').focus()")
-    page.keys(Keys.ENTER)
-    page.wait(lambda: page.has("dialog-title"), "the question")
-    page.screenshot("question")
-    page.keys(Keys.ESCAPE)
-    page.wait(lambda: not page.has("dialog-title"), "the question to go")
-    assert page.run(FOCUSED) == "machine-web-stop"
-    assert "running" in first.run(["virsh", "domstate", "web"]).stdout
-    page.keys(Keys.ENTER)
-    page.wait(lambda: page.has("dialog-title"), "the question")
-    page.run("document.querySelector('dialog [name=force]').click()")
-    page.click("dialog-yes")
-    page.shows("machine-web", "stopped")
-    assert "shut off" in first.run(["virsh", "domstate", "web"]).stdout
-    page.click("machine-web-start")
-    page.shows("machine-web", "running")
+def test_each_node_shows_its_storages_and_setup(cluster: Cluster) -> None:
+    page = cluster.page
+    for node in cluster.members:
+        page.go(f"nodes/{node.name}/agent")
+        page.shows(f"steps-{node.name}", "done")
+        page.go("storage")
+        page.shows(f"storage-{node.name}-local", "local")
     assert page.complaints() == []
 
 
-def test_a_machine_migrates_while_it_runs(cluster: Cluster) -> None:
+def test_the_table_searches_filters_and_sorts(cluster: Cluster) -> None:
+    page = cluster.page
+    page.go("guests")
+    for number, guest in enumerate(("web", "db", "mail"), 1):
+        page.shows(f"vm-{guest}", f"node{number}")
+        page.shows(f"vm-{guest}", "running")
+    wait_for_rows(page, "db", "mail", "web")
+    page.run("document.querySelector('#guest-table th > button').click()")
+    wait_for_rows(page, "web", "mail", "db")
+    page.enter_value("filter-search", "B")
+    wait_for_rows(page, "web", "db")
+    page.enter_value("filter-node", "node2")
+    wait_for_rows(page, "db")
+    page.driver.refresh()
+    page.enter()
+    page.shows("guest-selection", "1 of 3 guests")
+    wait_for_rows(page, "db")
+    page.go("guests")
+    assert page.complaints() == []
+
+
+def test_stopping_needs_confirmation(cluster: Cluster) -> None:
+    page, first = cluster.page, cluster.members[0]
+    # With the keyboard alone.
+    page.wait(lambda: page.has("vm-web-stop"), "the button")
+    page.run("document.getElementById('vm-web-stop').focus()")
+    page.keys(Keys.ENTER)
+    page.wait(lambda: page.has("dialog-title"), "the dialog")
+    page.screenshot("question")
+    page.keys(Keys.ESCAPE)
+    page.wait(lambda: not page.has("dialog-title"), "the dialog to close")
+    assert page.run(FOCUSED) == "vm-web-stop"
+    assert state_of(first, "web") == "running"
+    page.keys(Keys.ENTER)
+    page.wait(lambda: page.run(FOCUSED) == "dialog-input-force", "the focus in the dialog")
+    page.keys(Keys.SPACE)
+    page.shows("dialog", "Unsaved data in web is lost")
+    assert "slipway vm stop web --force" in page.expand("dialog")
+    page.submit()
+    page.shows("vm-web", "stopped")
+    assert state_of(first, "web") == "shut off"
+    page.act("vm-web", "start")
+    page.shows("vm-web", "running")
+    assert page.complaints() == []
+
+
+def test_a_bulk_action_skips_the_guests_that_a_filter_hides(cluster: Cluster) -> None:
+    page, (first, second, third) = cluster.page, cluster.members
+    page.enter_value("select-all", True)
+    page.enter_value("filter-search", "b")
+    page.shows("guest-selection", "2 selected")
+    page.click("bulk-stop")
+    page.submit(force=True)
+    states = state_of(first, "web"), state_of(second, "db"), state_of(third, "mail")
+    assert states == ("shut off", "shut off", "running")
+    page.shows("vm-web", "stopped")
+    page.shows("vm-db", "stopped")
+    page.click("bulk-start")
+    page.submit()
+    assert state_of(first, "web") == state_of(second, "db") == "running"
+    page.enter_value("filter-search", "")
+    page.shows("guest-selection", "3 selected")
+    page.enter_value("select-all", False)
+    assert page.complaints() == []
+
+
+def test_a_vm_migrates_while_it_runs(cluster: Cluster) -> None:
     page, (first, second, _) = cluster.page, cluster.members
     define(first, domain("nomad"))
     wait_for_owner(second, "nomad", "node1")
     first.run(["virsh", "start", "nomad"])
-    page.click("machine-nomad-migrate")
-    page.wait(lambda: page.has("dialog-title"), "the question where to")
-    page.run("document.querySelector('dialog [name=node]').value = 'node2'")
+    page.shows("vm-nomad", "running")
+    page.act("vm-nomad", "migrate")
+    page.fill(node="node2")
     page.screenshot("migrate")
     begin = time.monotonic()
-    page.click("dialog-yes")
-    # The link to the page that has it in hand now.
-    page.shows("machine-nomad", "on node2")
+    page.submit()
+    page.shows("vm-nomad", "node2")
     record(test="page: a machine has migrated", seconds=time.monotonic() - begin)
     assert "nomad" in second.run(["virsh", "list", "--name"]).stdout.split()
     gone = ["virsh", "domstate", "nomad"]
@@ -119,27 +184,39 @@ def test_a_machine_migrates_while_it_runs(cluster: Cluster) -> None:
     assert page.complaints() == []
 
 
-def test_an_error_is_shown_where_it_happened(cluster: Cluster) -> None:
-    page, first = cluster.page, cluster.members[0]
-    define(first, domain("gone"))
-    page.shows("machine-gone", "stopped")
-    # Nobody has told the page yet.
-    first.run(["virsh", "undefine", "gone"])
-    page.click("machine-gone-start")
-    page.shows("guests", "there is no machine gone on this node")
+def test_the_migration_is_a_task_and_in_the_audit_log(cluster: Cluster) -> None:
+    page = cluster.page
+    page.go("tasks?search=migrate%20nomad")
+    page.shows("task-table", "succeeded")
+    page.run("document.querySelector('#task-table a').click()")
+    page.shows("title", "migrate nomad")
+    page.shows("task-log", "node2")
+    page.go("tasks/audit?search=migrate%20nomad")
+    page.shows("event-table", "root")
+    page.go("guests")
     assert page.complaints() == []
 
 
-def test_nothing_is_made_anew_that_stays(cluster: Cluster) -> None:
+def test_a_failed_start_is_reported(cluster: Cluster) -> None:
+    page, first = cluster.page, cluster.members[0]
+    disk = "<disk type='file'><source file='/srv/&lt;b&gt;gone'/><target dev='vda'/></disk>"
+    define(first, domain("broken", disk))
+    page.act("vm-broken", "start")
+    page.shows("toasts", "Start broken: failed")
+    page.shows("toasts", "/srv/<b>gone")
+    first.run(["virsh", "undefine", "broken"])
+    page.run("document.querySelectorAll('#toasts button').forEach(one => one.click())")
+    assert page.complaints() == []
+
+
+def test_a_refresh_keeps_elements_and_the_focus(cluster: Cluster) -> None:
     page, first = cluster.page, cluster.members[0]
     page.run(MARK)
-    page.run("document.getElementById('steps-node2').open = true")
-    page.run("document.getElementById('machine-web-stop').focus()")
+    page.run("document.getElementById('vm-web-stop').focus()")
     define(first, domain("another"))
-    page.shows("machine-another", "stopped")
+    page.shows("vm-another", "stopped")
     assert page.run(MARKED) is True
-    assert page.run("return document.getElementById('steps-node2').open") is True
-    assert page.run(FOCUSED) == "machine-web-stop"
+    assert page.run(FOCUSED) == "vm-web-stop"
     first.run(["virsh", "undefine", "another"])
 
 
@@ -148,8 +225,11 @@ def test_dark_and_on_a_phone(cluster: Cluster) -> None:
     page.dark(on=True)
     page.screenshot("dark")
     page.size(*PHONE)
-    page.wait(page.fits, "the page to fit a phone")
-    page.screenshot("phone")
+    for path, part in (("guests", "vm-web"), ("tasks", "task-table"), ("", "nodes")):
+        page.go(path)
+        page.shows(part, "node1")
+        page.wait(page.fits, "the page to fit a phone")
+        page.screenshot(f"phone-{part}")
     page.size(1280, 1400)
     page.dark(on=False)
     assert page.complaints() == []
@@ -162,23 +242,26 @@ def test_a_node_dies_and_the_page_lives(cluster: Cluster) -> None:
         third.power_off()
         page.shows("node-node3", DEAD)
         record(test="page: a dead node is offline", seconds=time.monotonic() - begin)
-        page.shows("problems", f"node3 is {DEAD}")
-        page.shows("problems", "one more node failure will lose quorum")
+        for words in (f"node3 is {DEAD}", "one more node failure will lose quorum"):
+            page.wait(partial(has_alert, page, words), words)
         page.shows("cluster", "2 of 3")
         page.shows("node-node3", "ago")
-        page.shows("machine-mail", "unknown")
+        page.screenshot("node-died")
+        page.go("guests")
+        page.shows("vm-mail", "unknown")
         # The other rows go on.
         second.run(["virsh", "destroy", "db"])
         begin = time.monotonic()
-        page.shows("machine-db", "stopped")
+        page.shows("vm-db", "stopped")
         record(test="page: a guest stops elsewhere meanwhile", seconds=time.monotonic() - begin)
-        page.screenshot("node-died")
+        page.go("")
         with browsing(second.addresses[0], SCREENSHOTS) as other:
             other.sign_in()
             other.shows("node-node3", DEAD)
-            other.shows("machine-web", "running")
-            other.shows("machine-mail", "node3")
             assert other.run(ROWS) == ["node-node1", "node-node2", "node-node3"]
+            other.go("guests")
+            other.shows("vm-web", "running")
+            other.shows("vm-mail", "node3")
             assert other.complaints() == []
     assert page.complaints() == []
 
@@ -188,6 +271,6 @@ def test_it_comes_back(cluster: Cluster) -> None:
     third.boot()
     wait_online(first, {"node1", "node2", "node3"})
     page.shows("node-node3", "online")
-    page.shows("node-node3", "now")
-    page.wait(lambda: f"node3 is {DEAD}" not in page.text("problems"), "the problem to go")
+    page.shows("health", "3 of 3 nodes online")
+    page.wait(lambda: not has_alert(page, f"node3 is {DEAD}"), "the alert to end")
     assert page.complaints() == []

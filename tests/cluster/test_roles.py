@@ -184,29 +184,30 @@ def test_an_operator_starts_and_stops(node: Node) -> None:
 @pytest.mark.parametrize(
     ("account", "administer", "role"),
     [
-        ("visitor", False, "look"),
-        ("viewer", False, "look"),
-        ("runner", False, "operate"),
-        ("chief", False, "look"),
-        ("chief", True, "administer"),
+        ("visitor", False, "none"),
+        ("viewer", False, "viewer"),
+        ("runner", False, "operator"),
+        ("chief", False, "administrator"),
+        ("chief", True, "administrator"),
     ],
 )
-def test_the_page_offers_what_a_person_may_do(
+def test_the_page_offers_what_the_role_permits(
     lab: Laboratory, node: Node, account: str, administer: bool, role: str
 ) -> None:
     with cable(lab.switch), browsing(node.addresses[0], TOP / "out/cluster-page") as page:
         page.sign_in(account, administer=administer)
-        page.shows("machine-web", "stopped")
-        script = "return document.getElementById('page').dataset.role"
-        page.wait(lambda: page.run(script) == role, f"the role {role}")
-        assert page.has("machine-web-start") is (role != "look")
-        if role != "look":
-            page.click("machine-web-start")
-            page.shows("machine-web", "running")
-            page.click("machine-web-stop")
-            page.run("document.querySelector('dialog [name=force]').click()")
-            page.click("dialog-yes")
-            page.shows("machine-web", "stopped")
+        page.go("guests")
+        page.shows("vm-web", "stopped")
+        assert page.run("return document.getElementById('page').dataset.role") == role
+        may_operate = role in ("operator", "administrator")
+        assert page.has("vm-web-start") is may_operate
+        assert page.has("create") is (role == "administrator")
+        if may_operate:
+            page.act("vm-web", "start")
+            page.shows("vm-web", "running")
+            page.act("vm-web", "stop")
+            page.submit(force=True)
+            page.shows("vm-web", "stopped")
             assert "shut off" in node.run(["virsh", "domstate", "web"]).stdout
         page.screenshot(f"role-{account}-{role}")
         assert page.complaints() == []

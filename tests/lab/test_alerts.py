@@ -99,9 +99,12 @@ def test_pools_and_the_clock(home_host: InstalledHost, mailbox: Mailbox, disk: P
         """Whether they are on the list and on the page."""
         with browsing("localhost", host.logs, host.node.spec.forwarded(WEB_PORT)) as page:
             page.sign_in(password=PASSWORD)
-            page.shows("storages", "small", LIMIT)
+            page.go("storage")
+            page.shows("page", "small", LIMIT)
+            page.go("")
+            page.shows("problems", "Alerts", LIMIT)
             page.screenshot(f"problems-{len(host.seconds)}")
-            on_page = page.text("problems")
+            on_page = page.expand("problems")
         texts = (on_page, host.run("slipway", "status"))
         return {words in text for words in everything for text in texts}
 

@@ -47,6 +47,7 @@ WITHOUT_OPERATION = {
         "enrolment sign",
         "overview serve",
         "task run",
+        "usage record",
         "watch run",
     ),
     "it writes only the user's own files, also on a workstation": ("kit",),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from agent.access.rights import pool_of, read_rights
+from agent.access.rights import pool_of
 from agent.api.errors import invalid
 from agent.api.guests import GuestRef, find_guest, list_guests, require_free
 from agent.api.inventory import call_as_reader
@@ -10,21 +10,12 @@ from agent.api.steps import Step
 from agent.api.storages.catalogue import find_storage
 from agent.api.storages.contents import find_volume
 from agent.api.volume_ids import parse_volume_id, resolve_storage
-from agent.core.caller import Role, current_caller
-from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
-from agent.core.progress import listening
-from agent.dispatch.router import admit, call
 from agent.guests.backup.operations import RestoreRequest, restore_backup
-from agent.guests.container_lifecycle.model import ContainerRequest, SetRequest
-from agent.guests.container_lifecycle.operations import change_settings, remove_container
-from agent.guests.containers.model import check_name as check_container_name
-from agent.guests.contents.model import StoredItem
-from agent.guests.definitions.model import GuestKind, check_name, parse_guest_key
+from agent.guests.definitions.model import GuestKind, parse_guest_key
+from agent.guests.numbers.model import NumberedGuest
 from agent.guests.numbers.operations import list_guest_numbers
-from agent.guests.vms.model import SetRequest as VmSetRequest
-from agent.guests.vms.model import VmRequest
-from agent.guests.vms.operations import change_vm_settings, delete_stopped_vm
+from agent.guests.replacement.steps import plan_replacement
 
 # This leaves room for a VMID in a container's name.
 MAX_STEM_CHARACTERS = 50
@@ -79,7 +70,9 @@ def restore_steps(
         number=vmid,
         pool=pool or (pool_of(old.key) if old else "") or None,
     )
-    return name, [*_plan_replacement(old, restore, item), (restore_backup, restore)]
+    if old is None:
+        return name, [(restore_backup, restore)]
+    return name, [*plan_replacement(NumberedGuest(vmid, old.key, old.node), restore, item.label)]
 
 
 def _find_replaced(vmid: int, kind: GuestKind, node: str, force: bool) -> GuestRef | None:
@@ -87,58 +80,3 @@ def _find_replaced(vmid: int, kind: GuestKind, node: str, force: bool) -> GuestR
         return find_guest(vmid, kind, node)
     require_free(vmid)
     return None
-
-
-def _plan_replacement(
-    old: GuestRef | None, restore: RestoreRequest, backup: StoredItem
-) -> list[Step]:
-    """The guest is deleted only after a trial has restored the whole backup beside it.
-
-    The trial cannot become the guest, because a copy has another UUID and other MAC addresses.
-    """
-    if old is None:
-        return []
-    _check_possible_after_deletion(old, restore, backup)
-    name = f"restore-check-{old.vmid}"
-    trial = restore.model_copy(update={"name": name, "number": None})
-    checks = [_plan_deletion(old.kind, old.name)]
-    # The old guest itself may still have the name, or the files that the restore creates.
-    if old.name != restore.name and old.vmid != backup.label.number:
-        checks.append((restore_backup, restore.model_copy(update={"number": None})))
-    with listening(lambda _message: None):
-        for operation, request in checks:
-            call(operation, request.model_copy(update={"dry_run": True}), old.node)
-    return [
-        (restore_backup, trial),
-        _plan_unprotection(old.kind, name),
-        _plan_deletion(old.kind, name),
-        _plan_deletion(old.kind, old.name),
-    ]
-
-
-def _plan_unprotection(kind: GuestKind, name: str) -> Step:
-    if kind == "vm":
-        return change_vm_settings, VmSetRequest(name=name, protected=False)
-    return change_settings, SetRequest(name=name, protected=False)
-
-
-def _plan_deletion(kind: GuestKind, name: str) -> Step:
-    if kind == "vm":
-        return delete_stopped_vm, VmRequest(name=name)
-    return remove_container, ContainerRequest(name=name)
-
-
-def _check_possible_after_deletion(
-    old: GuestRef, restore: RestoreRequest, backup: StoredItem
-) -> None:
-    """Check what the trial cannot, because it has another name and the guest still exists."""
-    caller, name = current_caller(), restore.name or restore.guest
-    admit(restore_backup, restore, caller)
-    (check_name if old.kind == "vm" or name == restore.guest else check_container_name)(name)
-    role = read_rights().role_for_pool(caller, backup.label.pool)
-    if backup.guest == old.key and role < Role.ADMINISTRATOR:
-        raise SlipwayError(
-            f"{caller.name} cannot replace {old.name} with a backup from before it joined the pool",
-            hint="Restore the backup with another VMID, and then delete the guest.",
-            code=ErrorCode.FORBIDDEN,
-        )

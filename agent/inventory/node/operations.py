@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from agent.core.caller import Role
+from agent.access.rights import read_rights
+from agent.core.caller import Role, current_caller
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
+from agent.core.scope import Scope
 from agent.guests.definitions.model import GuestKind, make_guest_key
 from agent.guests.model import GuestName
 from agent.inventory import runtime
 from agent.inventory.model import GuestSettings, NetworkInterface, NodeUsage
 from agent.inventory.node import network, usage
+from agent.inventory.node.guest_list import NodeGuests, read_node_guests
 from agent.inventory.settings import summarize_definition
 
 
@@ -18,6 +21,12 @@ class GuestRequest(Request):
 
     kind: GuestKind
     name: GuestName
+
+
+class NodeGuestsRequest(Request):
+    """`known` is the digest in the caller's previous result."""
+
+    known: str = ""
 
 
 class GuestReading(LenientModel):
@@ -40,6 +49,16 @@ def read_guest_usage(request: GuestRequest) -> GuestReading:
     texts = usage.read_owned_definitions(key)
     summary = summarize_definition(key, texts.get(key, ""))
     return GuestReading(settings=summary, node=usage.read_guest_usage(texts, {key: summary}, key))
+
+
+@operation("inventory.guests", role=Role.VIEWER, changes=False, scope=Scope())
+def list_node_guests(request: NodeGuestsRequest) -> NodeGuests:
+    """List the guests of this node that the caller may see, with their usage."""
+    caller, rights = current_caller(), read_rights()
+    found = read_node_guests(
+        request.known, lambda key: rights.role_for_guest(caller, key) >= Role.VIEWER
+    )
+    return found.model_copy(update={"host": None}) if caller.is_limited else found
 
 
 @operation("inventory.network", role=Role.VIEWER, changes=False)

@@ -72,7 +72,13 @@ def plan_change(
                 code=ErrorCode.INVALID,
             )
         values["nodes"] = tuple(sorted(set(nodes)))
-    if secret is not None and storage.SECRET:
+    if secret is not None:
+        if not storage.SECRET:
+            raise SlipwayError(
+                f"a storage of the type {storage.kind} has no password or key",
+                where=f"storage {name}",
+                code=ErrorCode.INVALID,
+            )
         values[storage.SECRET.key] = secret
     return entries | {key: entry.model_copy(update=values)}
 

@@ -36,11 +36,13 @@ def test_contents_and_control(tmp_path: Path, quick_packages: None) -> None:
         assert f"/usr/share/{path}" in modes
     for name in ("manifest.json", "index.html", "index.js"):
         assert f"/usr/share/cockpit/slipway/{name}" in modes
+    for name in ("index.html", "novnc/core/rfb.js", "novnc/LICENSE.txt", "xterm/xterm.js"):
+        assert f"/usr/share/cockpit/slipway-console/{name}" in modes
     strange = [
         path
         for path in modes
         if "__pycache__" in path
-        or path.startswith("/usr/lib/slipway/agent/page")
+        or path.startswith(("/usr/lib/slipway/agent/page", "/usr/lib/slipway/agent/console_page"))
         or path.startswith("/usr/lib/slipway/installer")
     ]
     assert not strange

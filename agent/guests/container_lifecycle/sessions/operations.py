@@ -62,8 +62,12 @@ def open_console(request: ConsoleRequest) -> Session:
 )
 def open_command(request: ExecRequest) -> Session:
     """Offer to run a command as root of a running container."""
-    attach = ("lxc-attach", "--name", request.name, *ATTACH_OPTIONS)
-    return _offer(request, (*attach, "--", *request.command))
+    return _offer(request, make_attach_argv(request.name, request.command))
+
+
+def make_attach_argv(name: str, command: tuple[str, ...], *options: str) -> tuple[str, ...]:
+    """Return the command line that runs a command, or else root's shell, in a container."""
+    return "lxc-attach", "--name", name, *ATTACH_OPTIONS, *options, "--", *command
 
 
 def _offer(request: ConsoleRequest, argv: tuple[str, ...]) -> Session:

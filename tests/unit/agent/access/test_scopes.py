@@ -184,7 +184,7 @@ def test_an_operation_calls_others_with_the_role_on_its_guest_only_while_it_runs
 
 def test_a_member_gets_the_callers_own_roles_and_admits_the_call_again(accounts, monkeypatch):
     sent = []
-    monkeypatch.setattr(router, "_connect", lambda node: object())
+    monkeypatch.setattr(router, "connect_to_node", lambda node: object())
     monkeypatch.setattr(router, "_send", lambda *arguments: sent.append(arguments[-1]))
     with acting_as(accounts("olga")):
         operation = OPERATIONS["vm.start"]

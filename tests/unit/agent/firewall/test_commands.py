@@ -82,6 +82,20 @@ def test_a_lockout_is_reverted_unless_it_is_confirmed(stations, capsys, monkeypa
     assert admin.is_blocked(node, 22)
 
 
+def test_replacing_a_rule_keeps_its_place_and_needs_confirmation(stations, capsys):
+    firewall("rule add accept --protocol tcp --ports 80", "rule add drop", "enable", "confirm")
+    web, drop = read_section(SECTION).rule
+    capsys.readouterr()
+    firewall("rule replace 1 accept --protocol tcp --ports 80 --disabled")
+    assert "reverted in 60 seconds" in capsys.readouterr().err
+    assert read_section(SECTION).rule == (web.model_copy(update={"enabled": False}), drop)
+    firewall("confirm", "rule replace 1 accept --protocol tcp --ports 80 --position 2")
+    assert read_section(SECTION).rule == (drop, web)
+    with pytest.raises(SlipwayError, match="has changed meanwhile"):
+        operations.remove_firewall_rule(operations.RemoveRuleRequest(number=1, expected=web))
+    assert read_section(SECTION).rule == (drop, web)
+
+
 def test_enabling_is_reverted_although_the_disk_was_full(stations, monkeypatch):
     def fail(*_):
         raise OSError("No space left on device")

@@ -124,6 +124,22 @@ def test_a_storage_is_added_once_and_removed_once(cluster):
     assert cluster.run("node2", "remove nas --all-nodes") == 1
 
 
+def test_set_changes_the_nodes_of_a_storage(cluster):
+    assert cluster.run("node1", ADD) == 0
+    assert cluster.run("node1", "set nas") == 1
+    assert cluster.run("node1", "set nas --nodes node1,node3") == 0
+    assert cluster.sync() == {} and cluster.find() == [NAS, None, NAS]
+    assert cluster.run("node1", "set nas --nodes=") == 0
+    assert cluster.sync() == {} and cluster.find() == [NAS] * 3
+
+
+def test_set_rejects_a_secret_that_the_storage_cannot_use(cluster, tmp_path, capsys):
+    (tmp_path / "secret").write_text("s3cret\n")
+    assert cluster.run("node1", ADD) == 0
+    assert cluster.run("node1", f"set nas --secret-file {tmp_path / 'secret'}") == 1
+    assert "has no password or key" in capsys.readouterr().err
+
+
 @pytest.mark.parametrize("synchronized", [False, True])
 @pytest.mark.parametrize("second", [ADD, ADD_OTHER])
 def test_a_script_that_runs_on_each_node_keeps_working(cluster, second, synchronized):

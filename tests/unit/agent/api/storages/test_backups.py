@@ -2,20 +2,26 @@
 
 import shutil
 import time
+from types import SimpleNamespace
 
 import pytest
 
+from agent.__main__ import dispatch
+from agent.access.rights import pool_of
 from agent.api.backups import restore_steps
 from agent.api.errors import ApiError
 from agent.api.guests import find_guest
 from agent.api.tasks import start_task
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
+from agent.core.operation import Request
 from agent.dispatch.router import call
 from agent.guest_model.container import ContainerConfig
-from agent.guests.backup import operations, schedule
+from agent.guests.backup import executor, operations, schedule
 from agent.guests.containers.model import LXC_DIR
 from agent.guests.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.guests.offers.operations import read_offer
+from agent.guests.replacement.operations import ReplaceRequest, replace_guest
 from tests.unit.agent.api.client import ADMINISTRATOR
 from tests.unit.agent.api.storages.conftest import (
     FILES,
@@ -115,6 +121,69 @@ def test_a_guest_is_replaced_only_by_a_backup_that_can_be_restored(api):
     api.finish(api.post("/nodes/node1/lxc", values))
     assert letter.read_text() == "Dear reader"
     assert [path.name for path in LXC_DIR.iterdir()] == ["mail"]
+
+
+def test_a_pools_user_replaces_a_guest_which_keeps_its_number_and_pool(api):
+    shop, office = give_pool("shop", "nobody", "mail"), give_pool("office", "daemon", "web")
+    api.finish(api.post(DUMP, vmid=MAIL, storage="files"))
+    [data] = FILES.glob("backup/container/mail/*/root.tar.zst")
+    letter, intact = LOCAL / "container-mail/letter", data.read_bytes()
+    letter.write_text("changed")
+    request = ReplaceRequest(guest="mail", target="files")
+    with acting_as(office), pytest.raises(SlipwayError, match="lacks the role"):
+        call(replace_guest, request)
+    with acting_as(shop):
+        assert len(call(replace_guest, request.model_copy(update={"dry_run": True})).commands) == 5
+        data.write_bytes(intact[: len(intact) // 2])
+        with pytest.raises(SlipwayError):
+            call(replace_guest, request)
+        assert letter.read_text() == "changed"
+        data.write_bytes(intact)
+        call(replace_guest, request)
+        assert find_guest(MAIL).name == "mail"
+    assert (letter.read_text(), pool_of("container-mail")) == ("Dear reader", "shop")
+    assert [path.name for path in LXC_DIR.iterdir()] == ["mail"]
+
+
+def test_a_protected_guest_is_not_replaced(api):
+    api.finish(api.post(DUMP, vmid=MAIL, storage="files"))
+    (LOCAL / "container-mail/letter").write_text("changed")
+    assert api.put(f"/nodes/node1/lxc/{MAIL}/config", protection=1).data is None
+    with acting_as(ADMINISTRATOR), pytest.raises(SlipwayError, match="protected"):
+        call(replace_guest, ReplaceRequest(guest="mail", target="files"))
+    assert (LOCAL / "container-mail/letter").read_text() == "changed"
+    assert [path.name for path in LXC_DIR.iterdir()] == ["mail"]
+
+
+def test_a_failure_after_the_deletion_names_the_command_that_restores_the_guest(api, monkeypatch):
+    api.finish(api.post(DUMP, vmid=MAIL, storage="files"))
+    restore_guest = executor.restore_guest
+
+    def restore_only_copies(guest, place, time, name, *more, **options):
+        if name == guest:
+            raise OSError("No space left on device")
+        return restore_guest(guest, place, time, name, *more, **options)
+
+    with monkeypatch.context() as patch, acting_as(ADMINISTRATOR):
+        patch.setattr(executor, "restore_guest", restore_only_copies)
+        with pytest.raises(SlipwayError, match="mail was deleted.*No space") as failure:
+            call(replace_guest, ReplaceRequest(guest="mail", target="files"))
+    assert list(LXC_DIR.iterdir()) == []
+    assert dispatch(failure.value.hint.partition(": slipway ")[2].split()) == 0
+    assert (LOCAL / "container-mail/letter").read_text() == "Dear reader"
+    with acting_as(ADMINISTRATOR):
+        assert find_guest(MAIL).name == "mail"
+
+
+def test_a_pools_user_is_offered_the_storages_that_can_hold_backups(api, monkeypatch):
+    monkeypatch.setattr(
+        "agent.guests.offers.operations.read_capabilities", lambda: SimpleNamespace(kind="qemu")
+    )
+    monkeypatch.setattr("agent.guests.query.list_guests", lambda: [])
+    with acting_as(give_pool("shop", "nobody")):
+        offer = call(read_offer, Request())
+    assert offer.available and not offer.kvm
+    assert [each.name for each in offer.storages if each.files] == ["files", "local"]
 
 
 def test_a_guest_is_not_replaced_if_the_saved_name_cannot_be_used(api):

@@ -1,0 +1,1 @@
+"""The consoles that the node's service streams: a VM's screen and serial port, and a shell."""

@@ -1,0 +1,34 @@
+"""The requests and results of the console operations."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from agent.core.model import LenientModel
+from agent.core.operation import Request
+from agent.guests.definitions.model import GuestKind
+from agent.guests.model import GuestName
+
+ConsoleType = Literal["vnc", "serial", "shell"]
+
+
+class ConsolesQuery(Request):
+    """Names a guest."""
+
+    kind: GuestKind
+    name: GuestName
+
+
+class ConsoleRequest(ConsolesQuery):
+    """Names a guest's console. `force` disconnects another session from a serial console."""
+
+    type: ConsoleType
+    force: bool = False
+
+
+class GuestConsoles(LenientModel):
+    """A guest's node, and the consoles that can be opened there now."""
+
+    node: str
+    running: bool
+    types: tuple[ConsoleType, ...] = ()

@@ -1,0 +1,1 @@
+"""Tells what a node offers a new or changed guest."""

@@ -1,0 +1,96 @@
+"""The query from which the web UI fills its forms for guests, and proposes a node and a storage."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from agent.access.scopes import SHARED
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker.cib import Cib
+from agent.core.caller import Role
+from agent.core.errors import SlipwayError
+from agent.core.model import LenientModel
+from agent.core.operation import Request, operation
+from agent.guests.containers.query import describe_storage, list_bridges
+from agent.guests.definitions.unavailable_nodes import parse_unavailable_nodes
+from agent.guests.images import store
+from agent.guests.placement.operations import GuestNeeds, measure_room
+from agent.guests.templates.store import TemplateStore
+from agent.guests.vms.capabilities import read_capabilities
+from agent.storages import registry
+from agent.storages.model import Iscsi, RemoteStorage
+from agent.storages.usage import storage_usage
+
+
+class StorageOffer(LenientModel):
+    """An active storage, and whether it can hold new disks of each kind of guest, and files."""
+
+    name: str
+    shared: bool
+    free_bytes: int
+    vm: bool
+    container: bool
+    files: bool
+
+
+class NodeOffer(LenientModel):
+    """What a node offers.
+
+    Attributes:
+        available: It is neither in maintenance nor shutting down.
+        free_memory_bytes: See agent.guests.placement.operations.NodeRoom.
+        cloud_images, isos: Each is STORAGE:NAME.
+        templates: The names of its container templates.
+    """
+
+    node: str
+    available: bool
+    kvm: bool
+    free_memory_bytes: int
+    storages: tuple[StorageOffer, ...]
+    bridges: tuple[str, ...]
+    cloud_images: tuple[str, ...]
+    isos: tuple[str, ...]
+    templates: tuple[str, ...]
+
+
+@operation("guest.offer", role=Role.VIEWER, changes=False, scope=SHARED)
+def read_offer(_request: Request) -> NodeOffer:
+    """Return what this node offers a new or changed guest."""
+    images = store.list_images()
+    return NodeOffer(
+        node=local_node_name(),
+        available=_is_available(),
+        kvm=read_capabilities().kind == "kvm",
+        free_memory_bytes=measure_room(GuestNeeds()).free_memory_bytes,
+        storages=_list_storages(),
+        bridges=tuple(list_bridges()),
+        cloud_images=tuple(str(each) for each in images if each.kind == "cloud"),
+        isos=tuple(str(each) for each in images if each.kind == "iso"),
+        templates=tuple(each.name for each in TemplateStore().entries()),
+    )
+
+
+def _is_available() -> bool:
+    if not local_daemons.is_cluster_configured():
+        return True
+    with suppress(SlipwayError):
+        return local_node_name() not in parse_unavailable_nodes(Cib().texts())
+    return False
+
+
+def _list_storages() -> tuple[StorageOffer, ...]:
+    configured, folders = registry.load(), store.read_storage_folders()
+    return tuple(
+        StorageOffer(
+            name=each.name,
+            shared=isinstance(storage := configured.get(each.name), RemoteStorage),
+            free_bytes=max(0, each.capacity_bytes - each.used_bytes),
+            vm=not isinstance(storage, Iscsi),
+            container=storage is None or describe_storage(each.name, storage) is not None,
+            files=each.name in folders,
+        )
+        for each in storage_usage()
+        if each.in_use
+    )

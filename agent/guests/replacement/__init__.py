@@ -1,0 +1,1 @@
+"""Replaces an existing guest with one of its backups."""

@@ -1,0 +1,78 @@
+"""The steps that delete a guest to make room for a backup, once that is known to be restorable."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from agent.access.rights import read_rights
+from agent.core.caller import Role, current_caller
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import ChangeRequest, Operation
+from agent.core.progress import listening
+from agent.dispatch.router import admit, call
+from agent.guests.backup.labels import BackupLabel
+from agent.guests.backup.operations import RestoreRequest, restore_backup
+from agent.guests.container_lifecycle.model import ContainerRequest, SetRequest
+from agent.guests.container_lifecycle.operations import change_settings, remove_container
+from agent.guests.containers.model import check_name as check_container_name
+from agent.guests.definitions.model import GuestKind, check_name, parse_guest_key
+from agent.guests.numbers.model import NumberedGuest
+from agent.guests.vms.model import SetRequest as VmSetRequest
+from agent.guests.vms.model import VmRequest
+from agent.guests.vms.operations import change_vm_settings, delete_stopped_vm
+
+Step = tuple[Operation[Any, Any], ChangeRequest]
+
+
+def plan_replacement(old: NumberedGuest, restore: RestoreRequest, label: BackupLabel) -> list[Step]:
+    """Return the steps that replace a guest with a backup of its kind. Raises SlipwayError.
+
+    The guest is deleted only after a trial has restored the whole backup beside it. The trial
+    cannot become the guest, because a copy has another UUID and other MAC addresses.
+    """
+    _check_possible_after_deletion(old, restore, label)
+    kind, name = parse_guest_key(old.key)
+    trial = f"restore-check-{old.number}"
+    checks = [_plan_deletion(kind, name)]
+    # The old guest itself may still have the name, or the files that the restore creates.
+    if name != restore.name and old.number != label.number:
+        checks.append((restore_backup, restore.model_copy(update={"number": None})))
+    with listening(lambda _message: None):
+        for operation, request in checks:
+            call(operation, request.model_copy(update={"dry_run": True}), old.node)
+    return [
+        (restore_backup, restore.model_copy(update={"name": trial, "number": None})),
+        _plan_unprotection(kind, trial),
+        _plan_deletion(kind, trial),
+        _plan_deletion(kind, name),
+        (restore_backup, restore),
+    ]
+
+
+def _plan_unprotection(kind: GuestKind, name: str) -> Step:
+    if kind == "vm":
+        return change_vm_settings, VmSetRequest(name=name, protected=False)
+    return change_settings, SetRequest(name=name, protected=False)
+
+
+def _plan_deletion(kind: GuestKind, name: str) -> Step:
+    if kind == "vm":
+        return delete_stopped_vm, VmRequest(name=name)
+    return remove_container, ContainerRequest(name=name)
+
+
+def _check_possible_after_deletion(
+    old: NumberedGuest, restore: RestoreRequest, label: BackupLabel
+) -> None:
+    """Check what the trial cannot, because it has another name and the guest still exists."""
+    caller, name = current_caller(), restore.name or restore.guest
+    kind, old_name = parse_guest_key(old.key)
+    admit(restore_backup, restore, caller)
+    (check_name if kind == "vm" or name == restore.guest else check_container_name)(name)
+    role = read_rights().role_for_pool(caller, label.pool)
+    if restore.guest == old_name and role < Role.ADMINISTRATOR:
+        raise SlipwayError(
+            f"{caller.name} cannot replace {old_name} with a backup from before it joined the pool",
+            hint="Restore the backup as another guest, and then delete this one.",
+            code=ErrorCode.FORBIDDEN,
+        )

@@ -1,0 +1,41 @@
+/* The dashboard: the cluster's health, usage, alerts and running tasks. */
+
+import { clusterPart, nodes, overview } from "../core/cluster.js";
+import { h } from "../core/dom.js";
+import { count } from "../core/format.js";
+import { hasRole } from "../core/rights.js";
+import { listTasks, taskTable } from "../tasks/list.js";
+import { card, cards, header, icon, link, quiet, spinner } from "../widgets/basic.js";
+import { alertsCard, groupProblems } from "./alerts.js";
+import { quorumCard, replicationCard } from "./quorum.js";
+import { nodesCard, usageTiles } from "./usage.js";
+
+function health(groups) {
+    const number = level => groups.filter(group => group.problems[0].level === level).length;
+    const [critical, warnings] = [number("danger"), number("warning")];
+    const verdict = [critical && count(critical, "critical problem"), warnings && count(warnings, "warning")].filter(Boolean);
+    const online = nodes().filter(node => node.online).length;
+    return h("p", { id: "health", class: "slipway-health", role: "status" },
+             icon(critical ? "danger" : warnings ? "warning" : "success"), " ",
+             `${verdict.join(" and ") || "Healthy"}. ${online} of ${count(nodes().length, "node")} online.`);
+}
+
+function tasksCard() {
+    const running = listTasks(1).tasks.filter(task => task.state === "running");
+    return card({ id: "running-tasks", title: "Running tasks", wide: true, actions: link("All tasks", ["tasks"]) },
+                taskTable("running-task-table", running, quiet("No task is running.")));
+}
+
+export function view() {
+    const { value, error } = overview();
+    if (!value)
+        return [header({ title: "Dashboard" }), !error && spinner()];
+    const name = clusterPart("cluster")?.name;
+    const groups = groupProblems(value.problems);
+    return [
+        header({ title: name ? `Cluster ${name}` : value.node, actions: health(groups) }),
+        usageTiles(),
+        cards(alertsCard(groups), nodesCard(clusterPart("maintenance")?.nodes), quorumCard(value),
+              hasRole() && tasksCard(), replicationCard()),
+    ];
+}

@@ -1,0 +1,96 @@
+/* A guest's backups in the storages, and their restore. */
+
+import { formItem } from "../cluster/controls.js";
+import { nodes } from "../core/cluster.js";
+import { flags } from "../core/form.js";
+import { bytes, count, time } from "../core/format.js";
+import { mayOnAnyPool } from "../core/rights.js";
+import { query } from "../core/store.js";
+import { deleteBackupForm, parseGuestKey } from "../storage/contents.js";
+import { card, failure, loaded, spinner } from "../widgets/basic.js";
+import { table } from "../widgets/table.js";
+import { formButton, guestStep, isActive, menuColumn } from "./controls.js";
+import { queryDisks } from "./disks.js";
+import { listPools, newNameField, offerOf, poolField, proposeStorage, queryOffer, storageField } from "./fields.js";
+import { thenGo } from "./lifecycle.js";
+
+/* backup.run always applies a retention, by default of 7 backups. */
+const KEEP_ALL = 999999999;
+
+export const backupForm = ({ name }, offer) => ({
+    title: `Back up ${name}`, submit: "Back up", success: `Backed up ${name}`, operation: "backup.run",
+    fields: () => [
+        storageField(offer(), "files", { name: "target", label: "Target", value: proposeStorage(offer(), "files"), half: true }),
+        { name: "keep", label: "Backups to keep", type: "number", min: 1, placeholder: "All", half: true },
+    ],
+    danger: ({ keep, target }) => keep && `All but the newest ${count(keep, "backup")} of ${name} in ${target} will be deleted.`,
+    request: ({ target, keep = KEEP_ALL }) => ({ guests: [name], target, keep }),
+    command: ({ target, keep }) => ["backup", "run", name, ...flags({ to: target, keep })],
+});
+
+/* `backup` is an item of storage.contents with its `node` and `storage`. `usual` is the storage of the guest's first disk. */
+export const restoreCopyForm = (guest, backup, offer, usual, pools) => ({
+    title: `Restore ${guest.name} as a new guest`, submit: "Restore", success: ({ name }) => `Restored ${name}`,
+    text: `The backup of ${time(backup.created)} is restored on ${backup.node} with new MAC addresses, and is not started.`,
+    operation: "backup.restore", node: backup.node,
+    fields: () => [{ ...newNameField(), value: `${guest.name}-restored` }, storageField(offer(), guest.kind, { value: usual }), poolField(pools())],
+    request: values => ({ guest: guest.name, target: backup.storage, time: backup.name, ...values }),
+    command: ({ name, storage, pool }) => ["backup", "restore", guest.name, ...flags({ from: backup.storage, time: backup.name, as: name, storage, pool })],
+    done: thenGo(({ name }) => ["guests", guest.kind, name]),
+});
+
+export const replaceForm = (guest, backup, offer) => ({
+    title: `Restore ${guest.name} from its backup?`, submit: "Restore", confirm: guest.name, success: `Restored ${guest.name}`,
+    text: "The backup is first restored as a temporary copy, to verify it. The storage needs room for that copy. The restored guest is not started.",
+    danger: `${guest.name} will be ${isActive(guest) ? "shut down and " : ""}replaced with the backup of ${time(backup.created)}. ` +
+        "Its current disks, snapshots, HA settings and replication job, and the roles granted on it, will be deleted.",
+    fields: () => [storageField(offer(), guest.kind, { required: false, placeholder: "The guest's own" })],
+    steps: ({ storage }) => [
+        isActive(guest) && guestStep(guest, "stop"),
+        {
+            operation: "backup.replace", request: { guest: guest.name, target: backup.storage, time: backup.name, storage },
+            command: ["backup", "replace", guest.name, ...flags({ from: backup.storage, time: backup.name, storage })],
+        },
+    ],
+});
+
+/* A migration leaves the backups in a local storage behind, so the other nodes' are read too. They may lack the storage. */
+function readBackups(guest, offer) {
+    const others = nodes().filter(node => node.online && node.name !== guest.node).map(node => node.name);
+    const places = offer.storages.filter(storage => storage.files).flatMap(
+        ({ name, shared }) => [guest.node, ...shared ? [] : others].map(node => ({ node, storage: name, shared })));
+    const states = places.map(place => ({ place, ...query("storage.contents", { storage: place.storage, kinds: ["backup"] }, { node: place.node, seconds: 60 }) }));
+    const isOwn = item => {
+        const { kind, name } = parseGuestKey(item.guest);
+        return kind === guest.kind && name === guest.name;
+    };
+    const near = states.filter(state => state.place.node === guest.node);
+    return {
+        rows: states.flatMap(({ place, value = [] }) => value.filter(isOwn).map(item => ({ ...item, ...place }))),
+        errors: near.map(state => state.error), loading: near.some(state => state.loading),
+    };
+}
+
+function backupTable(guest, { rows, errors, loading }, usual) {
+    const key = backup => `backup-${backup.storage}-${backup.shared ? "" : `${backup.node}-`}${backup.name}`;
+    return [errors.map(error => failure(error, "warning")), table({
+        id: "backups", label: "Backups", rows, key, sort: "Time", descending: true, empty: loading ? spinner() : "The storages have no backups of this guest.",
+        columns: [
+            { title: "Time", cell: backup => time(backup.created), sort: backup => backup.created },
+            { title: "Target", cell: backup => backup.shared ? backup.storage : `${backup.storage} on ${backup.node}`, sort: backup => backup.storage },
+            { title: "Size", cell: backup => bytes(backup.size_bytes), sort: backup => backup.size_bytes },
+            rows.some(backup => backup.label.notes) && { title: "Notes", cell: backup => backup.label.notes },
+            menuColumn(guest, key, backup => `the backup of ${time(backup.created)}`, backup => [
+                backup.node === guest.node && formItem("restore", "Restore", () => replaceForm(guest, backup, offerOf(guest))),
+                mayOnAnyPool("administrator") && formItem("copy", "Restore as a new guest", () => restoreCopyForm(guest, backup, offerOf(backup), usual, listPools)),
+                formItem("delete", "Delete", () => deleteBackupForm(backup, backup), true),
+            ]),
+        ],
+    })];
+}
+
+export function backupsTab(guest, settings) {
+    const usual = queryDisks(guest, settings.value).value?.[0]?.storage || undefined;
+    return card({ title: "Backups", actions: formButton(guest, "backups-add", "Back up now", () => backupForm(guest, offerOf(guest))) },
+                loaded(queryOffer(guest.node), offer => backupTable(guest, readBackups(guest, offer), usual)));
+}

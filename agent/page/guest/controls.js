@@ -1,0 +1,34 @@
+/* The buttons and menus of a guest's tabs. They are for the guest's administrators. */
+
+import { mayOnGuest } from "../core/rights.js";
+import { button } from "../widgets/basic.js";
+import { openForm } from "../widgets/form.js";
+import { menu } from "../widgets/menu.js";
+
+export function formButton(guest, id, text, makeForm, title) {
+    return mayOnGuest("administrator", guest) && button(text, () => openForm(makeForm()), { id, title });
+}
+
+/* A table's column with a menu. An item's element has the ID KEY-NAME. */
+export function menuColumn(guest, key, describe, listItems) {
+    return mayOnGuest("administrator", guest) && {
+        title: "Actions", kind: "actions",
+        cell: row => menu({
+            id: `${key(row)}-menu`, title: `Actions for ${describe(row)}`,
+            items: listItems(row).filter(Boolean).map(item => ({ ...item, id: `${key(row)}-${item.name}` })),
+        }),
+    };
+}
+
+export function yesNo(value) {
+    return value ? "yes" : "no";
+}
+
+export function isActive(guest) {
+    return ["running", "paused"].includes(guest.state);
+}
+
+/* A form's step that runs `slipway KIND VERB NAME`, for an operation with the same words. */
+export function guestStep({ kind, name }, verb, request = {}, words = []) {
+    return { operation: `${kind}.${verb}`, request: { name, ...request }, command: [kind, ...verb.split("."), name, ...words] };
+}

@@ -1,0 +1,111 @@
+/* The disks of a VM or container. */
+
+import { formItem } from "../cluster/controls.js";
+import { flags, sizeWord } from "../core/form.js";
+import { bytes } from "../core/format.js";
+import { query } from "../core/store.js";
+import { buttons, card, label, loaded } from "../widgets/basic.js";
+import { table } from "../widgets/table.js";
+import { formButton, guestStep, menuColumn } from "./controls.js";
+import { offerOf, storageField } from "./fields.js";
+
+const PATH_FIELD = { name: "path", label: "Mount point", required: true, placeholder: "/srv" };
+const BUS_FIELD = { name: "bus", label: "Bus", type: "select", options: ["virtio", "scsi", "sata"], placeholder: "Like the first disk" };
+
+/* The state of a query whose value lists the disks of either kind, as { id, title, storage, volume, size_bytes, shared, state }.
+ * `id` is the disk's name in requests. */
+export function queryDisks({ kind, name }, settings) {
+    if (kind === "container") {
+        return {
+            value: settings?.disks.map(disk => ({ ...disk, title: disk.id, storage: disk.storage_name, state: disk.path ? "attached" : "detached" })),
+            loading: !settings,
+        };
+    }
+    const state = query("vm.disk.list", { name }, { seconds: 15 });
+    return { ...state, value: state.value?.map(disk => ({ ...disk, id: disk.target || disk.volume, title: disk.target || disk.volume.split("/").at(-1) })) };
+}
+
+/* `usual` is the storage of the guest's first disk. */
+export const addDiskForm = (guest, offer, usual) => ({
+    title: `Add a disk to ${guest.name}`, submit: "Add", success: "Added the disk",
+    fields: () => [
+        guest.kind === "container" && PATH_FIELD,
+        { name: "size", label: "Size", type: "size", value: 8 * 2 ** 30, required: true, half: true },
+        storageField(offer(), guest.kind, { value: usual, half: true }),
+        guest.kind === "vm" && { ...BUS_FIELD, advanced: true },
+    ],
+    steps: ({ path, size, storage, bus }) => [guest.kind === "vm"
+        ? guestStep(guest, "disk.add", { size_bytes: size, storage, bus }, [sizeWord(size), ...flags({ storage, bus })])
+        : guestStep(guest, "disk.add", { path, size: sizeWord(size), storage }, [path, sizeWord(size), ...flags({ storage })])],
+});
+
+export const resizeDiskForm = (guest, disk) => ({
+    title: `Enlarge ${disk.title}`, submit: "Enlarge", edit: true, success: `Enlarged ${disk.title}`,
+    text: guest.kind === "vm" && "Afterwards, enlarge the partition and the file system inside the VM.",
+    fields: [{
+        name: "size", label: "New size", type: "size", value: disk.size_bytes, required: true,
+        validate: size => size < disk.size_bytes && "A disk cannot shrink.",
+    }],
+    steps: ({ size }) => [guestStep(
+        guest, "disk.resize", { disk: disk.id, ...guest.kind === "vm" ? { size_bytes: size } : { size: sizeWord(size) } }, [disk.id, sizeWord(size)])],
+});
+
+export const moveDiskForm = (guest, disk, offer) => ({
+    title: `Move ${disk.title} to another storage`, submit: "Move", success: `Moved ${disk.title}`,
+    fields: () => [
+        storageField({ storages: offer()?.storages.filter(storage => storage.name !== disk.storage) }, guest.kind),
+        guest.kind === "vm"
+            ? { name: "keep_source", label: "Keep the old volume as a detached disk", type: "checkbox" }
+            : { name: "delete_snapshots", label: "Delete the disk's snapshots, which cannot move", type: "checkbox", errors: /snapshot/ },
+    ],
+    danger: values => values.delete_snapshots && `The snapshots of ${disk.title} will be deleted.`,
+    steps: values => [guestStep(guest, "disk.move", { disk: disk.id, ...values }, [
+        disk.id, values.storage, ...flags({ "keep-source": values.keep_source, "delete-snapshots": values.delete_snapshots }),
+    ])],
+});
+
+export const detachDiskForm = (guest, disk) => ({
+    title: `Detach ${disk.title}?`, submit: "Detach", success: `Detached ${disk.title}`,
+    danger: `${guest.name} loses access to ${disk.title}. The data is kept until you delete the disk, but is no longer backed up.`,
+    steps: () => [guestStep(guest, "disk.detach", { disk: disk.id }, [disk.id])],
+});
+
+export const attachDiskForm = (guest, disk) => ({
+    title: `Attach ${disk.title}`, submit: "Attach", success: `Attached ${disk.title}`, fields: [guest.kind === "vm" ? BUS_FIELD : PATH_FIELD],
+    steps: ({ bus, path }) => [guest.kind === "vm"
+        ? guestStep(guest, "disk.attach", { volume: disk.id, bus }, [disk.id, ...flags({ bus })])
+        : guestStep(guest, "disk.attach", { disk: disk.id, path }, [disk.id, path])],
+});
+
+export const deleteDiskForm = (guest, disk) => ({
+    title: `Delete ${disk.title}?`, submit: "Delete", confirm: guest.name, success: `Deleted ${disk.title}`,
+    danger: `All data on ${disk.volume} in the storage ${disk.storage} will be erased. This cannot be undone.`,
+    steps: () => [guestStep(guest, "disk.delete", { [guest.kind === "vm" ? "volume" : "disk"]: disk.id }, [disk.id])],
+});
+
+function listItems(guest, disk) {
+    if (disk.state === "detached")
+        return [formItem("attach", "Attach", () => attachDiskForm(guest, disk)), formItem("delete", "Delete", () => deleteDiskForm(guest, disk), true)];
+    return [
+        formItem("resize", "Enlarge", () => resizeDiskForm(guest, disk)),
+        formItem("move", "Move", () => moveDiskForm(guest, disk, offerOf(guest))),
+        disk.path !== "/" && formItem("detach", "Detach", () => detachDiskForm(guest, disk), true),
+    ];
+}
+
+export function disksCard(guest, settings) {
+    const state = queryDisks(guest, settings);
+    const key = disk => `disk-${disk.id}`;
+    const actions = state.value && formButton(guest, "disks-add", "Add disk", () => addDiskForm(guest, offerOf(guest), state.value[0]?.storage || undefined));
+    return card({ id: "disks-card", title: "Disks", actions }, loaded(state, rows => table({
+        id: "disks", label: "Disks", rows, key, empty: "There are no disks.",
+        columns: [
+            { title: "Disk", cell: disk => buttons(disk.title, disk.state !== "attached" && label("orange", disk.state)) },
+            guest.kind === "vm" ? { title: "Bus", cell: disk => disk.bus } : { title: "Mount point", cell: disk => disk.path },
+            { title: "Size", cell: disk => disk.size_bytes === null ? label("red", "missing") : bytes(disk.size_bytes) },
+            { title: "Storage", cell: disk => `${disk.storage}${disk.shared ? " (shared)" : ""}` },
+            { title: "Volume", kind: "optional", cell: disk => disk.volume },
+            menuColumn(guest, key, disk => disk.title, disk => listItems(guest, disk)),
+        ],
+    })));
+}

@@ -1,0 +1,81 @@
+/* Cloning, renaming and deleting a guest, and making it a template. */
+
+import { formItem } from "../cluster/controls.js";
+import { flags } from "../core/form.js";
+import { mayOnAnyPool, mayOnGuest } from "../core/rights.js";
+import { currentLocation, go } from "../core/router.js";
+import { guestStep, isActive } from "./controls.js";
+import { listPools, newNameField, offerOf, poolField, storageField } from "./fields.js";
+
+/* A form's `done` that opens another view, unless the user has left the form's view meanwhile. */
+export function thenGo(makePath) {
+    const here = () => globalThis.window && String(currentLocation().path);
+    const origin = here();
+    return (_result, values) => here() === origin && go(makePath(values));
+}
+
+export function cloneFields(guest, offer, pools, { linked }) {
+    return [
+        newNameField(),
+        guest.template && { name: "linked", type: "checkbox", label: "Linked clone", help: "It is created at once, stores only its own changes, and depends on the template." },
+        !linked && storageField(offer, guest.kind, { required: false, placeholder: "The same as the original" }),
+        poolField(pools),
+    ];
+}
+
+export function cloneStep(guest, { name, linked, storage, pool }) {
+    return guestStep(guest, "clone", { [guest.kind === "vm" ? "new_name" : "new"]: name, linked, storage, pool }, [name, ...flags({ linked, storage, pool })]);
+}
+
+export const cloneForm = (guest, offer, pools) => ({
+    title: `Clone ${guest.name}`, submit: "Clone", success: ({ name }) => `Created ${name}`,
+    text: `The clone is created on ${guest.node} with new MAC addresses, and is not started.`,
+    fields: values => cloneFields(guest, offer(), pools(), values),
+    steps: values => [cloneStep(guest, values)],
+    done: thenGo(({ name }) => ["guests", guest.kind, name]),
+});
+
+export const renameForm = guest => ({
+    title: `Rename ${guest.name}`, submit: "Rename", edit: true, success: ({ name }) => `Renamed ${guest.name} to ${name}`,
+    text: "Existing backups keep the old name.",
+    fields: [{ ...newNameField(), value: guest.name }],
+    steps: ({ name }) => [guestStep(guest, "rename", { new: name }, [name])],
+    done: thenGo(({ name }) => ["guests", guest.kind, name]),
+});
+
+export function templateForm(guest) {
+    const undo = Boolean(guest.template);
+    return {
+        title: `Convert ${guest.name} to ${undo ? "an ordinary guest" : "a template"}?`, submit: "Convert", success: `Converted ${guest.name}`,
+        text: undo ? "It can then be started again." : "A template cannot start. It is the source of clones, until you convert it back.",
+        steps: () => [guestStep(guest, "template", guest.kind === "vm" ? { template: !undo } : { undo }, flags({ undo }))],
+    };
+}
+
+/* A protected guest is not stopped, because the service will refuse to delete it. */
+export function deleteForm(guest, { protected: isProtected }) {
+    const { kind, name } = guest;
+    return {
+        title: `Delete ${name}?`, submit: "Delete", confirm: name, success: `Deleted ${name}`,
+        text: isProtected && "The guest is protected against deletion. First remove the protection under Hardware, Options.",
+        danger: `${name} will be ${isActive(guest) ? "powered off and " : ""}deleted with all its disks, snapshots and replicas. Its backups are kept.`,
+        steps: () => [
+            !isProtected && guest.ha && { operation: "ha.remove", request: { guest: name }, command: ["ha", "remove", name] },
+            !isProtected && isActive(guest) && guestStep(guest, "stop", { force: true }, ["--force"]),
+            guestStep(guest, kind === "vm" ? "delete" : "remove"),
+        ],
+        done: thenGo(() => ["guests"]),
+    };
+}
+
+/* The items for the guest's menu. */
+export function lifecycleItems(guest, { metadata }) {
+    const isOwn = mayOnGuest("administrator", guest);
+    const isIdle = isOwn && guest.state === "stopped";
+    return [
+        mayOnGuest("operator", guest) && mayOnAnyPool("administrator") && formItem("clone", "Clone", () => cloneForm(guest, offerOf(guest), listPools)),
+        isIdle && formItem("rename", "Rename", () => renameForm(guest)),
+        isIdle && !guest.ha && formItem("template", guest.template ? "Convert to a guest" : "Convert to a template", () => templateForm(guest)),
+        isOwn && formItem("delete", "Delete", () => deleteForm(guest, metadata), true),
+    ].filter(Boolean).map(item => ({ ...item, id: `${guest.id}-${item.name}` }));
+}

@@ -1,0 +1,166 @@
+/* Power and migration actions, for one guest and for several. */
+
+import { nodes } from "../core/cluster.js";
+import { flags, listSteps } from "../core/form.js";
+import { count } from "../core/format.js";
+import { mayOnGuest } from "../core/rights.js";
+import { ServiceError, call } from "../core/service.js";
+import { redraw, refresh } from "../core/store.js";
+import { button, spinner } from "../widgets/basic.js";
+import { openForm, perform } from "../widgets/form.js";
+import { menu } from "../widgets/menu.js";
+
+const PARALLEL_ACTIONS = 3;
+/* What this page is doing to a guest, by the guest's ID. */
+const busy = new Map();
+
+function powerForm(guest, verb, title, extra) {
+    return {
+        title: `${title} ${guest.name}`, submit: title, operation: `${guest.kind}.${verb}`,
+        request: values => ({ name: guest.name, ...values }),
+        command: ({ force }) => [guest.kind, verb, guest.name, ...flags({ force })],
+        ...extra,
+    };
+}
+
+const FORCE = { name: "force", type: "checkbox", label: "Power off immediately, without a shutdown" };
+
+export const startForm = guest => powerForm(guest, "start", "Start", { success: `Started ${guest.name}` });
+export const suspendForm = guest => powerForm(guest, "suspend", "Pause", { success: `Paused ${guest.name}` });
+export const resumeForm = guest => powerForm(guest, "resume", "Resume", { success: `Resumed ${guest.name}` });
+
+export const stopForm = guest => powerForm(guest, "stop", "Stop", {
+    text: `The guest will be shut down on ${guest.node}.${guest.ha ? " HA will not restart it until you start it." : ""}`,
+    fields: [!guest.ha && FORCE],
+    danger: ({ force }) => force && `Unsaved data in ${guest.name} is lost.`,
+    success: `Stopped ${guest.name}`,
+});
+
+export const rebootForm = guest => powerForm(guest, "reboot", "Reboot", {
+    text: "The guest will be rebooted. This applies its pending changes.",
+    fields: [guest.kind === "vm" && { ...FORCE, label: "Reset immediately, without a shutdown" }],
+    danger: ({ force }) => force && `Unsaved data in ${guest.name} is lost.`,
+    success: `Rebooted ${guest.name}`,
+});
+
+function targetField(source) {
+    const options = nodes().filter(node => node.online && node.name !== source).map(node => node.name);
+    return { name: "node", type: "select", label: "Target node", required: true, options };
+}
+
+export function migrateForm(guest) {
+    const isVm = guest.kind === "vm";
+    const how = guest.state === "stopped" ? "" : isVm ? " It keeps running." : " It is restarted there.";
+    return {
+        title: `Migrate ${guest.name}`, submit: "Migrate", operation: isVm ? "migrate" : "container.migrate",
+        text: `The guest will be moved from ${guest.node}, with its local disks.${how}`,
+        fields: () => [
+            targetField(guest.node),
+            !isVm && { name: "storage", label: "Storage for local disks", placeholder: "The same as now", advanced: true },
+            !isVm && {
+                name: "delete_snapshots", type: "checkbox", label: "Delete the snapshots of copied disks", errors: /snapshot/,
+            },
+        ],
+        danger: values => values.delete_snapshots && `The snapshots of the local disks of ${guest.name} are deleted.`,
+        request: values => ({ [isVm ? "guest" : "name"]: guest.name, ...values }),
+        command: ({ node, storage, delete_snapshots: deletes }) =>
+            [guest.kind, "migrate", guest.name, node, ...flags({ storage, "delete-snapshots": deletes })],
+        success: ({ node }) => `Migrated ${guest.name} to ${node}`,
+    };
+}
+
+const isActive = guest => ["running", "paused"].includes(guest.state);
+
+/* `asks`: the action opens a dialog. */
+const ACTIONS = {
+    start: {
+        title: "Start", form: startForm,
+        applies: guest => !guest.template && (guest.ha ? guest.ha.wanted === "stopped" && !isActive(guest) : guest.state === "stopped"),
+    },
+    resume: { title: "Resume", form: resumeForm, applies: guest => guest.state === "paused" },
+    stop: {
+        title: "Stop", form: stopForm, asks: true,
+        applies: guest => isActive(guest) || (guest.ha ? guest.ha.wanted !== "stopped" : guest.state === "other"),
+    },
+    reboot: { title: "Reboot", form: rebootForm, asks: true, applies: guest => guest.state === "running" },
+    suspend: { title: "Pause", form: suspendForm, applies: guest => guest.state === "running" },
+    migrate: {
+        title: "Migrate", form: migrateForm, asks: true, applies: guest => guest.state !== "unknown" && nodes().length > 1,
+    },
+};
+const BULK_ACTIONS = ["start", "stop", "reboot", "migrate"];
+
+function isOffered(verb, guest) {
+    return mayOnGuest("operator", guest) && ACTIONS[verb].applies(guest);
+}
+
+async function act(verb, guest) {
+    const { form, asks, title } = ACTIONS[verb];
+    if (asks) {
+        openForm(form(guest));
+    } else if (!busy.has(guest.id)) {
+        busy.set(guest.id, title);
+        await perform(form(guest));
+        busy.delete(guest.id);
+        redraw();
+    }
+}
+
+/* A button for the usual action, and a menu with the others and with `more` items. */
+export function guestActions(guest, more = []) {
+    const [first, ...rest] = Object.keys(ACTIONS).filter(verb => isOffered(verb, guest)).map(
+        verb => ({ id: `${guest.id}-${verb}`, title: ACTIONS[verb].title, run: () => act(verb, guest) }));
+    return [
+        busy.has(guest.id) && spinner(""),
+        first && button(first.title, first.run, { id: first.id, title: `${first.title} ${guest.name}` }),
+        menu({ id: `${guest.id}-menu`, title: `More actions for ${guest.name}`, items: [...rest, ...more] }),
+    ];
+}
+
+/* One action on several guests. A failure does not stop the others, and a second attempt repeats only the failed ones. */
+export function bulkForm(verb, guests) {
+    const { title, form } = ACTIONS[verb];
+    const finished = new Set();
+    const isConcerned = (guest, values) => !finished.has(guest) && guest.node !== values.node;
+    const stepOf = (guest, values) => listSteps(form(guest), { values: guest.ha ? { node: values.node } : values })[0];
+    const names = guests.slice(0, 20).map(guest => guest.name).join(", ");
+    return {
+        title: `${title} ${count(guests.length, "guest")}`, submit: title,
+        text: guests.length > 20 ? `${names} and ${guests.length - 20} more` : names,
+        fields: () => [
+            verb === "migrate" && { ...targetField(), help: "Running containers are restarted there." },
+            verb === "stop" && { ...FORCE, help: "HA-managed guests are always shut down." },
+        ],
+        danger: ({ force }) => force && "Unsaved data in these guests is lost.",
+        steps: values => guests.filter(guest => isConcerned(guest, values)).map(guest => stepOf(guest, values)),
+        run: async (values, { onMessage, signal }) => {
+            const waiting = guests.filter(guest => isConcerned(guest, values));
+            const failures = [];
+            const report = () => onMessage({ kind: "progress", text: `${finished.size} of ${guests.length} done` });
+            const work = async () => {
+                for (let guest; !signal.aborted && (guest = waiting.shift());) {
+                    const { operation, request } = stepOf(guest, values);
+                    await call(operation, request).then(
+                        () => finished.add(guest), error => failures.push(`${guest.name}: ${error.message}`));
+                    report();
+                    refresh();
+                }
+            };
+            report();
+            await Promise.all(Array.from({ length: verb === "migrate" ? 1 : PARALLEL_ACTIONS }, work));
+            if (failures.length || waiting.length) {
+                const message = `${count(failures.length + waiting.length, "guest was", "guests were")} not changed`;
+                throw new ServiceError({ message, hint: failures.join("\n") });
+            }
+        },
+    };
+}
+
+/* The buttons for the selected guests. Each concerns only those to which its action applies. */
+export function bulkActions(selected) {
+    return BULK_ACTIONS.map(verb => {
+        const concerned = () => selected.filter(guest => isOffered(verb, guest));
+        return button(ACTIONS[verb].title, () => openForm(bulkForm(verb, concerned())),
+                      { id: `bulk-${verb}`, disabled: !selected.some(guest => isOffered(verb, guest)) });
+    });
+}

@@ -1,0 +1,36 @@
+/* Notifications in a corner of the window. */
+
+import { h } from "../core/dom.js";
+import { redraw } from "../core/store.js";
+import { alert, button, icon } from "./basic.js";
+
+const LIMIT = 3;
+const VISIBLE_MILLISECONDS = 6000;
+let shown = [];
+
+/* An error stays until it is closed or displaced. A notification replaces one with the same title. */
+export function toast(level, title, description = "") {
+    const added = { level, title, description };
+    shown = [...shown.filter(one => one.title !== title), added];
+    if (shown.length > LIMIT)
+        remove(shown.slice(0, -1).find(one => one.level !== "danger") ?? shown[0]);
+    if (level !== "danger")
+        setTimeout(() => remove(added), VISIBLE_MILLISECONDS);
+    redraw();
+}
+
+export function toastError(title, error) {
+    toast("danger", title, [error.where ? `${error.where}: ${error.message}` : error.message, error.hint].join("\n").trim());
+}
+
+function remove(removed) {
+    shown = shown.filter(one => one !== removed);
+    redraw();
+}
+
+export function toasts() {
+    return h("div", { id: "toasts", class: "slipway-toasts", "aria-live": "polite" }, shown.map(one => h(
+        "div", {},
+        alert(one.level, one.title, one.description && h("p", { class: "slipway-lines", tabindex: 0 }, one.description)),
+        button(icon("close"), () => remove(one), { kind: "plain", title: "Close the notification" }))));
+}

@@ -1,0 +1,33 @@
+import { deleteBackupForm } from "../../../../../agent/page/storage/contents.js";
+import { deleteImageForm, downloadImageForm, uploadImageForm } from "../../../../../agent/page/storage/images.js";
+import { addStorageForm, editStorageForm, removeStorageForm } from "../../../../../agent/page/storage/settings.js";
+import { fetchTemplateForm, removeTemplateForm } from "../../../../../agent/page/storage/templates.js";
+
+const NODES = ["node1", "node2"];
+const PLACE = { node: "node2", storage: "nas" };
+const TARGET = "iqn.2026-01.org.example:guests";
+const STORAGES = [
+    { kind: "directory", path: "/srv/bulk" },
+    { kind: "lvm", volume_group: "data", nodes: ["node2"] },
+    { kind: "lvm-thin", volume_group: "data", thin_pool: "guests", nodes: ["node2", "node1"] },
+    { kind: "zfs", dataset: "tank/guests" },
+    { kind: "nfs", server: "192.0.2.5", export: "/srv/guests", version: "4.2" },
+    { kind: "smb", server: "192.0.2.5", share: "guests", domain: "example" },
+    { kind: "iscsi", portal: "192.0.2.5", port: "3261", target: TARGET },
+    { kind: "rbd", monitors: "192.0.2.5, 192.0.2.6", pool: "guests", secret: "s3cret" },
+    { kind: "gluster", servers: "192.0.2.5, 192.0.2.6", volume: "guests" },
+    { kind: "shared-lvm", volume_group: "san", wwids: "36001405a1b2c3d4e5f60718293a4b5c6", portals: "192.0.2.5", target: TARGET },
+    { kind: "zfs-iscsi", server: "192.0.2.5", host_key: "ssh-ed25519 AAAAC3Nz", dataset: "tank/guests", target: TARGET, ssh_port: "2222", secret: "s3cret" },
+];
+
+export default [
+    ...STORAGES.map(input => [addStorageForm, [NODES, []], { name: "bulk", ...input }]),
+    [editStorageForm, [{ name: "nas", kind: "nfs", storage: {}, nodes: ["node1"] }, NODES], { nodes: [] }],
+    [removeStorageForm, ["nas"], {}],
+    [uploadImageForm, [PLACE, []], { file: { name: "debian 13.iso" }, checksum: "ab".repeat(32) }],
+    [downloadImageForm, [PLACE], { source: "debian/13", name: "debian.qcow2" }],
+    [deleteImageForm, [PLACE, "debian.iso"], {}],
+    [deleteBackupForm, [PLACE, { guest: "vm-web_5F1", name: "2027-01-01T00:00:00Z" }], {}],
+    [fetchTemplateForm, [NODES], { name: "debian/13/amd64" }],
+    [removeTemplateForm, ["debian-13", NODES], {}],
+];

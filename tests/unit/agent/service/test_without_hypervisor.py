@@ -1,0 +1,18 @@
+"""A node of the stack `storage` lacks the hypervisor's Python packages."""
+
+import sys
+
+from agent.core.process import run
+from tests.places import TOP
+
+SERVE = f"""import sys
+sys.path.insert(0, "{TOP}")
+sys.modules.update(dict.fromkeys(["libvirt", "nbd", "pyfuse3", "virt"]))
+from agent.service import server
+server.take_sockets = lambda unit: []
+server.NodeServer.run = lambda self, sockets: print("serving")
+server.serve()"""
+
+
+def test_the_service_starts():
+    assert run([sys.executable, "-c", SERVE]).stdout == "serving\n"
