@@ -45,7 +45,7 @@ SORT = "document.querySelectorAll('#guest-table th > button')[arguments[0]].clic
 def load(page: Cockpit, path: str, size: int) -> tuple[float, float, float]:
     """Reload a view. Return the milliseconds until it is usable and complete, and its block."""
     page.go(path)
-    page.run("window.probe = undefined; location.reload()")
+    page.reload()
     page.wait(lambda: page.run(f"return window.probe?.['counted {size}']"), f"{size} guests")
     probe = page.run("return probe")
     return probe["usable"], probe[f"counted {size}"], probe["block"]

@@ -107,6 +107,14 @@ class Cockpit:
         """Open a view, such as "guests/vm/web". The next wait finds its contents."""
         self.run("location.hash = '#/' + arguments[0]", path)
 
+    def reload(self) -> None:
+        """Load the page's frame again.
+
+        Cockpit's shell cannot be reloaded on nodes in namespaces, which have no session bus.
+        """
+        self.run("window.isOld = true; location.reload()")
+        self.wait(lambda: not self.run("return window.isOld"), "the page to load")
+
     def fill(self, form: str = "dialog", /, **values: str | bool) -> None:
         """Enter values into a form's fields, by name, as soon as each field offers its value."""
         for name, value in values.items():
