@@ -11,6 +11,7 @@ from typing import Any
 
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.wait import Backoff, retry_with_backoff
+from agent.node.clock import is_clock_trusted
 from agent.usage.model import RESOLUTIONS, SAMPLE_SECONDS, Period, Point, Sample
 
 # The directory's name is the version of the format.
@@ -39,8 +40,9 @@ def record_sample(name: str, sample: Sample, now: int) -> None:
     path = FOLDER / f"{name}.rrd"
     with _writing:
         last = _read_last_time(path)
-        # After a sample from a clock that was far ahead, RRDtool would accept no other.
-        if last is None or last > now + DAY_SECONDS:
+        # After a sample from a clock that was far ahead, RRDtool would accept no other. A clock
+        # that is not synchronized may be the wrong one.
+        if last is None or (last > now + DAY_SECONDS and is_clock_trusted()):
             _create(path, now - 1)
         elif last >= now:
             return

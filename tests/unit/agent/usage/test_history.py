@@ -75,7 +75,15 @@ def test_a_clock_that_is_set_back_loses_nothing():
     assert [read_minutes("read")[minute] for minute in (2, 3, 4)] == [100] * 3
 
 
-def test_a_sample_from_the_far_future_does_not_end_the_history():
+def test_a_wrong_clock_after_a_boot_loses_nothing(monkeypatch):
+    monkeypatch.setattr(files, "is_clock_trusted", lambda: False)
+    record([1, 2])
+    record([0], start=MIDNIGHT - 2 * DAY)
+    assert read_minutes()[2] == 512
+
+
+def test_a_sample_from_the_far_future_does_not_end_the_history(monkeypatch):
+    monkeypatch.setattr(files, "is_clock_trusted", lambda: True)
     record([0], start=MIDNIGHT + 400 * DAY)
     record([1, 2])
     assert read_minutes()[2] == 512
