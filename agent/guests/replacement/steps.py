@@ -7,7 +7,7 @@ from typing import Any
 from agent.access.rights import read_rights
 from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.operation import ChangeRequest, Operation
+from agent.core.operation import ChangeRequest, Operation, Request
 from agent.core.progress import listening
 from agent.dispatch.router import admit, call
 from agent.guests.backup.labels import BackupLabel
@@ -17,6 +17,7 @@ from agent.guests.container_lifecycle.operations import change_settings, remove_
 from agent.guests.containers.model import check_name as check_container_name
 from agent.guests.definitions.model import GuestKind, check_name, parse_guest_key
 from agent.guests.numbers.model import NumberedGuest
+from agent.guests.numbers.operations import list_guest_numbers
 from agent.guests.vms.model import SetRequest as VmSetRequest
 from agent.guests.vms.model import VmRequest
 from agent.guests.vms.operations import change_vm_settings, delete_stopped_vm
@@ -69,6 +70,14 @@ def _check_possible_after_deletion(
     kind, old_name = parse_guest_key(old.key)
     admit(restore_backup, restore, caller)
     (check_name if kind == "vm" or name == restore.guest else check_container_name)(name)
+    # A renamed guest still has the UUID and the volumes that the restore would create.
+    others = {guest.number for guest in list_guest_numbers(Request())} - {old.number}
+    if name == restore.guest and label.number in others:
+        raise SlipwayError(
+            f"this is a backup of guest {label.number}, which exists under another name",
+            hint="Choose another backup, or restore this one as a new guest.",
+            code=ErrorCode.CONFLICT,
+        )
     role = read_rights().role_for_pool(caller, label.pool)
     if restore.guest == old_name and role < Role.ADMINISTRATOR:
         raise SlipwayError(

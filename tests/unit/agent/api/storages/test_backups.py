@@ -18,6 +18,7 @@ from agent.core.operation import Request
 from agent.dispatch.router import call
 from agent.guest_model.container import ContainerConfig
 from agent.guests.backup import executor, operations, schedule
+from agent.guests.backup.labels import BackupLabel
 from agent.guests.containers.model import LXC_DIR
 from agent.guests.definitions.query import LIBVIRT_DEFINITIONS_DIR
 from agent.guests.offers.operations import read_offer
@@ -143,6 +144,16 @@ def test_a_pools_user_replaces_a_guest_which_keeps_its_number_and_pool(api):
         assert find_guest(MAIL).name == "mail"
     assert (letter.read_text(), pool_of("container-mail")) == ("Dear reader", "shop")
     assert [path.name for path in LXC_DIR.iterdir()] == ["mail"]
+
+
+def test_a_guest_is_not_replaced_with_the_backup_of_a_renamed_guest(api):
+    api.finish(api.post(DUMP, vmid=MAIL, storage="files"))
+    [label] = FILES.glob("backup/container/mail/*/label.json")
+    label.write_text(BackupLabel(number=WEB).model_dump_json())
+    (LOCAL / "container-mail/letter").write_text("changed")
+    with acting_as(ADMINISTRATOR), pytest.raises(SlipwayError, match="under another name"):
+        call(replace_guest, ReplaceRequest(guest="mail", target="files"))
+    assert (LOCAL / "container-mail/letter").read_text() == "changed"
 
 
 def test_a_protected_guest_is_not_replaced(api):
