@@ -33,7 +33,11 @@ export const restoreCopyForm = (guest, backup, offer, usual, pools) => ({
     title: `Restore ${guest.name} as a new guest`, submit: "Restore", success: ({ name }) => `Restored ${name}`,
     text: `The backup of ${time(backup.created)} is restored on ${backup.node} with new MAC addresses, and is not started.`,
     operation: "backup.restore", node: backup.node,
-    fields: () => [{ ...newNameField(), value: `${guest.name}-restored` }, storageField(offer(), guest.kind, { value: usual }), poolField(pools())],
+    fields: () => [
+        { ...newNameField(), value: `${guest.name}-restored` },
+        storageField(offer(), guest.kind, guest.kind === "vm" ? { value: usual } : { required: false, placeholder: "As in the backup" }),
+        poolField(pools()),
+    ],
     request: values => ({ guest: guest.name, target: backup.storage, time: backup.name, ...values }),
     command: ({ name, storage, pool }) => ["backup", "restore", guest.name, ...flags({ from: backup.storage, time: backup.name, as: name, storage, pool })],
     done: thenGo(({ name }) => ["guests", guest.kind, name]),
@@ -71,7 +75,7 @@ function readBackups(guest, offer) {
     };
 }
 
-function backupTable(guest, { rows, errors, loading }, usual) {
+function backupTable(guest, { rows, errors, loading }, usual, mayReplace) {
     const key = backup => `backup-${backup.storage}-${backup.shared ? "" : `${backup.node}-`}${backup.name}`;
     return [errors.map(error => failure(error, "warning")), table({
         id: "backups", label: "Backups", rows, key, sort: "Time", descending: true, empty: loading ? spinner() : "The storages have no backups of this guest.",
@@ -81,7 +85,7 @@ function backupTable(guest, { rows, errors, loading }, usual) {
             { title: "Size", cell: backup => bytes(backup.size_bytes), sort: backup => backup.size_bytes },
             rows.some(backup => backup.label.notes) && { title: "Notes", cell: backup => backup.label.notes },
             menuColumn(guest, key, backup => `the backup of ${time(backup.created)}`, backup => [
-                backup.node === guest.node && formItem("restore", "Restore", () => replaceForm(guest, backup, offerOf(guest))),
+                mayReplace && backup.node === guest.node && formItem("restore", "Restore", () => replaceForm(guest, backup, offerOf(guest))),
                 mayOnAnyPool("administrator") && formItem("copy", "Restore as a new guest", () => restoreCopyForm(guest, backup, offerOf(backup), usual, listPools)),
                 formItem("delete", "Delete", () => deleteBackupForm(backup, backup), true),
             ]),
@@ -91,6 +95,7 @@ function backupTable(guest, { rows, errors, loading }, usual) {
 
 export function backupsTab(guest, settings) {
     const usual = queryDisks(guest, settings.value).value?.[0]?.storage || undefined;
+    const mayReplace = settings.value?.metadata.protected === false;
     return card({ title: "Backups", actions: formButton(guest, "backups-add", "Back up now", () => backupForm(guest, offerOf(guest))) },
-                loaded(queryOffer(guest.node), offer => backupTable(guest, readBackups(guest, offer), usual)));
+                loaded(queryOffer(guest.node), offer => backupTable(guest, readBackups(guest, offer), usual, mayReplace)));
 }

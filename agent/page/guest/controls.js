@@ -32,3 +32,8 @@ export function isActive(guest) {
 export function guestStep({ kind, name }, verb, request = {}, words = []) {
     return { operation: `${kind}.${verb}`, request: { name, ...request }, command: [kind, ...verb.split("."), name, ...words] };
 }
+
+/* Run a step on a container's own node. Deletions and rollbacks would otherwise act on this node's replica of it. */
+export function onOwnNode({ kind, node }, step) {
+    return kind === "container" ? { ...step, node } : step;
+}

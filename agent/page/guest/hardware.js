@@ -75,15 +75,22 @@ function fileName(path) {
     return path.split("/").at(-1);
 }
 
+/* Only the cluster's administrators may name an ISO by its path. */
+function nameIso(path, offered) {
+    return may("administrator") || !path ? path : offered && (offered.find(name => name.endsWith(`:${fileName(path)}`)) ?? path);
+}
+
 /* The request names all media, so each inserted one has a field. `isos` are their paths. */
 export function mediaForm(guest, isos, offer) {
     const names = Array.from({ length: Math.max(isos.length, Math.min(isos.length + 1, MAX_CD_DRIVES)) }, (_, index) => `cd${index + 1}`);
     return {
         ...editForm(guest, "CD drives"),
-        fields: () => names.map((name, index) => ({
-            name, label: `CD drive ${index + 1}`, type: "select", value: isos[index], placeholder: "Empty",
-            options: [...isos[index] ? [{ value: isos[index], label: `${fileName(isos[index])} (inserted)` }] : [], ...offer()?.isos ?? []],
-        })),
+        fields: () => names.map((name, index) => {
+            const offered = offer()?.isos;
+            const value = nameIso(isos[index], offered);
+            const inserted = value ? [{ value, label: `${fileName(isos[index])} (inserted)` }] : [];
+            return { name, label: `CD drive ${index + 1}`, type: "select", value, placeholder: "Empty", options: [...inserted, ...offered?.filter(one => one !== value) ?? []] };
+        }),
         request: values => ({ name: guest.name, isos: names.map(name => values[name]).filter(Boolean) }),
         command: request => ["vm", "set", guest.name, ...listFlags({ iso: request.isos })],
     };

@@ -4,7 +4,7 @@ import { formItem } from "../cluster/controls.js";
 import { flags } from "../core/form.js";
 import { mayOnAnyPool, mayOnGuest } from "../core/rights.js";
 import { currentLocation, go } from "../core/router.js";
-import { guestStep, isActive } from "./controls.js";
+import { guestStep, isActive, onOwnNode } from "./controls.js";
 import { listPools, newNameField, offerOf, poolField, storageField } from "./fields.js";
 
 /* A form's `done` that opens another view, unless the user has left the form's view meanwhile. */
@@ -60,9 +60,10 @@ export function deleteForm(guest, { protected: isProtected }) {
         text: isProtected && "The guest is protected against deletion. First remove the protection under Hardware, Options.",
         danger: `${name} will be ${isActive(guest) ? "powered off and " : ""}deleted with all its disks, snapshots and replicas. Its backups are kept.`,
         steps: () => [
-            !isProtected && guest.ha && { operation: "ha.remove", request: { guest: name }, command: ["ha", "remove", name] },
+            // Pacemaker would restart a container that is only killed.
+            !isProtected && guest.ha && kind === "container" && { operation: "ha.remove", request: { guest: name }, command: ["ha", "remove", name] },
             !isProtected && isActive(guest) && guestStep(guest, "stop", { force: true }, ["--force"]),
-            guestStep(guest, kind === "vm" ? "delete" : "remove"),
+            onOwnNode(guest, guestStep(guest, kind === "vm" ? "delete" : "remove")),
         ],
         done: thenGo(() => ["guests"]),
     };

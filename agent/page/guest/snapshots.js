@@ -6,7 +6,7 @@ import { time } from "../core/format.js";
 import { query } from "../core/store.js";
 import { buttons, card, label, loaded } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
-import { formButton, guestStep, isActive, menuColumn } from "./controls.js";
+import { formButton, guestStep, isActive, menuColumn, onOwnNode } from "./controls.js";
 
 export const snapshotForm = (guest, taken) => ({
     title: `Take a snapshot of ${guest.name}`, submit: "Take snapshot", success: "Took the snapshot", operation: `${guest.kind}.snapshot.create`,
@@ -23,7 +23,8 @@ export const snapshotForm = (guest, taken) => ({
 function listContainerSteps(guest, snapshot, start) {
     const force = isActive(guest) && !guest.ha;
     return [
-        guest.ha && guestStep(guest, "stop"), guestStep(guest, "rollback", { snapshot, force }, [snapshot, ...flags({ force })]),
+        guest.ha && guestStep(guest, "stop"),
+        onOwnNode(guest, guestStep(guest, "rollback", { snapshot, force }, [snapshot, ...flags({ force })])),
         start && guestStep(guest, "start"),
     ];
 }
@@ -37,7 +38,7 @@ export const rollbackForm = (guest, { name: snapshot, memory }) => ({
         : listContainerSteps(guest, snapshot, start),
 });
 
-export const deleteSnapshotForm = ({ kind, name }, { name: snapshot }) => ({
+export const deleteSnapshotForm = ({ kind, name, node }, { name: snapshot }) => onOwnNode({ kind, node }, {
     title: `Delete snapshot ${snapshot}?`, submit: "Delete", success: `Deleted snapshot ${snapshot}`, operation: `${kind}.snapshot.remove`,
     danger: `You can then no longer roll ${name} back to ${snapshot}. Its current data is not affected.`,
     request: { name, snapshot }, command: [kind, "snapshot", name, snapshot, "--remove"],
