@@ -71,7 +71,9 @@ def measure(page: Cockpit, size: int) -> dict[str, float]:
         loaded = page.run("return probe.bytes")
         time.sleep(REFRESHES * REFRESH_SECONDS)
         figures[f"{title}: first load, kB"] = loaded / 1e3
-        figures[f"{title}: refresh, kB"] = (page.run("return probe.bytes") - loaded) / REFRESHES / 1e3
+        figures[f"{title}: refresh, kB"] = (
+            (page.run("return probe.bytes") - loaded) / REFRESHES / 1e3
+        )
         if path:
             use_table(page, size)
         block = max(*blocks, page.run("return probe.block"))
