@@ -47,7 +47,7 @@ export function usageCharts({ guest, node }) {
     const actions = Object.entries(PERIODS).map(([name, { title }]) => button(
         title, () => setOptions({ period: name }), { id: `period-${name}`, kind: "link", pressed: name === period }));
     return card({ id: "usage-history", title: "Usage history", actions, wide: true }, loaded(state, history => [
-        history.missing.length > 0 && alert("warning", `The history on ${history.missing.join(", ")} is not available.`),
+        history.missing.length > 0 && alert("warning", `The charts lack what was recorded on ${history.missing.join(", ")}, because there was no response in time.`),
         history.points.length
             ? drawCharts(history)
             : quiet(`No usage was recorded in this period. The first values appear within ${PERIODS[period].wait} after a start.`),

@@ -88,6 +88,11 @@ export function query(operation, request = {}, { node = "", seconds = 5 } = {}) 
     return subscribe(JSON.stringify([operation, request, node]), load, seconds);
 }
 
+/* Whether a source that this redraw has read so far has yet to deliver its first value. */
+export function isLoading() {
+    return [...sources.values()].some(source => source.isRead && source.state.loading);
+}
+
 /* Load everything again, because something has changed. */
 export function refresh() {
     for (const source of sources.values()) {

@@ -11,7 +11,9 @@ import { formButton, guestStep, isActive, menuColumn, onOwnNode } from "./contro
 export const snapshotForm = (guest, taken) => ({
     title: `Take a snapshot of ${guest.name}`, submit: "Take snapshot", success: "Took the snapshot", operation: `${guest.kind}.snapshot.create`,
     fields: [
-        nameField(taken, { name: "snapshot", placeholder: "before-upgrade", help: "Letters, digits, hyphens and underscores." }),
+        nameField(taken, {
+            name: "snapshot", placeholder: "before-upgrade", help: "Letters, digits, hyphens and underscores.", errors: /snapshot name|already/,
+        }),
         { name: "description", label: "Description" },
         guest.kind === "vm" && isActive(guest) && { name: "memory", label: "Include the RAM", type: "checkbox", help: "After a rollback, the VM then continues instead of booting." },
     ],

@@ -11,7 +11,7 @@ import { formButton } from "./controls.js";
 export const notesForm = ({ kind, name }, metadata) => ({
     title: `Edit the tags and notes of ${name}`, edit: true, success: `Saved ${name}`, operation: `${kind}.set`,
     fields: [
-        { name: "tags", label: "Tags", type: "list", value: metadata.tags, help: "Separate tags with commas." },
+        { name: "tags", label: "Tags", type: "list", value: metadata.tags, help: "Separate tags with commas or spaces." },
         { name: "description", label: "Notes", type: "textarea", rows: 6, value: metadata.description },
     ],
     request: (_values, changed) => ({ name, ...changed }),
@@ -22,7 +22,7 @@ export const notesForm = ({ kind, name }, metadata) => ({
 export function pendingAlert({ pending }) {
     const describe = one => one.setting ? `${one.setting}: ${one.current} → ${one.next}` : one;
     return pending.length
-        ? h("div", { id: "pending" }, alert("info", "Some changes take effect when Slipway next reboots or starts the guest", h("p", { class: "slipway-lines" }, pending.map(describe).join("\n"))))
+        ? h("div", { id: "pending" }, alert("info", "These changes take effect when you next choose Reboot or Start", h("p", { class: "slipway-lines" }, pending.map(describe).join("\n"))))
         : null;
 }
 

@@ -2,6 +2,7 @@
 
 import { h } from "../core/dom.js";
 import { listOptions } from "../core/form.js";
+import { isLoading } from "../core/store.js";
 
 export function checkbox(text, checked, onChange, attributes = {}) {
     return h("label", { class: "slipway-check" },
@@ -14,7 +15,7 @@ export function select(field, chosen, onChange, attributes = {}) {
     const options = listOptions(field);
     const isOffered = options.some(one => one.value === chosen && !one.disabled);
     const onchange = ({ target }) => onChange(options.find(one => String(one.value) === target.value)?.value ?? "");
-    const placeholder = field.placeholder ?? (options.length ? "Select…" : "None available");
+    const placeholder = field.placeholder ?? (options.length ? "Select…" : isLoading() ? "Loading…" : "None available");
     return h("select", { class: "slipway-control", ...attributes, value: isOffered ? String(chosen) : "", onchange },
              !options.some(one => one.value === "") &&
                  h("option", { value: "", disabled: field.required, hidden: field.required }, placeholder),
