@@ -19,7 +19,11 @@ export function createDisplay(element) {
         detach() {
             const closed = socket;
             socket = null;
-            closed?.onclose({});
+            if (closed) {
+                // Otherwise noVNC logs an error if the user leaves during its handshake.
+                client.disconnect();
+                closed.onclose({});
+            }
         },
         focus: () => client.focus({ preventScroll: true }),
         sendCtrlAltDel: () => client.sendCtrlAltDel(),

@@ -64,7 +64,7 @@ export function chart(history, { id, title, series, format, base, least, limit =
         ? `${format(values.reduce((sum, value) => sum + value) / values.length)} average, ${format(Math.max(...values))} peak`
         : "no data";
     return h("div", { id: `chart-${id}`, class: "slipway-chart" },
-             h("div", { class: "slipway-header" }, h("h3", {}, title), current && h("span", { class: "slipway-quiet" }, time(current.time))),
+             h("div", { class: "slipway-header" }, h("h3", { class: "pf-v6-c-title pf-m-md" }, title), current && h("span", { class: "slipway-quiet" }, time(current.time))),
              h("div", { class: "slipway-value-axis", "aria-hidden": "true" }, [top, top / 2, 0].map(value => h("span", {}, format(value)))),
              drawPlot(history, { title, describe }, lines.map(({ read }, index) => drawSeries(listRuns(history, read, top), index))),
              h("div", { class: "slipway-time-axis", "aria-hidden": "true" },
