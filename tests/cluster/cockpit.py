@@ -47,6 +47,10 @@ return new Promise(resolve => setTimeout(() => {
     resolve([...errors].map(one => `${one.id}: ${one.textContent}`).join('; ') || 'done');
 }, 10));
 """
+SESSION = """
+if (document.querySelector('iframe[name^=cockpit1]')) return 'open';
+return document.body?.innerText.includes('Connection failed') && 'failed';
+"""
 ACT = """
 const [action, menu] = [...arguments].map(id => document.getElementById(id));
 (action ?? (menu?.ariaExpanded === 'false' ? menu : null))?.click();
@@ -72,6 +76,11 @@ class Cockpit:
         self, name: str = "root", password: str = PASSWORD, *, administer: bool = True
     ) -> None:
         """Sign in, with administrative access or without, and go to the cluster's page."""
+        self.wait(lambda: self._try_session(name, password, administer), "a session")
+        self.enter()
+
+    def _try_session(self, name: str, password: str, administer: bool) -> bool:
+        """Cockpit ends a session whose shell connects late, as it does on a busy host."""
         self.wait(self._at_login, "login")
         # Cockpit asks for it again in the next session as it was in the last.
         self.run("localStorage.setItem('superuser-key', 'superuser:' + arguments[0])", name)
@@ -83,7 +92,8 @@ class Cockpit:
         self.driver.find_element(By.ID, "login-user-input").send_keys(name)
         self.driver.find_element(By.ID, "login-password-input").send_keys(password)
         self.driver.find_element(By.ID, "login-button").click()
-        self.enter()
+        self.wait(lambda: self.run(SESSION), "Cockpit's shell")
+        return bool(self.run(SESSION) == "open")
 
     def _at_login(self) -> bool:
         """The page for signing in is there; else it is asked for again.

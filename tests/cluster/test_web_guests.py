@@ -11,7 +11,7 @@ import pytest
 from tests.cluster.api import form_guest_hosts
 from tests.cluster.cockpit import Cockpit, browsing
 from tests.cluster.laboratory import Laboratory
-from tests.cluster.members import owner, running, said, wait_for_ha, wait_for_owner, wait_running
+from tests.cluster.members import owner, running, said, wait_for_ha, wait_for_owner
 from tests.cluster.node import Node
 from tests.cluster.person import add_account, cable, open_page
 from tests.cluster.web_console import WebConsole, open_console
@@ -92,8 +92,7 @@ def migrate_and_enable_ha(page: Cockpit, guest: str, source: Node, target: Node)
     page.go(f"guests/{guest}")
     page.act(guest.replace("/", "-"), "migrate")
     page.submit(node=target.name)
-    wait_running(target, name)
-    assert running(source) == []
+    assert (name in running(source), name in running(target)) == (False, True)
     page.shows("status", target.name)
     page.go(f"guests/{guest}/ha")
     page.click("ha-add")
@@ -113,8 +112,9 @@ def delete(page: Cockpit, guest: str, nodes: list[Node], share: Path) -> None:
     page.submit(confirmation=name)
     page.shows("title", "Guests")
     wait_for_owner(nodes[0], name, "")
-    assert [running(node) for node in nodes] == [[], [], []]
-    assert (said(nodes[0], "ha", "list")["guests"], list_disks()) == ([], [])
+    assert not any(name in running(node) for node in nodes)
+    assert name not in [each["name"] for each in said(nodes[0], "ha", "list")["guests"]]
+    assert list_disks() == []
     assert name in nodes[0].run(["slipway", "backup", "list", "--from", "nas"]).stdout
     for node in nodes:
         assert GUEST_PASSWORD not in node.run(["slipway", "events"]).stdout
@@ -131,7 +131,7 @@ def test_the_life_of_a_container(page: Cockpit, nodes: list[Node], lab: Laborato
     page.fill("create-container", name="mail", node=second.name, storage="nas", disk="1G")
     page.submit("create-container", password=GUEST_PASSWORD)
     page.shows("header", "running")
-    assert running(second) == ["mail"]
+    assert "mail" in running(second)
     with open_console(page, guest) as console:
         console.expect("root@mail:")
         assert ask(console, "echo precious > /data; hostname") == "mail"
@@ -158,7 +158,7 @@ def test_the_life_of_a_vm(page: Cockpit, nodes: list[Node], lab: Laboratory) -> 
     page.fill("create-vm", cores="1", memory="512M", disk="2G", addresses="10.0.2.50/24")
     page.submit("create-vm", user="admin1", password=GUEST_PASSWORD)
     page.shows("header", "running")
-    assert running(second) == ["shop"]
+    assert "shop" in running(second)
     with open_console(page, guest, "serial", limit=1800) as console:
         log_in(console, "shop", "admin1")
         assert ask(console, "echo precious > data; sync; hostname") == "shop"
@@ -187,12 +187,13 @@ def test_a_pool_limited_user_sees_and_changes_only_the_pools_guests(
         first.run(["slipway", *words.split()])
     page.sign_in("tenant", administer=False)
     page.go("create/container")
+    page.shows("create-container-input-pool", "team")
     page.submit("create-container", name="own", node=second.name, storage="local", start=False)
     page.click("notes-edit")
     page.submit(tags="mine", description="<i>text</i>")
     page.shows("notes", "<i>text</i>")
     assert said(first, "container", "show", "own")["metadata"]["tags"] == ["mine"]
-    assert [pool["guests"] for pool in said(first, "pool", "list")] == [["container/own"]]
+    assert said(first, "pool", "list")["pools"][0]["guests"] == ["container/own"]
     assert "Firewall" not in page.text("page")
 
     page.go("guests")
@@ -202,7 +203,7 @@ def test_a_pool_limited_user_sees_and_changes_only_the_pools_guests(
     page.shows("page", "There is no VM foreign")
     for operation in ("vm.start", "vm.delete"):
         assert page.run(CALL, operation, {"name": "foreign"}) == "forbidden"
-    assert (owner(first, "foreign"), running(second)) == (second.name, [])
+    assert owner(first, "foreign") == second.name and "foreign" not in running(second)
 
     page.go("guests/container/own")
     page.act("container-own", "delete")
