@@ -5,7 +5,8 @@ import { compareText } from "../core/format.js";
 import { redraw } from "../core/store.js";
 import { button, buttons, emptyState, icon } from "./basic.js";
 
-const PAGE_SIZE = 50;
+/* Drawing more rows at once blocks a slow browser noticeably. */
+const PAGE_SIZE = 25;
 /* The order and page that the user has chosen, by table ID. */
 const states = new Map();
 
