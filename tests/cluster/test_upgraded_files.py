@@ -38,8 +38,13 @@ LEFT = {
         "usr/lib/firmware/ctefx.bin",
     }
 }
-# Images omit the documentation, and since 0.3.0 these fonts. An upgraded node may have both.
-OMITTED = ("usr/share/doc/*", "usr/share/consolefonts/*-DejaVu*")
+# Images omit the documentation, and since 0.3.0 these unused files. An upgraded node may have both.
+OMITTED = (
+    *("usr/share/doc/*", "usr/share/consolefonts/*-DejaVu*"),
+    "usr/lib/firmware/intel/irci_*",
+    "usr/lib/x86_64-linux-gnu/libtorrent-rasterbar.so.*",
+    "usr/lib/x86_64-linux-gnu/nbdkit/plugins/nbdkit-torrent-plugin.so",
+)
 
 
 @pytest.fixture(scope="module")
