@@ -99,6 +99,7 @@ UNLOCKED = {
         "ha group remove",
     ),
     "it takes the lock once it has read the guest's name from the file": ("guest import",),
+    "each of its steps takes the lock": ("backup replace",),
     "it runs a program of the user in the guest": (
         "container console",
         "container exec",
