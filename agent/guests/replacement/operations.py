@@ -15,11 +15,8 @@ from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.core.progress import report_note
 from agent.dispatch import router
 from agent.guests.backup import executor
-from agent.guests.backup.folders import resolve_backup_target
-from agent.guests.backup.labels import BackupLabel, read_label
-from agent.guests.backup.model import NamedBackup
+from agent.guests.backup.labels import read_label
 from agent.guests.backup.operations import RestoreRequest, restore_backup
-from agent.guests.backup.repository import access, editing
 from agent.guests.definitions.model import make_guest_key
 from agent.guests.definitions.owner import locate_guest
 from agent.guests.numbers.operations import list_guest_numbers
@@ -41,17 +38,6 @@ class ReplaceRequest(ChangeRequest):
     storage: str | None = None
 
 
-def _find_backup(request: ReplaceRequest) -> tuple[NamedBackup, BackupLabel]:
-    if access.is_repository(request.target):
-        restic = access.open_repository(request.target)
-        saved = editing.find_backup(restic, request.guest, request.time)
-        return saved, saved.label
-    backup = executor.find_backup(
-        request.guest, resolve_backup_target(request.target), request.time
-    )
-    return backup, read_label(backup.path)
-
-
 @operation(
     "backup.replace",
     role=Role.ADMINISTRATOR,
@@ -62,7 +48,8 @@ def _find_backup(request: ReplaceRequest) -> tuple[NamedBackup, BackupLabel]:
 )
 def replace_guest(request: ReplaceRequest) -> Plan:
     """Replace a stopped guest with a backup. It keeps its number and its pool."""
-    backup, label = _find_backup(request)
+    place = executor.resolve_backup_target(request.target)
+    backup = executor.find_backup(request.guest, place, request.time)
     key = make_guest_key(backup.kind, backup.guest)
     old = next((each for each in list_guest_numbers(Request()) if each.key == key), None)
     if old is None:
@@ -84,7 +71,7 @@ def replace_guest(request: ReplaceRequest) -> Plan:
     if caller.is_delegated:
         caller = replace(caller, role=Role.ANYONE, is_delegated=False)
     with acting_as(caller):
-        steps = plan_replacement(old, restore, label)
+        steps = plan_replacement(old, restore, read_label(backup.path))
         if request.dry_run:
             return Plan(commands=tuple(step.describe(values) for step, values in steps))
         report_note("Verifying the backup by restoring a temporary copy")

@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from agent.access.references import read_definition
 from agent.access.rights import read_rights
 from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest, Operation, Request
 from agent.core.progress import listening
 from agent.dispatch.router import admit, call
-from agent.guest_model.excluded_disks import list_excluded_disks
-from agent.guest_model.vm import Vm
 from agent.guests.backup.labels import BackupLabel
 from agent.guests.backup.operations import RestoreRequest, restore_backup
 from agent.guests.container_lifecycle.model import ContainerRequest, SetRequest
@@ -36,8 +33,6 @@ def plan_replacement(old: NumberedGuest, restore: RestoreRequest, label: BackupL
     """
     _check_possible_after_deletion(old, restore, label)
     kind, name = parse_guest_key(old.key)
-    if kind == "vm":
-        _check_no_excluded_disk(name, read_definition(old.key))
     trial = f"restore-check-{old.number}"
     checks = [_plan_deletion(kind, name)]
     # The old guest itself may still have the name, or the files that the restore creates.
@@ -53,16 +48,6 @@ def plan_replacement(old: NumberedGuest, restore: RestoreRequest, label: BackupL
         _plan_deletion(kind, name),
         (restore_backup, restore),
     ]
-
-
-def _check_no_excluded_disk(name: str, xml: str | None) -> None:
-    if xml and (excluded := list_excluded_disks(Vm(xml))):
-        raise SlipwayError(
-            f"replacing {name} would delete its disk {excluded[0]}, which backups exclude",
-            hint="Restore the backup with --as. To delete that disk anyway, first run: "
-            f"slipway vm disk set {name} {excluded[0]} --backup",
-            code=ErrorCode.CONFLICT,
-        )
 
 
 def _plan_unprotection(kind: GuestKind, name: str) -> Step:

@@ -48,12 +48,6 @@ class DetachRequest(DiskRequest):
     for_deletion: bool = False
 
 
-class SetDiskRequest(DiskRequest):
-    """Whether backups contain the disk."""
-
-    backup: bool
-
-
 class ResizeRequest(DiskRequest):
     """The disk's new size; or, with `relative`, the bytes to add."""
 
@@ -75,7 +69,6 @@ class DiskRow(LenientModel):
         target: Empty for a detached disk.
         size_bytes: None if the volume is missing or cannot be read.
         state: "attaching" and "detaching" take effect at the VM's next start.
-        backup: Backups contain the disk.
     """
 
     target: str
@@ -86,4 +79,3 @@ class DiskRow(LenientModel):
     size_bytes: int | None
     shared: bool
     state: Literal["attached", "attaching", "detaching", "detached"]
-    backup: bool = False

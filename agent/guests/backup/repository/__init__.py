@@ -1,1 +1,0 @@
-"""Backup repositories: deduplicated, encrypted backup targets that restic maintains."""

@@ -1,1 +1,0 @@
-"""Moves the data of guests into repositories and out of them."""
