@@ -49,7 +49,6 @@ def node(lab: Laboratory) -> Iterator[Node]:
     started = blank_host(lab, 1)
     started.boot()
     start_libvirt(started)
-    started.run(["systemctl", "start", "slipway-api.socket"])
     open_page(started)
     add_account(started, "admin", "sudo")
     add_account(started, "viewer", "slipway-viewers")
