@@ -20,8 +20,8 @@ export function formItem(name, title, makeForm, danger = false) {
 }
 
 /* A table's column with a menu for administrators. An item's element has the ID KEY-NAME. */
-export function actionColumn(key, describe, listItems) {
-    return may("administrator") && {
+export function actionColumn(key, describe, listItems, isOffered = may("administrator")) {
+    return isOffered && {
         title: "Actions", kind: "actions",
         cell: row => menu({
             id: `${key(row)}-menu`, title: `Actions for ${describe(row)}`,

@@ -3,11 +3,9 @@
 import { guests, nodes, readNode } from "../core/cluster.js";
 import { h } from "../core/dom.js";
 import { bytes, count, duration, percent } from "../core/format.js";
+import { KINDS } from "../storage/kinds.js";
 import { bar, buttons, card, label, link, quiet, stateLabel } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
-
-/* Every node reports the same space for a storage of these kinds. */
-const SHARED_KINDS = new Set(["nfs", "smb", "iscsi", "rbd", "gluster", "shared-lvm", "zfs-iscsi"]);
 
 const sum = (items, valueOf) => items.reduce((total, item) => total + valueOf(item), 0);
 const hostOf = node => node.online ? readNode(node.name)?.host : undefined;
@@ -17,7 +15,7 @@ function listStorages() {
     for (const { name, online, report } of nodes()) {
         for (const storage of (online && report.parts.storages?.value?.storages) || []) {
             if (storage.in_use)
-                found.set(SHARED_KINDS.has(storage.kind) ? storage.name : `${name}/${storage.name}`, storage);
+                found.set(KINDS[storage.kind]?.shared ? storage.name : `${name}/${storage.name}`, storage);
         }
     }
     return [...found.values()];

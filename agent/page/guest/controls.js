@@ -1,9 +1,9 @@
 /* The buttons and menus of a guest's tabs. They are for the guest's administrators. */
 
+import { actionColumn } from "../cluster/controls.js";
 import { mayOnGuest } from "../core/rights.js";
 import { button } from "../widgets/basic.js";
 import { openForm } from "../widgets/form.js";
-import { menu } from "../widgets/menu.js";
 
 export function formButton(guest, id, text, makeForm, title) {
     return mayOnGuest("administrator", guest) && button(text, () => openForm(makeForm()), { id, title });
@@ -11,13 +11,7 @@ export function formButton(guest, id, text, makeForm, title) {
 
 /* A table's column with a menu. An item's element has the ID KEY-NAME. */
 export function menuColumn(guest, key, describe, listItems) {
-    return mayOnGuest("administrator", guest) && {
-        title: "Actions", kind: "actions",
-        cell: row => menu({
-            id: `${key(row)}-menu`, title: `Actions for ${describe(row)}`,
-            items: listItems(row).filter(Boolean).map(item => ({ ...item, id: `${key(row)}-${item.name}` })),
-        }),
-    };
+    return actionColumn(key, describe, listItems, mayOnGuest("administrator", guest));
 }
 
 export function yesNo(value) {

@@ -6,6 +6,7 @@ import { count } from "../core/format.js";
 import { mayOnGuest } from "../core/rights.js";
 import { ServiceError, call } from "../core/service.js";
 import { redraw, refresh } from "../core/store.js";
+import { isActive } from "../guest/controls.js";
 import { button, spinner } from "../widgets/basic.js";
 import { openForm, perform } from "../widgets/form.js";
 import { menu } from "../widgets/menu.js";
@@ -68,8 +69,6 @@ export function migrateForm(guest) {
         success: ({ node }) => `Migrated ${guest.name} to ${node}`,
     };
 }
-
-const isActive = guest => ["running", "paused"].includes(guest.state);
 
 /* `asks`: the action opens a dialog. */
 const ACTIONS = {
