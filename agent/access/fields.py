@@ -26,7 +26,8 @@ OPEN_FIELDS = {
         "watchdog watchdog_action scsi_controller smbios"
     ),
     "guest_model.drives.DriveOptions": (
-        "cache io error_policy rerror_policy discard ssd io_thread read_only serial wwn limits"
+        "cache io error_policy rerror_policy discard ssd io_thread read_only serial wwn limits "
+        "backup"
     ),
     "guest_model.hardware_change.HardwareChange": (
         "memory_bytes balloon_bytes cores max_cores sockets cpu nested numa display boot"
@@ -35,12 +36,16 @@ OPEN_FIELDS = {
     "guests.backup.operations.BackupRequest": "guests keep here forward notes",
     "guests.backup.operations.DeleteRequest": "guest time kind",
     "guests.backup.operations.RestoreRequest": "guest time name storage number pool",
+    "guests.backup.repository.operations.ChangeBackupRequest": (
+        "guest target time kind notes protected"
+    ),
     "guests.consoles.model.ConsoleRequest": "type force",
     "guests.consoles.model.ConsolesQuery": "kind name",
     "guests.container_lifecycle.disks.operations.AttachRequest": "path",
     "guests.container_lifecycle.disks.operations.DiskRequest": "disk",
     "guests.container_lifecycle.disks.operations.MoveRequest": "storage delete_snapshots",
     "guests.container_lifecycle.disks.operations.ResizeRequest": "size",
+    "guests.container_lifecycle.disks.operations.SetDiskRequest": "backup",
     "guests.container_lifecycle.migration.departure.MigrateRequest": (
         "node storage delete_snapshots timeout"
     ),
@@ -90,6 +95,7 @@ OPEN_FIELDS = {
     "guests.vms.disks.model.DiskRequest": "disk",
     "guests.vms.disks.model.MoveRequest": "storage keep_source",
     "guests.vms.disks.model.ResizeRequest": "size_bytes relative",
+    "guests.vms.disks.model.SetDiskRequest": "backup",
     # The operations accept only one of the VM's own detached disks.
     "guests.vms.disks.model.VolumeRequest": "volume",
     "guests.vms.model.AddNicRequest": "settings",

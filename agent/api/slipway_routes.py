@@ -23,6 +23,7 @@ from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Operation, Request
 from agent.dispatch.router import call
+from agent.guests.backup.repository import operations as repositories
 from agent.guests.maintenance import operations as maintenance
 from agent.overview import operations as overview
 from agent.upgrade import operations as upgrade
@@ -40,6 +41,9 @@ OFFERED: tuple[Operation[Any, Any], ...] = (
     maintenance.turn_maintenance_on,
     maintenance.turn_maintenance_off,
     maintenance.save_drain_rule,
+    repositories.list_repositories,
+    repositories.maintain_repository,
+    repositories.verify_backups,
     upgrade.check_release,
     upgrade.begin_upgrade,
     upgrade.read_upgrade_status,
@@ -56,8 +60,12 @@ OFFERED: tuple[Operation[Any, Any], ...] = (
 POSTED = ("alerts.test", "upgrade.check")
 # This change waits for a drain, so the API makes it a task.
 SLOW = ("maintenance.on",)
-# The command line supplies this field for a node with Slipway 0.2.0.
-INTERNAL_FIELDS = {"maintenance.on": ("plan",)}
+# The command line supplies these fields, for a node with Slipway 0.2.0 or for a timer.
+INTERNAL_FIELDS = {
+    "maintenance.on": ("plan",),
+    "backup.repository.maintain": ("scheduled",),
+    "backup.verify": ("own",),
+}
 
 
 @route("GET", "/slipway/openapi.json", Role.ANYONE)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from contextlib import nullcontext, suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -115,7 +115,24 @@ def _check_steps(steps: Sequence[Step], caller: Caller, *, dry_run: bool) -> Non
 
 def run_steps(request: RunStepsRequest) -> None:
     """Run the steps in order. Raises the first error, or with `keep_going` a summary."""
-    steps, failures = _decode_steps(request, request.modules), []
+    steps = _decode_steps(request, request.modules)
+    with _hold_replacing_backup(steps):
+        _run_in_order(steps, keep_going=request.keep_going)
+
+
+def _hold_replacing_backup(steps: Sequence[Step]) -> AbstractContextManager[object]:
+    """A forced restore deletes a guest between two restores, so the backup must outlast both."""
+    restores: list[Any] = [values for x, values in steps if x.name == "backup.restore"]
+    if len(restores) < 2:
+        return nullcontext()
+    # Other tasks start faster without this module.
+    from agent.guests.backup.holding import hold_backups
+
+    return hold_backups(restores[0].target, restores[0].guest)
+
+
+def _run_in_order(steps: Sequence[Step], *, keep_going: bool) -> None:
+    failures = []
     for operation, values in steps:
         raise_if_cancelled()
         if len(steps) > 1:
@@ -123,7 +140,7 @@ def run_steps(request: RunStepsRequest) -> None:
         try:
             _call_separately(operation, values)
         except (SlipwayError, OSError) as error:
-            if not request.keep_going:
+            if not keep_going:
                 raise
             failures.append(audit.describe_failure(error))
             warn(failures[-1])

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import argparse
-from contextlib import suppress
 from datetime import timedelta
 from pathlib import Path
 
 from pydantic import SecretStr
 
+from agent.commands import backup_contents, backup_repository
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.guest_options import add_number_option, add_pool_option
 from agent.commands.parsers import (
@@ -23,9 +23,8 @@ from agent.core.operation import Request
 from agent.guests.backup import operations
 from agent.guests.backup.model import DEFAULT_RETENTION
 from agent.guests.replacement.operations import ReplaceRequest, replace_guest
-from agent.overview.reports import delete_cached_report
 
-TARGET_HELP = "backup target: a directory, or the name of a storage"
+TARGET_HELP = "backup target: a repository, a directory, or the name of a storage"
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -41,8 +40,10 @@ def add_parser(commands: Subcommands) -> None:
     _add_schedule(actions)
     _add_restore(actions)
     _add_replace(actions)
+    backup_contents.add_parsers(actions)
     _add_delete(actions)
     _add_disaster_recovery(actions)
+    backup_repository.add_commands(actions)
     parser = add_command(
         actions,
         "list",
@@ -219,12 +220,15 @@ def _add_disaster_recovery(actions: Subcommands) -> None:
         "recover",
         "print the commands for disaster recovery",
         "Print the commands that restore the guests, storages, HA groups, replication jobs and "
-        "schedules of a lost cluster on new nodes. Nothing is run.",
+        "schedules of a lost cluster on new nodes. Nothing is run. With --key, the newest settings "
+        "in a repository are first decrypted to FOLDER, which must not exist.",
         "slipway backup recover settings --from nas",
     )
     parser.add_argument(
         "folder", type=Path, metavar="FOLDER", help="directory with the decrypted settings"
     )
+    backup_repository.add_key_option(parser)
+    parser.add_argument("--time", help="with --key, the time of the settings; default: the newest")
     _add_source(parser)
     add_node_option(parser)
     set_handler(parser, print_recovery_commands)
@@ -241,7 +245,8 @@ def _add_target(parser: argparse.ArgumentParser, *, required: bool = True) -> No
         type=_positive,
         default=DEFAULT_RETENTION,
         metavar="N",
-        help=f"retention: number of backups to keep per guest; default: {DEFAULT_RETENTION}",
+        help=f"retention: number of backups to keep per guest; default: {DEFAULT_RETENTION}; "
+        "a repository has its own retention",
     )
     add_dry_run_option(parser)
 
@@ -264,12 +269,7 @@ def run_backup(options: argparse.Namespace) -> int:
         here=options.here,
         dry_run=options.explain,
     )
-    try:
-        return call_change(options, operations.create_backups, request)
-    finally:
-        # `slipway problems` then shows the result at once. Only root can delete the report.
-        with suppress(PermissionError):
-            delete_cached_report("backups")
+    return backup_repository.call_and_refresh(options, operations.create_backups, request)
 
 
 def set_encryption_certificate(options: argparse.Namespace) -> int:
@@ -281,6 +281,11 @@ def set_encryption_certificate(options: argparse.Namespace) -> int:
 
 def print_recovery_commands(options: argparse.Namespace) -> int:
     """Print the commands for disaster recovery."""
+    if key := backup_repository.read_key(getattr(options, "key", None)):
+        extraction = operations.ExtractionRequest(
+            folder=options.folder.absolute(), target=options.place, key=key, time=options.time
+        )
+        call_operation(options, operations.extract_settings, extraction)
     request = operations.RecoveryRequest(folder=options.folder.absolute(), target=options.place)
     lines = call_operation(options, operations.list_recovery_commands, request)
     print("\n".join(lines))
@@ -291,7 +296,8 @@ def show_backups(options: argparse.Namespace) -> int:
     """Show every complete backup."""
     request = operations.TargetRequest(target=options.place)
     for backup in call_operation(options, operations.list_target_backups, request):
-        print(f"{backup.kind:9}  {backup.time}  {backup.guest}")
+        remarks = ("protected" if backup.protected else "", backup.notes and repr(backup.notes))
+        print(f"{backup.kind:9}", backup.time, backup.guest, *filter(None, remarks), sep="  ")
     return 0
 
 

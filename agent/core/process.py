@@ -10,6 +10,7 @@ import fcntl
 import logging
 import os
 import shlex
+import signal
 import subprocess
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -20,7 +21,7 @@ from io import BufferedIOBase, BufferedReader
 from pathlib import Path
 from tempfile import TemporaryFile
 from threading import Event, Timer
-from typing import cast
+from typing import IO, cast
 
 import sh
 
@@ -53,6 +54,8 @@ QUIRKS: dict[str, object] = {
 BACKGROUND: dict[str, object] = {"_bg": 1, "_bg_exc": False}
 # The largest pipe that Linux allows by default; a larger one needs fewer context switches.
 PIPE_BYTES = 1 << 20
+# The time that a program in the background has to clean up before it is killed.
+STOP_SECONDS = 60
 _exported: ContextVar[Mapping[str, str]] = ContextVar("exported")
 
 
@@ -173,6 +176,62 @@ def stream_output(argv: Sequence[str], source: BufferedReader) -> Iterator[Buffe
                 check_status()
             finally:
                 program.kill()
+
+
+@dataclass(frozen=True)
+class Program:
+    """A program that runs beside the caller; see `start_program`."""
+
+    argv: tuple[str, ...]
+    _process: subprocess.Popen[bytes]
+    _errors: IO[bytes]
+
+    @property
+    def has_exited(self) -> bool:
+        """Whether the program has ended."""
+        return self._process.poll() is not None
+
+    def send(self, text: str) -> None:
+        """Write a short text to its standard input. Raises OSError."""
+        cast(IO[bytes], self._process.stdin).write(text.encode())
+
+    def read(self, length: int) -> bytes:
+        """Return up to this many bytes of its standard output; none at the end."""
+        return cast(IO[bytes], self._process.stdout).read(length)
+
+    def wait(self) -> ProcessResult:
+        """Wait until it exits. The result has no standard output."""
+        status = self._process.wait()
+        self._errors.seek(0)
+        return ProcessResult(self.argv, status, "", _text(self._errors.read()))
+
+
+@contextmanager
+def start_program(
+    argv: Sequence[Argument], env: Mapping[str, str] | None = None
+) -> Iterator[Program]:
+    """Run a program during the block. Then close its input, interrupt it, and wait until it exits.
+
+    Raises ToolMissing.
+    """
+    words, pipe = tuple(map(str, argv)), subprocess.PIPE
+    log.debug("start: %s", shlex.join(words))
+    variables = {**ENVIRONMENT, **(env or {})}
+    with TemporaryFile() as errors:
+        try:
+            process = subprocess.Popen(words, 0, None, pipe, pipe, errors, env=variables)
+        except FileNotFoundError as error:
+            raise ToolMissing(words[0]) from error
+        with process:
+            with suppress(OSError):
+                fcntl.fcntl(cast(IO[bytes], process.stdout), fcntl.F_SETPIPE_SZ, PIPE_BYTES)
+            try:
+                yield Program(words, process, errors)
+            finally:
+                process.send_signal(signal.SIGINT)
+                with suppress(subprocess.TimeoutExpired):
+                    process.communicate(timeout=STOP_SECONDS)
+                process.kill()
 
 
 def _wait(program: sh.RunningCommand, seconds: float) -> None:

@@ -12,6 +12,7 @@ from xml.etree.ElementTree import Element, SubElement
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.document import get_attribute, serialize
 from agent.guest_model.domain import parse_source
+from agent.guest_model.excluded_disks import list_excluded_disks, with_exclusion
 from agent.guest_model.parts import DeviceSource
 from agent.guest_model.vm import Vm
 
@@ -134,7 +135,7 @@ def with_new_disk(
         if shared or source.protocol or source.path.startswith("/dev/"):
             driver.set("cache", "none")
         SubElement(disk, "target", dev=target, bus=bus)
-    return Vm(serialize(root)).with_source(target, source)
+    return with_exclusion(Vm(serialize(root)).with_source(target, source), target, excluded=False)
 
 
 def with_moved_disk(vm: Vm, target: str, source: DeviceSource) -> Vm:
@@ -149,7 +150,7 @@ def with_moved_disk(vm: Vm, target: str, source: DeviceSource) -> Vm:
             driver.attrib.pop("discard_no_unref", None)
             for cache in driver.findall("metadata_cache"):
                 driver.remove(cache)
-    return Vm(serialize(root))
+    return with_exclusion(Vm(serialize(root)), target, excluded=target in list_excluded_disks(vm))
 
 
 def without_disk(vm: Vm, target: str) -> Vm:
@@ -158,7 +159,7 @@ def without_disk(vm: Vm, target: str) -> Vm:
     gone = _find(root, target)
     for devices in root.findall("devices"):
         devices[:] = [each for each in devices if each not in gone]
-    return Vm(serialize(root))
+    return with_exclusion(Vm(serialize(root)), target, excluded=False)
 
 
 def format_disk(vm: Vm, target: str) -> str:

@@ -28,6 +28,7 @@ from agent.guest_model.document import (
     serialize,
 )
 from agent.guest_model.domain import parse_source
+from agent.guest_model.excluded_disks import list_excluded_disks, with_exclusion
 from agent.guest_model.hardware import read_hardware
 from agent.guest_model.nics import list_interfaces
 from agent.guest_model.parts import DeviceSource
@@ -48,6 +49,7 @@ class DriveOptions(LenientModel):
     Attributes:
         io_thread: The VM's I/O thread serves the drive. SCSI drives share that of their controller.
         limits: The values in libvirt's <iotune>.
+        backup: Backups contain the disk.
     """
 
     cache: Literal["", "none", "writethrough", "writeback", "directsync", "unsafe"] = ""
@@ -61,6 +63,7 @@ class DriveOptions(LenientModel):
     serial: Annotated[str, Field(pattern=r"^[A-Za-z0-9_.+ -]{0,255}$")] = ""
     wwn: Annotated[str, Field(pattern=r"^((0x)?[0-9a-fA-F]{16})?$")] = ""
     limits: dict[Limit, Annotated[int, Field(ge=0, le=10**15)]] = {}
+    backup: bool = True
 
 
 class Drive(LenientModel):
@@ -81,14 +84,14 @@ def split_slot(slot: str) -> tuple[Bus, int]:
 
 def list_drives(vm: Vm) -> dict[str, Drive]:
     """Return the drives by slot. Floppy and USB drives have none."""
-    root = vm.copy_root()
+    root, excluded = vm.copy_root(), list_excluded_disks(vm)
     return {
         slot: Drive(
             slot=slot,
             target=get_attribute(each, "target", "dev"),
             kind="seed" if is_seed(each) else "cdrom" if each.get("device") == "cdrom" else "disk",
             source=parse_source(each),
-            options=_read_options(root, each),
+            options=_read_options(root, each, excluded),
         )
         for slot, each in _list_elements(root).items()
     }
@@ -140,7 +143,7 @@ def _find_thread_holder(root: Element, drive: Element) -> Element | None:
     return root.find(f"devices/controller[@type='scsi'][@model='virtio-scsi'][@index='{index}']")
 
 
-def _read_options(root: Element, drive: Element) -> DriveOptions:
+def _read_options(root: Element, drive: Element, excluded: Collection[str]) -> DriveOptions:
     holder = _find_thread_holder(root, drive)
     driver = {name: get_attribute(drive, "driver", name) for name in _DRIVER_OPTIONS}
     limits = {str(each.tag): get_text(each) for each in drive.findall("iotune/*")}
@@ -148,6 +151,7 @@ def _read_options(root: Element, drive: Element) -> DriveOptions:
         {
             **{name: value for name, value in driver.items() if value != "default"},
             "discard": get_attribute(drive, "driver", "discard") == "unmap",
+            "backup": get_attribute(drive, "target", "dev") not in excluded,
             "ssd": get_attribute(drive, "target", "rotation_rate") == "1",
             "io_thread": holder is not None and bool(get_attribute(holder, "driver", "iothread")),
             "read_only": drive.find("readonly") is not None,
@@ -207,9 +211,10 @@ def with_cd_drive(vm: Vm, slot: str) -> Vm:
 
 def with_drive_options(vm: Vm, target: str, options: DriveOptions) -> Vm:
     """Replace a drive's options. Raises SlipwayError."""
+    vm = with_exclusion(vm, target, excluded=not options.backup)
     root = vm.copy_root()
     drive = _find_drive(root, target)
-    if options == _read_options(root, drive):
+    if options == _read_options(root, drive, list_excluded_disks(vm)):
         return vm
     values = {name: getattr(options, name) for name in _DRIVER_OPTIONS}
     for name, value in (values | {"discard": "unmap" if options.discard else ""}).items():

@@ -1102,9 +1102,9 @@ NAMES = {
     "agent.guests.backup.executor": {
         "DEVICES": "BLOCK_POOL_TYPES",
         "FILES": "FILE_POOL_TYPES",
-        "FOLDER": "BACKUP_DIR_NAME",
+        "FOLDER": "agent.guests.backup.folders.BACKUP_DIR_NAME",
         "guests": "list_guests_to_back_up",
-        "place_of": "resolve_backup_target",
+        "place_of": "agent.guests.backup.folders.resolve_backup_target",
         "restore": "agent.released.backup.restore",
         "run_backups": "agent.released.backup.run_backups",
     },

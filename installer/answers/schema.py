@@ -10,6 +10,7 @@ from pydantic.json_schema import GenerateJsonSchema
 from agent.access.model import AccessConfig
 from agent.api.model import ApiSettings
 from agent.firewall.model import FirewallConfig
+from agent.guests.backup.repository.section import SECTION as BACKUP_REPOSITORIES
 from agent.guests.backup.section import SECTION as BACKUP_JOBS
 from agent.guests.networks.model import GuestNetworks
 from agent.guests.templates.section import SECTION as TEMPLATE_SOURCES
@@ -91,6 +92,9 @@ class Answer(AnswerTable):
     )
     backup_jobs: Annotated[SectionData, SectionTable(BACKUP_JOBS.type)] = section_field(
         "[Backup schedules](backup.md), by name"
+    )
+    backup_repositories: Annotated[SectionData, SectionTable(BACKUP_REPOSITORIES.type)] = (
+        section_field("Existing [backup repositories](backup.md), by name")
     )
     access: Annotated[SectionData, SectionTable(AccessConfig)] = section_field(
         "[Pools and grants](permissions.md)"

@@ -21,6 +21,7 @@ from agent.storages import registry
 from tests.accidents.containers import create_container
 from tests.accidents.node import Node
 from tests.foreign_guests import make_tar
+from tests.unit.agent.guests.disks_in_memory import BTRFS
 
 STORAGE, TEMPLATE = "container-files", "accidents"
 FILES = {"etc/hosts": b"", "content": b"shipped", "srv/content": b"shipped"}
@@ -54,7 +55,8 @@ class ContainerDisks:
         """Nothing is mounted after a power cut."""
         name = name or self.name
         folder = LXC_DIR / name
-        for place in (*folder.glob("rootfs/srv"), *folder.glob("*")):
+        on_btrfs = Path(BTRFS).glob(f"container-{name}/srv")
+        for place in (*folder.glob("rootfs/srv"), *on_btrfs, *folder.glob("*")):
             if place.is_mount() and run(["findmnt", "--types", "ext4", place], check=False).stdout:
                 run(["umount", place])
         attachment.release_disks(name, query.read_container(name).record)

@@ -60,6 +60,8 @@ def main(root: str, name: str, role: str = "") -> None:
     for device in (*devices, "net/tun") if guests else devices:
         Path(root, "dev", device).touch()
         mount("--bind", f"/dev/{device}", f"{root}/dev/{device}")
+    # Backups to repositories and restores from them use FUSE.
+    os.mknod(f"{root}/dev/fuse", stat.S_IFCHR | 0o600, os.makedev(10, 229))
     if guests:
         add_loop_devices(root)
     for link, target in (("fd", "/proc/self/fd"), ("stdin", "fd/0"), ("stdout", "fd/1")):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+import hashlib
 import socket
 import subprocess
 from collections.abc import Iterator, Sequence
@@ -20,6 +22,7 @@ TARGET = "iqn.2026-11.org.example:disks"
 ACCOUNT, PASSWORD = "storage", "Zq7-storage"
 LOOPBACK = "127.0.0.1"
 NFS_PORT, SMB_PORT, ISCSI_PORT, MONITOR_PORT, GLUSTER_PORT = 2049, 445, 3260, 3300, 24007
+S3_PORT = 7480
 START_LIMIT = 60.0
 
 # No credentials for Kerberos, no statistics over D-Bus, and rights that a container lacks.
@@ -81,6 +84,15 @@ CEPH_KEYS = {
     "osd.0": {"mon": "allow profile osd", "osd": "allow *"},
     f"client.{ACCOUNT}": {"mon": "profile rbd", "osd": "profile rbd"},
 }
+SSHD = """
+ListenAddress {address}
+HostKey {folder}/host
+AuthorizedKeysFile {folder}/login.pub
+PidFile none
+StrictModes no
+ForceCommand internal-sftp
+Subsystem sftp internal-sftp
+"""
 GLUSTER = """
 volume management
     type mgmt/glusterd
@@ -194,6 +206,47 @@ def gluster(folder: Path, address: str) -> Iterator[Path]:
             yield brick
         finally:
             run([*control, "stop", SHARE, "force"], timeout=START_LIMIT)
+
+
+@contextmanager
+def sftp(folder: Path, address: str, port: int) -> Iterator[Path]:
+    """Run OpenSSH for root, with the keys `host` and `login` in `folder`; yield a directory."""
+    files = _folders(folder, "files")
+    Path("/run/sshd").mkdir(mode=0o755, exist_ok=True)
+    for name in ("host", "login"):
+        run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / name])
+    (folder / "sshd_config").write_text(SSHD.format(folder=folder, address=f"{address}:{port}"))
+    server = ["/usr/sbin/sshd", "-D", "-e", "-f", str(folder / "sshd_config")]
+    with _running(server, folder / "output", port, address):
+        yield files
+
+
+@contextmanager
+def rest(folder: Path, port: int, password: str, *options: str) -> Iterator[Path]:
+    """Run restic's REST server for ACCOUNT, with the certificate `ca.crt`; yield its directory."""
+    files, key, certificate = _folders(folder, "files"), folder / "tls.key", folder / "ca.crt"
+    new = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
+    names = ["-subj", "/CN=backups", "-addext", f"subjectAltName=IP:{LOOPBACK}"]
+    run([*new, *names, "-noenc", "-keyout", key, "-out", certificate])
+    digest = base64.b64encode(hashlib.sha1(password.encode()).digest()).decode()
+    (folder / "accounts").write_text(f"{ACCOUNT}:{{SHA}}{digest}\n")
+    server = ["restic-rest-server", f"--listen={LOOPBACK}:{port}", f"--path={files}", *options]
+    server += [f"--htpasswd-file={folder}/accounts", "--tls", f"--tls-key={key}"]
+    with _running([*server, f"--tls-cert={certificate}"], folder / "output", port):
+        yield files
+
+
+@contextmanager
+def s3(folder: Path, secret_key: str) -> Iterator[None]:
+    """Run Ceph's S3 gateway on loopback, with the access key ACCOUNT."""
+    with ceph(folder, LOOPBACK):
+        here = ["--conf", str(folder / "ceph.conf"), "--name", "client.admin"]
+        keys = [f"--access-key={ACCOUNT}", f"--secret-key={secret_key}"]
+        user = ["user", "create", f"--uid={ACCOUNT}", f"--display-name={ACCOUNT}", *keys]
+        run(["radosgw-admin", *here, *user], timeout=5 * START_LIMIT)
+        server = ["radosgw", *here, "-f", f"--rgw-frontends=beast endpoint={LOOPBACK}:{S3_PORT}"]
+        with _running([*server, "--rgw-thread-pool-size=8"], folder / "gateway.log", S3_PORT):
+            yield
 
 
 def _folders(folder: Path, *names: str) -> Path:

@@ -18,13 +18,20 @@
     call line
 again:
     # Half a second, in ticks of the clock.
+.ifdef SCATTER
+    mov $1, %cx
+.else
     mov $9, %cx
+.endif
 1:  sti
     hlt
     loop 1b
     mov $2, %ah
     call disk
     incw NUMBER
+.ifdef SCATTER
+    call scatter
+.endif
     mov $3, %ah
     call disk
     mov $SERIAL, %dx
@@ -60,6 +67,30 @@ disk:
     mov $0x80, %dx
     int $0x13
     ret
+
+.ifdef SCATTER
+# Writes the number to a sector of its own as well: see `locate_number` in writers.py.
+scatter:
+    movzwl NUMBER, %eax
+    mov %eax, %ebx
+    shr $5, %eax
+    and $63, %eax
+    inc %eax
+    shl $13, %eax
+    and $8191, %ebx
+    add %ebx, %eax
+    # The BIOS's disk address packet.
+    pushl $0
+    pushl %eax
+    pushl $NUMBER
+    pushl $0x10010
+    mov %sp, %si
+    mov $0x4300, %ax
+    mov $0x80, %dx
+    int $0x13
+    add $16, %sp
+    ret
+.endif
 
 # Says al, and ends the line.
 line:

@@ -50,9 +50,26 @@ sha256sum writer/1/amd64.tar >>SHA256SUMS
 """
 
 
-def make_disk(path: Path) -> Path:
-    """Write the raw disk of such a machine."""
-    run(["as", "--32", "-o", path, Path(__file__).with_name("writer.s")])
+def locate_number(number: int) -> int:
+    """Return the offset at which a scattering VM writes a number: 32 in each of 64 times 4 MiB."""
+    return ((number // 32 % 64 + 1) * 8192 + number % 8192) * 512
+
+
+def make_disk(path: Path, *, scatter: bool = False) -> Path:
+    """Write the raw disk of such a machine.
+
+    scatter: it writes 18 numbers a second, and each also at `locate_number`. Enlarge its disk.
+    """
+    run(
+        [
+            "as",
+            "--32",
+            *(["--defsym=SCATTER=1"] if scatter else []),
+            "-o",
+            path,
+            Path(__file__).with_name("writer.s"),
+        ]
+    )
     run(["objcopy", "--only-section=.text", "--output-target=binary", "--pad-to=0x100000", path])
     return path
 

@@ -26,6 +26,7 @@ PROVEN = {
     "agent/core/command_plan.py": "`delete_tree_argv` is the words alone",
     "agent/dispatch/ssh_sessions.py": "the script of a session deletes itself",
     "agent/first_boot/steps/secrets.py": "the folder is Slipway's own",
+    "agent/guests/backup/repository/verification.py": "its own copies, once nothing is damaged",
     "agent/guests/backup/schedule.py": "units with Slipway's name",
     "agent/guests/containers/btrfs.py": "`_delete` is the words alone",
     "agent/guests/container_lifecycle/migration/leftovers.py": "the files of an SSH session",

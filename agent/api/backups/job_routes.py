@@ -9,7 +9,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field
 
-from agent.api.backups.options import KEEP_ALL, BackupOptions, parse_retention
+from agent.api.backups.options import BackupOptions, check_target, parse_retention
 from agent.api.errors import ApiError, invalid
 from agent.api.guests import find_guest, list_guests
 from agent.api.parameters import Flag, Parameters, Words
@@ -23,7 +23,9 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.dispatch.router import call
 from agent.guests.backup import operations
+from agent.guests.backup.model import KEEP_ALL
 from agent.guests.backup.operations import ListedSchedule
+from agent.guests.backup.repository.access import is_repository
 from agent.guests.backup.schedule import NAME_PATTERN
 from agent.guests.backup.section import BackupJob
 from agent.storages.volumes.query import DEFAULT_STORAGE
@@ -134,8 +136,11 @@ def _save(name: str, old: BackupJob, params: JobOptions) -> None:
         raise invalid("repeat-missed", "a missed job always runs at the node's next boot")
     if params.vmid and params.all:
         raise invalid("vmid", "give either vmid or all")
-    if params.storage:
-        find_storage(params.storage).require_content("backup", "storage")
+    if params.storage or is_repository(old.to):
+        storage = find_storage(params.storage or old.to)
+        check_target(storage, params.retention)
+        if storage.is_repository or is_repository(old.to):
+            old = old.model_copy(update={"keep": KEEP_ALL})
     visible = {guest.vmid: guest for guest in list_guests()} if params.vmid else {}
     names = [(visible.get(vmid) or find_guest(vmid)).name for vmid in dict.fromkeys(params.vmid)]
     request = operations.ScheduleRequest(
@@ -162,6 +167,7 @@ def _describe(
 ) -> dict[str, object]:
     job = found.job
     vmids = ",".join(str(numbers[name]) for name in job.guests if name in numbers)
+    keeps_all = job.keep == KEEP_ALL or is_repository(job.to)
     return {
         **texts,
         "id": found.name,
@@ -172,5 +178,5 @@ def _describe(
         "enabled": 1,
         "next-run": found.next_run,
         **({"vmid": vmids} if job.guests else {"all": 1}),
-        **({} if job.keep == KEEP_ALL else {"prune-backups": {"keep-last": str(job.keep)}}),
+        **({} if keeps_all else {"prune-backups": {"keep-last": str(job.keep)}}),
     }

@@ -23,7 +23,7 @@ from agent.node.config import ZFS_POOL
 
 ROOT_KEY = "rootfs"
 OFF_KEYS = ("acl", "quota", "ro", "shared")
-# Backups and replicas always have all volumes. Clients send 0 as their default.
+# Clients send 0 as their default, which must not take a volume out of backups or replicas.
 FREE_KEYS = ("backup", "replicate")
 KEYS = (*OFF_KEYS, *FREE_KEYS, "size", "mp")
 # For containers, all of these name the node's own guest storage.

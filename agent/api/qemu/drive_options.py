@@ -28,13 +28,10 @@ LIMITS = {
 ERROR_POLICIES = {"enospc": "enospace", **{name: name for name in ("ignore", "report", "stop", "")}}
 # QEMU chooses how it submits requests, unless a client asks for a method other than its default.
 IO_METHODS = {"": "", "io_uring": "", "native": "native", "threads": "threads"}
-NEUTRAL_FLAGS = {
-    "backup": True,
-    **dict.fromkeys(("shared", "snapshot", "scsiblock", "detect_zeroes"), False),
-}
+NEUTRAL_FLAGS = dict.fromkeys(("shared", "snapshot", "scsiblock", "detect_zeroes"), False)
 NAMES = (
     *("aio", "cache", "discard", "iothread", "queues", "replicate", "rerror", "ro", "serial"),
-    *("ssd", "werror", "wwn", *NEUTRAL_FLAGS, *LIMITS),
+    *("backup", "ssd", "werror", "wwn", *NEUTRAL_FLAGS, *LIMITS),
 )
 
 
@@ -66,6 +63,7 @@ def parse_options(
             "read_only": flags["ro"],
             "serial": unquote(values.get("serial", "")),
             "wwn": values.get("wwn", ""),
+            "backup": parse_flag(values.get("backup", "1")),
             "limits": _parse_limits(values),
         }
     )
@@ -85,6 +83,7 @@ def format_options(options: DriveOptions) -> dict[str, object]:
     """Return the options that differ from the defaults of clients."""
     values: dict[str, object] = {
         "aio": IO_METHODS[options.io],
+        "backup": "" if options.backup else "0",
         "cache": "" if options.cache == "none" else options.cache,
         "discard": "on" if options.discard else "",
         "iothread": options.io_thread,

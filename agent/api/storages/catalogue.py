@@ -15,14 +15,18 @@ from agent.api.parameters import NodeParameters
 from agent.api.properties import OptionTexts
 from agent.api.spellings.texts import read_texts
 from agent.api.volume_ids import LVM_ALIAS, STORAGE_NAME
+from agent.configuration import read_local_section
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
+from agent.guests.backup.repository.section import SECTION as REPOSITORIES
 from agent.node.storage import LvmThin
 from agent.storages.management.operations import read_storage_settings
 from agent.storages.management.settings import StorageSettings
 from agent.storages.model import KINDS, RemoteStorage
 from agent.storages.volumes.query import DEFAULT_STORAGE
 
+# Clients see a backup repository as a storage of this type.
+REPOSITORY_TYPE = "restic"
 DISKS = ("images", "rootdir")
 FILES = ("backup", "images", "import", "iso", "rootdir")
 # The type and the contents of each of Slipway's storage types.
@@ -38,6 +42,7 @@ TYPES: dict[str, tuple[str, tuple[str, ...]]] = {
     "gluster": ("glusterfs", ("images",)),
     "shared-lvm": ("lvm", ("images",)),
     "zfs-iscsi": ("zfs", ("images",)),
+    REPOSITORY_TYPE: (REPOSITORY_TYPE, ("backup",)),
 }
 # The storage types that libvirt's own pools resemble.
 POOL_KINDS = {"dir": "directory", "fs": "directory", "netfs": "nfs", "logical": "lvm"}
@@ -69,6 +74,11 @@ class ListedStorage:
     def name(self) -> str:
         """The name by which operations know it."""
         return self.settings.name
+
+    @property
+    def is_repository(self) -> bool:
+        """Whether it is a backup repository."""
+        return self.type == REPOSITORY_TYPE
 
     def is_shared_with(self, node: str) -> bool:
         """Return whether that node sees the same data in it."""
@@ -112,6 +122,11 @@ def _read_storages(node: str) -> tuple[list[ListedStorage], bool]:
         for each in found.storages
         if each.is_local or not node
     }
+    for name, each in read_local_section(REPOSITORIES).items():
+        settings = StorageSettings(name=name, kind=REPOSITORY_TYPE, location=each.location)
+        holder = storages.get(each.storage)
+        shared = holder.shared if holder else each.server is not None
+        storages[name] = replace(_describe(settings, {}), shared=shared)
     if default := storages.get(DEFAULT_STORAGE):
         alias = replace(default, id=LVM_ALIAS, type="lvmthin", content=DISKS)
         storages.setdefault(LVM_ALIAS, alias)

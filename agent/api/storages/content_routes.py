@@ -6,7 +6,7 @@ from pydantic import Field
 
 from agent.api.errors import invalid
 from agent.api.guests import GUEST_TYPES
-from agent.api.parameters import Vmid, Words
+from agent.api.parameters import Flag, Vmid, Words
 from agent.api.routing import route
 from agent.api.steps import Step
 from agent.api.storages.catalogue import ListedStorage, StorageParameters, find_storage
@@ -14,7 +14,9 @@ from agent.api.storages.contents import CONTENTS, ListedVolume, find_volume, lis
 from agent.api.tasks import start_task
 from agent.api.volume_ids import parse_volume_id, to_template_name
 from agent.core.caller import Role
+from agent.dispatch.router import call
 from agent.guests.backup import operations as backups
+from agent.guests.backup.repository.operations import ChangeBackupRequest, change_backup
 from agent.guests.container_lifecycle.disks import operations as container_disks
 from agent.guests.definitions.model import parse_guest_key
 from agent.guests.images import operations as images
@@ -38,6 +40,13 @@ class VolumeParameters(StorageParameters):
     volume: str = Field(description="A volume ID, with or without its storage.")
 
 
+class UpdateParameters(VolumeParameters):
+    """New attributes of a backup."""
+
+    notes: str | None = Field(None, max_length=1024)
+    protected: Flag | None = None
+
+
 @route("GET", CONTENT)
 def list_content(params: ListParameters) -> list[dict[str, object]]:
     """List the disks, images, templates and backups in a storage."""
@@ -54,6 +63,24 @@ def read_volume(params: VolumeParameters) -> dict[str, object]:
     """Describe an item of a storage."""
     _, volume = _find(params)
     return _describe(volume) | {"path": volume.item.path}
+
+
+@route("PUT", CONTENT + "/{volume:path}", Role.ADMINISTRATOR)
+def change_volume(params: UpdateParameters) -> None:
+    """Change the notes or the protection of a backup in a repository."""
+    storage, volume = _find(params)
+    if not storage.is_repository:
+        raise invalid("volume", "only a backup in a repository can be changed")
+    kind, guest = parse_guest_key(volume.item.guest)
+    request = ChangeBackupRequest(
+        target=storage.name,
+        kind=kind,
+        guest=guest,
+        time=volume.item.name,
+        notes=params.notes,
+        protected=params.protected,
+    )
+    call(change_backup, request, params.node)
 
 
 @route("DELETE", CONTENT + "/{volume:path}", Role.ADMINISTRATOR)
@@ -108,4 +135,6 @@ def _describe(volume: ListedVolume) -> dict[str, object]:
     if item.kind == "backup":
         kind, guest = parse_guest_key(item.guest)
         values |= {"subtype": GUEST_TYPES[kind], "notes": item.label.notes or guest}
+    if item.protected:
+        values["protected"] = 1
     return values

@@ -135,7 +135,11 @@ def change_storage(params: UpdateParameters) -> dict[str, object]:
     """Change a storage's contents, nodes or password."""
     found = find_storage(params.storage)
     storage = found.settings.storage
-    if found.id != found.name or not re.fullmatch(r"[a-z][a-z0-9_-]*", found.name):
+    if (
+        found.id != found.name
+        or found.is_repository
+        or not re.fullmatch(r"[a-z][a-z0-9_-]*", found.name)
+    ):
         raise invalid("storage", "this storage cannot be changed")
     if params.digest not in (None, _describe(found)["digest"]):
         message = "the storage has changed since it was read; the digest does not match"

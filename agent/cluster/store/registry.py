@@ -137,6 +137,10 @@ VOLUME_GROUP_LOCKS = _declare_family("lvm-lock-", TEXT)
 
 # schedule-NAME: a backup schedule for the whole cluster.
 BACKUP_SCHEDULES = _declare_family("schedule-", TEXT, Watcher.GUESTS)
+# repository-NAME: the results of the maintenance of a backup repository.
+REPOSITORY_STATES = _declare_family("repository-", TEXT)
+# restore-tests-NAME: the results of the scheduled restore tests of a backup repository.
+RESTORE_TESTS = _declare_family("restore-tests-", TEXT)
 # The certificate to which backups of the cluster's secrets are encrypted.
 BACKUP_CERTIFICATE = _declare("backup-certificate", PEM)
 

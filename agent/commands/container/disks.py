@@ -46,6 +46,17 @@ def add_parsers(container_actions: Subcommands) -> None:
     add_no_wait_option(parser)
     set_handler(parser, move_disk, report="Moved disk {disk} of container {name} to {storage}.")
 
+    description = "Exclude a volume from backups, or include it again. A restore then lacks it."
+    summary = "exclude a volume from backups"
+    parser = _add_disk_command(actions, "set", summary, description, "/srv --no-backup")
+    parser.add_argument(
+        "--backup",
+        action=argparse.BooleanOptionalAction,
+        required=True,
+        help="whether backups contain the volume",
+    )
+    set_handler(parser, change_disk, report="Changed disk {disk} of container {name}.")
+
     description = "Detach a volume from a stopped container. Its data is kept."
     parser = _add_disk_command(actions, "detach", "detach a volume", description, "/srv")
     set_handler(parser, detach_disk, report="Detached volume {disk} from container {name}.")
@@ -102,6 +113,14 @@ def move_disk(options: argparse.Namespace) -> int:
         delete_snapshots=options.delete_snapshots,
     )
     return call_change(options, operations.move_disk, request)
+
+
+def change_disk(options: argparse.Namespace) -> int:
+    """Exclude a volume from backups, or include it again."""
+    request = operations.SetDiskRequest(
+        **select_container(options), disk=options.disk, backup=options.backup
+    )
+    return call_change(options, operations.change_disk, request)
 
 
 def detach_disk(options: argparse.Namespace) -> int:

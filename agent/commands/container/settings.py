@@ -124,7 +124,8 @@ def show_container(options: argparse.Namespace) -> int:
 
 
 def _format_disk(disk: model.DiskDetails) -> str:
-    return f"{disk.size_bytes >> 20} MiB, {disk.location}{'' if disk.path else ', detached'}"
+    remark = ", detached" if not disk.path else "" if disk.backup else ", no backup"
+    return f"{disk.size_bytes >> 20} MiB, {disk.location}{remark}"
 
 
 def _format_nic(nic: model.NicDetails) -> str:

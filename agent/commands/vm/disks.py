@@ -103,6 +103,23 @@ def _add_changing(actions: Subcommands) -> None:
     )
     set_handler(parser, move_disk, report="Moved {disk} of VM {name} to {storage}.")
 
+    parser = add_command(
+        actions,
+        "set",
+        "exclude a disk from backups",
+        "Exclude a disk from backups, or include it again. A restored VM lacks an excluded disk.",
+        "slipway vm disk set web vdb --no-backup",
+    )
+    add_vm_arguments(parser)
+    parser.add_argument("disk", metavar="DISK", help="the disk's target, such as vdb")
+    parser.add_argument(
+        "--backup",
+        action=argparse.BooleanOptionalAction,
+        required=True,
+        help="whether backups contain the disk",
+    )
+    set_handler(parser, change_disk, report="Changed {disk} of VM {name}.")
+
 
 def _add_removing(actions: Subcommands) -> None:
     parser = add_command(
@@ -154,6 +171,7 @@ def list_disks(options: argparse.Namespace) -> int:
         size = "unknown" if row.size_bytes is None else format_bytes(row.size_bytes)
         print(
             f"{row.target or '-':<6} {row.bus or '-':<7} {size:>11}  {row.state:<10} {row.volume}"
+            + (" (no backup)" if row.target and not row.backup else "")
         )
     return 0
 
@@ -188,6 +206,12 @@ def resize_disk(options: argparse.Namespace) -> int:
         relative=options.size.startswith("+"),
     )
     return call_change(options, operations.resize_disk, request)
+
+
+def change_disk(options: argparse.Namespace) -> int:
+    """Exclude a disk from backups, or include it again."""
+    request = model.SetDiskRequest(**select_vm(options), disk=options.disk, backup=options.backup)
+    return call_change(options, operations.change_disk, request)
 
 
 def move_disk(options: argparse.Namespace) -> int:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import errno
 import hashlib
 import json
+import math
 import os
 from collections.abc import Iterator, Sequence
 from functools import partial
@@ -20,7 +21,7 @@ from agent.core.errors import SlipwayError
 from agent.core.progress import Meter, metering
 from agent.guests.backup import files
 from agent.guests.backup.labels import LABEL_FILE
-from agent.guests.backup.plan import get_partial_path
+from agent.guests.backup.plan import insert_before_flush
 from agent.storages.volumes.meters import count_data_bytes
 
 CHECKSUM_FILE = "checksums.json"
@@ -37,11 +38,12 @@ class DamagedBackupError(SlipwayError):
 
 
 def with_checksums(commands: Sequence[Command]) -> tuple[Command, ...]:
-    """Add the checksums to the plan of a backup, which ends by flushing and renaming it."""
-    *steps, flush, end = commands
-    folder = Path(get_partial_path(end))
-    words = (":", "write", str(folder / CHECKSUM_FILE))
-    return *steps, Command(words, call=partial(write_checksums, folder)), flush, end
+    """Add the checksums to the plan of a backup."""
+
+    def plan_write(path: Path) -> Command:
+        return Command((":", "write", str(path)), call=partial(write_checksums, path.parent))
+
+    return insert_before_flush(commands, CHECKSUM_FILE, plan_write)
 
 
 def write_checksums(folder: Path) -> None:
@@ -53,12 +55,15 @@ def write_checksums(folder: Path) -> None:
         (folder / CHECKSUM_FILE).write_text(f"{json.dumps(record, indent=2)}\n")
 
 
-def verify_checksums(folder: Path) -> None:
-    """Raise DamagedBackupError if a file has changed. Call `files.check_regular_files` first."""
+def verify_checksums(folder: Path, max_bytes: float = math.inf) -> None:
+    """Raise DamagedBackupError if a file has changed. Call `files.check_regular_files` first.
+
+    Files larger than `max_bytes` are not read.
+    """
     for name, expected in _read_checksums(folder / CHECKSUM_FILE).items():
         if "/" in name or not (folder / name).is_file():
             raise DamagedBackupError(f"the file {name!r} is missing", folder)
-        if _hash_file(folder / name) != expected:
+        if (folder / name).stat().st_size <= max_bytes and _hash_file(folder / name) != expected:
             raise DamagedBackupError("the file does not match its checksum", folder / name)
 
 

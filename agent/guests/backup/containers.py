@@ -3,25 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from agent.core.command_plan import (
     EVERY_LINE,
     Command,
-    command,
     delete_tree_argv,
     destructive_command,
     plan_create_directory,
     plan_write_file,
 )
-from agent.core.preconditions import require_output
+from agent.core.errors import SlipwayError
+from agent.core.preconditions import Precondition, require_output
+from agent.core.progress import warn
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.metadata import read_metadata, with_metadata
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guests.backup import plan
 from agent.guests.backup.meters import meter_archiving
 from agent.guests.backup.model import Backup
-from agent.guests.containers import lxc, nics
+from agent.guests.containers import lxc, nics, query
+from agent.guests.containers.attachment import plan_release
 from agent.guests.containers.copying import DiskCopy, plan_copies
 from agent.guests.containers.dns import read_dns, with_dns
 from agent.guests.containers.images import ImageVolumes
@@ -30,6 +33,8 @@ from agent.guests.containers.model import (
     ROOT_PATH,
     ContainerDisk,
     ContainerMetadata,
+    ImageStorage,
+    RbdStorage,
     container_dir,
 )
 from agent.guests.containers.plan import (
@@ -43,7 +48,9 @@ from agent.guests.containers.plan import (
 from agent.guests.containers.record import is_disk_line, with_disks
 from agent.guests.containers.rootfs import plan_extract_backup, plan_write_files
 from agent.guests.containers.state import RUNNING, ContainerState, DiskState
-from agent.guests.containers.volumes import VolumeBackend
+from agent.guests.containers.volumes import VolumeBackend, make_volume_backend
+from agent.guests.definitions.ha_containers import read_owned_container
+from agent.node import config as node_config
 from agent.storages.volumes.meters import meter_reading
 
 
@@ -52,9 +59,69 @@ def temporary_clone_name(container: str) -> str:
     return f"{container}_backup"
 
 
+@dataclass(frozen=True)
+class BackupSource:
+    """A container to back up; see `plan_container_backup`. `preparation` must run first."""
+
+    seen: ContainerState
+    volumes: VolumeBackend
+    staging: VolumeBackend
+    preparation: tuple[Command, ...]
+
+
+def read_backup_source(name: str) -> BackupSource:
+    """Read a container's state, and warn about what its backup will lack. Raises SlipwayError."""
+    seen, release = plan_release(read_owned_container(name))
+    if not seen.configuration:
+        raise SlipwayError("its configuration is missing", where=str(container_dir(name)))
+    for part in group_devices_by_action(
+        ContainerConfig(seen.configuration).parts, GuestOperation.BACKUP
+    ).omitted:
+        warn(f"{name}: not in the backup: {part}")
+    own = query.choose_storage(node_config.load(), None)
+    clone = temporary_clone_name(name)
+    leftovers: list[Command] = []
+    for disk in seen.record.disks:
+        if not disk.path:
+            warn(f"{name}: not in the backup: the detached disk {disk}")
+        elif not disk.backup:
+            warn(f"{name}: not in the backup: the excluded disk {disk}")
+        for path in query.list_nested_subvolumes(disk.name_for(name), disk.storage):
+            warn(f"{name}: not in the backup: btrfs subvolume {path}")
+        holder = own if isinstance(disk.storage, ImageStorage | RbdStorage) else disk.storage
+        if query.has_disk(copy := disk.name_for(clone), holder):
+            leftovers += plan_delete_clone(copy, make_volume_backend(holder))
+    volumes = query.read_volume_backend(seen.record.storage)
+    return BackupSource(seen, volumes, make_volume_backend(own), (*release, *leftovers))
+
+
 def get_archive_name(disk: ContainerDisk) -> str:
     """Return the name of a disk's archive in a backup."""
     return plan.ROOTFS_ARCHIVE if disk.path == ROOT_PATH else f"{disk.id or 'disk0'}.tar.zst"
+
+
+def get_tar_name(disk: ContainerDisk) -> str:
+    """Return the name of a disk's archive in a repository, which compresses it itself."""
+    return get_archive_name(disk).removesuffix(".zst")
+
+
+def find_archive(folder: Path, disk: ContainerDisk) -> Path:
+    """Return a disk's archive in a backup, whether that is in a directory or a repository."""
+    plain = folder / get_tar_name(disk)
+    return plain if plain.exists() else folder / get_archive_name(disk)
+
+
+@dataclass(frozen=True)
+class StableDisks:
+    """A container's disks, or their temporary copies, between the commands `before` and `after`.
+
+    `files` has the backup's other files by name.
+    """
+
+    disks: tuple[DiskState, ...]
+    files: dict[str, str]
+    before: tuple[Command, ...]
+    after: tuple[Command, ...]
 
 
 def plan_container_backup(
@@ -73,8 +140,29 @@ def plan_container_backup(
         staging: The storage for temporary copies of images that are in use.
     """
     begin, end = plan.plan_begin_and_commit(place, "container", seen.name, time)
-    partial, clone = Path(plan.get_partial_path(end)), temporary_clone_name(seen.name)
-    disks, copies = seen.list_attached(volumes), []
+    partial = Path(plan.get_partial_path(end))
+    stable = plan_stable_disks(seen, volumes, leftover=leftover, staging=staging)
+    return (
+        *begin,
+        *(plan_write_file(partial / name, text) for name, text in stable.files.items()),
+        *stable.before,
+        *(step for disk in stable.disks for step in _plan_archive(seen.name, disk, partial)),
+        *stable.after,
+        plan.plan_flush(end),
+        end,
+    )
+
+
+def plan_stable_disks(
+    seen: ContainerState,
+    volumes: VolumeBackend,
+    *,
+    leftover: bool = False,
+    staging: VolumeBackend | None = None,
+) -> StableDisks:
+    """Plan the temporary copies that a backup reads; see `plan_container_backup`."""
+    clone = temporary_clone_name(seen.name)
+    disks, copies = [each for each in seen.list_attached(volumes) if each.disk.backup], []
     for disk in disks:
         if disk.volumes.copies_live:
             copies.append(DiskCopy(disk, disk.disk.name_for(clone), disk.volumes, "linked"))
@@ -85,29 +173,36 @@ def plan_container_backup(
     # This is safe to delete, because no container can have this name.
     clean_up = destructive_command(*delete_tree_argv(container_dir(clone)), proofs=())
     cloning = plan_copies(seen.name, copies, running=seen.state == RUNNING)
-    return (
-        *begin,
-        plan_write_file(partial / CONFIG_FILE, seen.configuration),
-        plan_write_file(partial / METADATA_FILE, format_metadata(record)),
-        *plan_undo_interrupted_rollback(seen, volumes),
-        *(plan_delete_clone(seen.record.root.name_for(clone), volumes) if leftover else ()),
-        clean_up,
-        *map(plan.always_undo, (plan_create_directory(container_dir(clone)), *cloning)),
-        *(step for x in disks for step in _plan_archive(seen.name, made.get(x.name, x), partial)),
-        *(step for copy in copies for step in copy.volumes.remove(copy.name, (), ())),
-        clean_up,
-        plan.plan_flush(end),
-        end,
+    return StableDisks(
+        disks=tuple(made.get(each.name, each) for each in disks),
+        files={CONFIG_FILE: seen.configuration, METADATA_FILE: format_metadata(record)},
+        before=(
+            *plan_undo_interrupted_rollback(seen, volumes),
+            *(plan_delete_clone(seen.record.root.name_for(clone), volumes) if leftover else ()),
+            clean_up,
+            *map(plan.always_undo, (plan_create_directory(container_dir(clone)), *cloning)),
+        ),
+        after=(*(step for x in copies for step in x.volumes.remove(x.name, (), ())), clean_up),
     )
 
 
+def archive_argv(disk: DiskState, archive: Path | None) -> tuple[str, ...]:
+    """Return the command line that archives a disk; without a file, uncompressed to its output."""
+    options = (each for each in plan.TAR_OPTIONS if archive or each != "--zstd")
+    files = ("--file", str(archive or "-"), "--directory", str(disk.path), ".")
+    return "tar", "--create", *options, plan.TAR_IGNORE_SOCKETS, *files
+
+
+def require_mounted(container: str, disk: DiskState) -> tuple[Precondition, ...]:
+    """Require that a disk which the running container has opened is still there."""
+    stopped = f"the container {container} has stopped during its backup"
+    mounted = require_output("mountpoint", disk.path, says="", otherwise=stopped)
+    return (mounted,) if disk.is_open else ()
+
+
 def _plan_archive(container: str, disk: DiskState, folder: Path) -> Iterator[Command]:
-    files = ("--file", folder / get_archive_name(disk.disk), "--directory", disk.path, ".")
-    archive = command("tar", "--create", *plan.TAR_OPTIONS, plan.TAR_IGNORE_SOCKETS, *files)
-    if disk.is_open:
-        stopped = f"the container {container} has stopped during its backup"
-        mounted = require_output("mountpoint", disk.path, says="", otherwise=stopped)
-        archive = replace(archive, proofs=(mounted,))
+    argv = archive_argv(disk, folder / get_archive_name(disk.disk))
+    archive = Command(argv, proofs=require_mounted(container, disk))
     yield from disk.plan_open()
     yield meter_archiving(
         replace(archive, warnings=EVERY_LINE), f"backing up {container}", disk.path
@@ -162,10 +257,11 @@ def plan_container_restore(
         configuration, _ = restore_config((backup.path / CONFIG_FILE).read_text(), name, record)
     commands = list(plan_container_dir(name, record, volumes))
     for disk in list_new_disks(name, record, volumes):
-        archive = backup.path / get_archive_name(disk.disk)
+        archive = find_archive(backup.path, disk.disk)
+        reader = "tar" if archive.suffix == ".tar" else "zstd"
         commands += disk.volumes.create(disk.name, disk.disk.size_bytes)
         for step in plan_extract_backup(archive, disk.path):
-            commands.append(meter_reading(step, f"restoring {name}", archive, "zstd"))
+            commands.append(meter_reading(step, f"restoring {name}", archive, reader))
         if name != backup.guest and disk.disk.path == ROOT_PATH:
             commands.append(plan_write_files({"etc/hostname": f"{name}\n"}, disk.path))
         commands += plan_finish_disk(disk)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from agent.guest_model import firmware, restore
+from agent.guest_model.excluded_disks import DISK_KINDS, list_excluded_disks
 from agent.guest_model.parts import DeviceKind, DeviceOrSetting, DeviceSource
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guest_model.vm import DRIVES, Vm
@@ -20,21 +21,31 @@ SUPPORTED_DISK_TYPES = ("file", "block", "volume")
 TARGET_PATTERN = re.compile(r"[a-z]+[0-9]*")
 
 
-def list_disk_formats(xml: str) -> dict[str, str]:
-    """Return the format of each disk and LUN by its target, such as "vda".
+def list_saved_disks(vm: Vm, stored: Vm | None = None) -> list[str]:
+    """Return the targets, such as "vda", of the disks and LUNs that `stored` does not exclude.
 
-    Raises SlipwayError if a disk cannot be backed up.
+    Raises SlipwayError.
     """
-    vm, found = Vm(xml), {}
     for part in vm.parts_of(*DRIVES):
         if not TARGET_PATTERN.fullmatch(part.name):
             raise SlipwayError(f"the VM's definition has a drive with the target {part.name!r}")
+    excluded = list_excluded_disks(vm, stored)
+    return [part.name for part in vm.parts_of(*DISK_KINDS) if part.name not in excluded]
+
+
+def list_disk_formats(xml: str, stored: Vm | None = None) -> dict[str, str]:
+    """Return the format of each of `list_saved_disks`, for a backup in a directory.
+
+    Raises SlipwayError if such a backup cannot have one of them.
+    """
+    vm, found = Vm(xml), {}
+    saved = list_saved_disks(vm, stored)
     refused = group_devices_by_action(vm.parts, GuestOperation.BACKUP).refused
-    for part in vm.parts_of(DeviceKind.DISK, DeviceKind.LUN, DeviceKind.NETWORK_DISK):
+    for part in (each for each in vm.parts_of(*DISK_KINDS) if each.name in saved):
         if part in refused or part.source is None or part.source.protocol:
             raise SlipwayError(
                 f"the disk {part.name} cannot be backed up: network disks are not supported",
-                hint="back it up with the tools of its storage",
+                hint="back it up to a repository; see: slipway backup repository add --help",
             )
         found[part.name] = part.source.format or RAW
     return found
@@ -69,10 +80,11 @@ def make_restored_definition(
     drives by their targets, and boot files by their names. Under another name the VM gets a new
     identity, with `uuid`.
     """
+    replaced = {DeviceKind.HOST_FILE: boot_files.keys(), DeviceKind.NETWORK_DISK: sources.keys()}
     omitted = [
         part
         for part in group_devices_by_action(vm.parts, GuestOperation.RESTORE).omitted
-        if part.kind is not DeviceKind.HOST_FILE or part.name not in boot_files
+        if part.name not in replaced.get(part.kind, ())
     ]
     omitted += [part for part in vm.parts_of(*DRIVES) if part.name not in sources]
     new = restore.with_boot_files(

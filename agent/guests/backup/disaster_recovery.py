@@ -22,13 +22,16 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib, extract_records
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import BACKUP_CERTIFICATE
+from agent.configuration import read_section
 from agent.configuration.backup import export_with_secrets
+from agent.configuration.model import load_sections
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path, write_atomically
 from agent.core.process import run
 from agent.guests.backup import executor
 from agent.guests.backup.files import check_inside_target
 from agent.guests.backup.model import is_backup_name, make_backup_name
+from agent.guests.backup.repository.section import SECTION as REPOSITORIES
 from agent.guests.backup.schedule import parse_schedules
 from agent.guests.definitions.model import (
     SUFFIXES,
@@ -43,14 +46,16 @@ from agent.node.storage import GuestStorage
 from agent.storages import registry
 from agent.storages.disks import ZVOLS, list_vm_disks
 from agent.storages.guest_disks import is_storage_used_by_vm
+from agent.storages.model import Iscsi
 
 CERTIFICATE = Path("/etc/slipway/backup.crt")
 ARCHIVE_SUFFIX = ".cms"
 NODE_CONFIG_PATH, STORAGES_DIR = Path("/etc/slipway/node.toml"), Path("/etc/slipway/storages")
 DEFINITIONS_DIR = Path("/var/lib/slipway/definitions")
 CONFIGURATION_NAME = "configuration.toml"
+REPOSITORIES_NAME = "repositories.toml"
 # These sections of the shared configuration are restored by their own commands.
-SEPARATE_SECTIONS = ("storages", "backup-jobs")
+SEPARATE_SECTIONS = ("storages", "backup-jobs", REPOSITORIES.name)
 
 
 def set_backup_encryption_cert(certificate: str, shared: RecordStore = Cib()) -> None:
@@ -68,14 +73,25 @@ def sync_encryption_certificate(texts: Mapping[str, str]) -> None:
         write_atomically(CERTIFICATE, certificate)
 
 
-def back_up_configuration(place: Path, keep: int) -> Path:
-    """Back up the configuration of this node and its cluster. Raises SlipwayError."""
+def _require_certificate() -> None:
     if not CERTIFICATE.exists():
         raise SlipwayError(
             "no backup encryption certificate is configured",
             hint="create a key pair (see docs/backup.md), then run: slipway backup key CERTIFICATE",
             code=ErrorCode.CONFLICT,
         )
+
+
+def write_encrypted_settings(path: Path) -> None:
+    """Encrypt the configuration of this node and its cluster to a file. Raises SlipwayError."""
+    _require_certificate()
+    how = ("-binary", "-aes-256-gcm", "-outform", "DER", "-out", path, CERTIFICATE)
+    run(["openssl", "cms", "-encrypt", *how], input=_archive(_files()))
+
+
+def back_up_configuration(place: Path, keep: int) -> Path:
+    """Back up the configuration of this node and its cluster. Raises SlipwayError."""
+    _require_certificate()
     folder = place / "cluster" / local_node_name()
     check_inside_target(folder, place)
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -85,16 +101,7 @@ def back_up_configuration(place: Path, keep: int) -> Path:
     made = folder / f"{make_backup_name(datetime.now(UTC), before)}{ARCHIVE_SUFFIX}"
     # The name is random, so it cannot be a planted symbolic link that openssl would follow.
     partial = temporary_path(made)
-    how: list[str | Path] = [
-        "-binary",
-        "-aes-256-gcm",
-        "-outform",
-        "DER",
-        "-out",
-        partial,
-        CERTIFICATE,
-    ]
-    run(["openssl", "cms", "-encrypt", *how], input=_archive(_files()))
+    write_encrypted_settings(partial)
     partial.replace(made)
     for old in before[: max(len(before) + 1 - keep, 0)]:
         (folder / f"{old}{ARCHIVE_SUFFIX}").unlink()
@@ -113,6 +120,8 @@ def _files() -> dict[str, bytes]:
         found["cib.xml"] = run(["cibadmin", "--query"]).stdout.encode()
     if configuration := export_with_secrets(SEPARATE_SECTIONS):
         found[CONFIGURATION_NAME] = configuration.encode()
+    if repositories := export_with_secrets(load_sections().keys() - {REPOSITORIES.name}):
+        found[REPOSITORIES_NAME] = repositories.encode()
     return found
 
 
@@ -133,18 +142,28 @@ def build_recovery_commands(folder: Path, place: str) -> tuple[str, ...]:
         folder: The unpacked configuration backup.
         place: The target with the guests' backups, as the new nodes reach it.
     """
-    cib, configuration = folder / "cib.xml", folder / CONFIGURATION_NAME
-    restore = ("# on one node", shlex.join(["slipway", "config", "apply", str(configuration)]))
+    path, repository = folder / "cib.xml", read_section(REPOSITORIES).get(place)
+    # A repository's storage had to be added before the settings could be read.
+    present = repository.storage if repository else ""
+    cib = ElementTree.fromstring(path.read_text()) if path.exists() else None
     return (
         "# on every node",
-        *map(shlex.join, _storages(folder / STORAGES_DIR.name)),
-        *(restore if configuration.exists() else ()),
-        *(_cluster(ElementTree.fromstring(cib.read_text()), folder, place) if cib.exists() else ()),
+        *map(shlex.join, _storages(folder / STORAGES_DIR.name, present)),
+        *_apply_configuration(folder / CONFIGURATION_NAME),
+        *(() if cib is None else _cluster(cib, folder, place)),
+        # This replaces the repository from which the guests are restored, which may be a copy.
+        *_apply_configuration(folder / REPOSITORIES_NAME),
+        *(() if cib is None else _schedules(cib)),
     )
 
 
-def _storages(folder: Path) -> Iterator[Sequence[str]]:
-    for path in sorted(folder.glob("*.toml")):
+def _apply_configuration(path: Path) -> tuple[str, ...]:
+    command = shlex.join(["slipway", "config", "apply", str(path)])
+    return ("# on one node", command) if path.exists() else ()
+
+
+def _storages(folder: Path, present: str) -> Iterator[Sequence[str]]:
+    for path in sorted(x for x in folder.glob("*.toml") if x.stem != present):
         known = tomllib.loads(path.read_text())
         words = ["slipway", "storage", "add", str(known.pop("kind")), path.stem]
         for name, value in known.items():
@@ -157,7 +176,7 @@ def _storages(folder: Path) -> Iterator[Sequence[str]]:
         yield [*words, *(["--secret-file", str(secret)] if secret.exists() else [])]
 
 
-def _storage(key: str, folder: Path) -> Sequence[str]:
+def _storage(key: str, folder: Path, *, from_repository: bool) -> Sequence[str]:
     """Return the --storage option for a VM whose disks were not in the pool `local`.
 
     HA needs disks that other members can reach, and replication needs ZFS volumes.
@@ -171,7 +190,8 @@ def _storage(key: str, folder: Path) -> Sequence[str]:
     xml = definition.read_text()
     storages = {**registry.load(folder / STORAGES_DIR.name), **_read_data_pools(folder)}
     for name, storage in storages.items():
-        if storage.POOL in pools and is_storage_used_by_vm(name, storage, xml):
+        can_restore = not isinstance(storage, Iscsi) if from_repository else storage.POOL in pools
+        if can_restore and is_storage_used_by_vm(name, storage, xml):
             return "--storage", name
     # The saved settings are those of one node, and the VM's node may have another layout.
     places = (disk.place for disk in list_vm_disks(xml, storages))
@@ -195,6 +215,7 @@ def _cluster(cib: ElementTree.Element, folder: Path, place: str) -> Iterator[str
         parse_ha_resources(cib),
         parse_replication_jobs(texts),
     )
+    from_repository = place in read_section(REPOSITORIES)
     yield "# on one node"
     address = find_virtual_ip(ElementTree.tostring(cib, encoding="unicode"))
     if managed or address:
@@ -210,7 +231,7 @@ def _cluster(cib: ElementTree.Element, folder: Path, place: str) -> Iterator[str
         for key in sorted(key for key, claim in owners.items() if claim.node == node):
             name = parse_guest_key(key)[1]
             restore = ["slipway", "backup", "restore", name, "--from", place]
-            yield shlex.join([*restore, *_storage(key, folder)])
+            yield shlex.join([*restore, *_storage(key, folder, from_repository=from_repository)])
             if job := copied.get(key):
                 every = ["--every", f"{max(job.every // 60, 1)}m"]
                 yield shlex.join(["slipway", "replicate", "add", name, *job.targets(node), *every])
@@ -219,6 +240,9 @@ def _cluster(cib: ElementTree.Element, folder: Path, place: str) -> Iterator[str
                 options = ["--group", one.group] if one.group else []
                 options += ["--failback"] if one.failback else []
                 yield shlex.join(["slipway", "ha", "add", name, *options])
-    for name, made in parse_schedules(texts).items():
+
+
+def _schedules(cib: ElementTree.Element) -> Iterator[str]:
+    for name, made in parse_schedules(extract_records(parse_cluster_properties(cib))).items():
         words = ["slipway", "backup", "schedule", name, *made.guests, "--on", made.calendar]
         yield shlex.join([*words, "--to", made.place, "--keep", str(made.keep)])

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import Protocol
 from xml.etree import ElementTree
 
 from agent.access.lifecycle import joining_pool
@@ -13,17 +15,19 @@ from agent.cluster import local_daemons
 from agent.core import schema_version
 from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import Command, run_plan
-from agent.core.errors import CommandFailed, ErrorCode, SlipwayError, TransientError
+from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.lock import file_lock
 from agent.core.operation import Plan, apply_plan
 from agent.core.process import run
 from agent.core.progress import report_note, warn
-from agent.guest_model.container import ContainerConfig
-from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guests.backup import containers, files, labels, local_guests, permissions, plan, vms
 from agent.guests.backup.checksums import verify_checksums, with_checksums
+from agent.guests.backup.folders import make_unknown_storage_error
+from agent.guests.backup.holding import lock_folder_retention
 from agent.guests.backup.model import (
     KINDS,
+    MAX_TEXT_BYTES,
+    TEST_COPY_PATTERN,
     Backup,
     BackupKind,
     guest_backup_dir,
@@ -33,81 +37,32 @@ from agent.guests.backup.model import (
     select_expired_backups,
 )
 from agent.guests.containers import query as containers_query
-from agent.guests.containers.attachment import plan_release
-from agent.guests.containers.model import CONFIG_FILE, ImageStorage, RbdStorage
+from agent.guests.containers.model import CONFIG_FILE
 from agent.guests.containers.model import check_name as check_container_name
 from agent.guests.containers.model import container_dir as container_folder
-from agent.guests.containers.volumes import make_volume_backend
-from agent.guests.definitions.ha_containers import read_owned_container
 from agent.guests.definitions.limits import check_guest_limit
 from agent.guests.definitions.model import check_name, make_guest_key
 from agent.guests.numbers.holding import reserving_number
 from agent.node import config, hypervisor
-from agent.node.guest_lock import lock_guest
+from agent.node.guest_lock import GuestBusy, lock_guest
 from agent.node.storage import Directory
 from agent.storages import registry
 from agent.storages.images import POOL_PATH
 
-# The backup directory on a storage, beside the disks.
-BACKUP_DIR_NAME = "backup"
 UNKNOWN_GUEST = "there is no guest"
 LOCK = Path("/run/slipway-backup.lock")
 # The types of libvirt pools whose volumes are files, and those whose volumes are block devices.
 FILE_POOL_TYPES, BLOCK_POOL_TYPES = ("dir", "fs", "netfs"), ("zfs", "logical")
 
 
-def resolve_backup_target(word: str) -> Path:
-    """Return the directory of a backup target: a path or a storage name. Raises SlipwayError."""
-    if word.startswith("/"):
-        if not Path(word).is_dir():
-            raise SlipwayError(
-                "the backup directory does not exist", where=word, code=ErrorCode.NOT_FOUND
-            )
-        return Path(word)
-    storage = registry.load().get(word)
-    root = storage.folder(word) if storage else _find_pool_folder(word)
-    if root is None:
-        raise SlipwayError(
-            "this storage cannot hold backup files", where=f"storage {word}", code=ErrorCode.INVALID
-        )
-    if storage and storage.MOUNTED and not root.is_mount():
-        raise SlipwayError(
-            "the storage is not mounted", where=f"storage {word}", code=ErrorCode.UNAVAILABLE
-        )
-    files.check_inside_target(root / BACKUP_DIR_NAME, root)
-    return root / BACKUP_DIR_NAME
-
-
-def _find_pool_folder(name: str) -> Path | None:
-    """Return the directory of a pool that was not added as a storage, such as `local`."""
-    try:
-        pool = next((each for each in hypervisor.list_pools() if each.name == name), None)
-    except TransientError as error:
-        raise _make_unknown_storage_error(name) from error
-    if pool is None:
-        raise _make_unknown_storage_error(name)
-    if not pool.active:
-        raise SlipwayError(
-            "the storage is not active", where=f"storage {name}", code=ErrorCode.UNAVAILABLE
-        )
-    return Path(pool.path) if pool.path else None
-
-
-def _make_unknown_storage_error(name: str) -> SlipwayError:
-    return SlipwayError(
-        f"there is no storage {name}",
-        hint=f"see: slipway storage list; {registry.OTHER_NODE_HINT}",
-        code=ErrorCode.NOT_FOUND,
-    )
-
-
 def list_guests_to_back_up() -> dict[str, BackupKind]:
     """Return the kind of every guest that this node backs up, by name."""
-    return local_guests.list_owned_guests()
+    owned = local_guests.list_owned_guests()
+    return {name: kind for name, kind in owned.items() if not TEST_COPY_PATTERN.fullmatch(name)}
 
 
-def _report_busy() -> None:
-    # Two schedules may come due at once.
+def report_busy() -> None:
+    """Report the wait for `LOCK`. Two schedules may come due at once."""
     report_note("another backup is running; waiting for it to finish")
 
 
@@ -128,12 +83,12 @@ def back_up_guests(
         with lock_guest(name, "backup"):
             label = labels.make_label(make_guest_key(kind, name), (notes or {}).get(name, ""))
             run_plan(labels.with_label(with_checksums(_plan(name, kind, place)), label))
-        # A partly deleted backup would look complete.
-        with uninterruptible():
+        # A partly deleted backup would look complete. During a hold, the next backup catches up.
+        with suppress(GuestBusy), lock_folder_retention(name, "retention", 0), uninterruptible():
             run_plan(plan.plan_prune(_outdated(name, kind, place, keep)))
 
-    with file_lock(lock, _report_busy):
-        return _try_each_guest(names, back_up)
+    with file_lock(lock, report_busy):
+        return try_each_guest(names, back_up)
 
 
 def plan_backups(names: Sequence[str], place: Path, keep: int) -> tuple[Plan, tuple[str, ...]]:
@@ -144,13 +99,14 @@ def plan_backups(names: Sequence[str], place: Path, keep: int) -> tuple[Plan, tu
         commands.extend(with_checksums(_plan(name, kind, place)))
         commands.extend(plan.plan_prune(_outdated(name, kind, place, keep)))
 
-    failed = _try_each_guest(names, add)
+    failed = try_each_guest(names, add)
     return apply_plan(commands, dry_run=True), failed
 
 
-def _try_each_guest(
+def try_each_guest(
     names: Sequence[str], action: Callable[[str, BackupKind], None]
 ) -> tuple[str, ...]:
+    """Call the action with each guest's name and kind, and return a message for each failure."""
     known, failed = list_guests_to_back_up(), []
     for name in names:
         try:
@@ -177,28 +133,11 @@ def _plan(name: str, kind: BackupKind, place: Path) -> tuple[Command, ...]:
     )
     if kind == "vm":
         return vms.plan_backup(name, place, time)
-    seen, release = plan_release(read_owned_container(name))
-    if not seen.configuration:
-        raise SlipwayError("its configuration is missing", where=str(container_folder(name)))
-    for part in group_devices_by_action(
-        ContainerConfig(seen.configuration).parts, GuestOperation.BACKUP
-    ).omitted:
-        warn(f"{name}: not in the backup: {part}")
-    own = containers_query.choose_storage(config.load(), None)
-    clone = containers.temporary_clone_name(name)
-    leftovers: list[Command] = []
-    for disk in seen.record.disks:
-        if not disk.path:
-            warn(f"{name}: not in the backup: the detached disk {disk}")
-        for path in containers_query.list_nested_subvolumes(disk.name_for(name), disk.storage):
-            warn(f"{name}: not in the backup: btrfs subvolume {path}")
-        holder = own if isinstance(disk.storage, ImageStorage | RbdStorage) else disk.storage
-        if containers_query.has_disk(copy := disk.name_for(clone), holder):
-            leftovers += containers.plan_delete_clone(copy, make_volume_backend(holder))
-    volumes = containers_query.read_volume_backend(seen.record.storage)
-    staging = make_volume_backend(own)
-    backup = containers.plan_container_backup(place, seen, volumes, time, staging=staging)
-    return *release, *leftovers, *backup
+    source = containers.read_backup_source(name)
+    backup = containers.plan_container_backup(
+        place, source.seen, source.volumes, time, staging=source.staging
+    )
+    return *source.preparation, *backup
 
 
 def find_backup(
@@ -229,17 +168,49 @@ def restore_guest(
     """
     backup = find_backup(guest, place, time)
     files.check_regular_files(backup.path, place)
+    # Planning parses the small files. The disks are verified once the plan is known to be possible.
+    verify_checksums(backup.path, MAX_TEXT_BYTES)
     if (version := backup.path / schema_version.KEY).exists():
         schema_version.check_schema_version(files.read_text(version), backup.path)
+    return restore_backup(
+        backup, name, storage, _restore_vm, dry_run=dry_run, number=number, pool=pool
+    )
+
+
+class VmPlanner(Protocol):
+    """Plans the restore of a VM. Directories and repositories store its disks differently."""
+
+    def __call__(
+        self, backup: Backup, name: str, storage: str | None, *, dry_run: bool
+    ) -> tuple[Command, ...]: ...
+
+
+def restore_backup(
+    backup: Backup,
+    name: str,
+    storage: str | None,
+    plan_vm: VmPlanner,
+    *,
+    dry_run: bool,
+    number: int | None,
+    pool: str | None,
+) -> Plan:
+    """Restore a backup that has only regular files; see `restore_guest`."""
     with (
         lock_guest(check_name(name), "restore", skip=dry_run),
         reserving_number(number, backup.kind, name, dry_run=dry_run),
     ):
-        return _restore(backup, name, storage, pool, dry_run=dry_run)
+        return _restore(backup, name, storage, pool, plan_vm, dry_run=dry_run)
 
 
 def _restore(
-    backup: Backup, name: str, storage: str | None, pool: str | None, *, dry_run: bool
+    backup: Backup,
+    name: str,
+    storage: str | None,
+    pool: str | None,
+    plan_vm: VmPlanner,
+    *,
+    dry_run: bool,
 ) -> Plan:
     if name in local_guests.list_used_names():
         raise SlipwayError(
@@ -249,7 +220,7 @@ def _restore(
         )
     check_guest_limit(make_guest_key(backup.kind, name))
     if backup.kind == "vm":
-        commands = _restore_vm(backup, name, storage, dry_run=dry_run)
+        commands = plan_vm(backup, name, storage, dry_run=dry_run)
     else:
         commands = _restore_container(backup, name, storage)
     if not dry_run:
@@ -293,7 +264,7 @@ def _pool(name: str) -> tuple[Path, bool]:
     except CommandFailed as error:
         if name in hypervisor.read_pool_states():
             raise
-        raise _make_unknown_storage_error(name) from error
+        raise make_unknown_storage_error(name) from error
     kind, path = pool.get("type"), pool.findtext("target/path")
     if path is None or kind not in (*FILE_POOL_TYPES, *BLOCK_POOL_TYPES):
         raise SlipwayError(
@@ -330,7 +301,7 @@ def _restore_container(backup: Backup, name: str, storage: str | None) -> tuple[
             )
         )
         for disk in record.disks
-        if disk.path
+        if disk.path and disk.backup
     ]
     record = record.with_disks(disks)
     volumes = containers_query.read_volume_backend(record.storage)

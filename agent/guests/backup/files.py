@@ -43,6 +43,11 @@ def medium_path(folder: Path, target: str) -> Path:
     return folder / f"{target}.medium"
 
 
+def boot_file_path(folder: Path, role: str) -> Path:
+    """Return a repository backup's copy of a boot file, such as "kernel"."""
+    return folder / f"{role}.boot"
+
+
 def check_inside_target(path: Path, place: Path) -> None:
     """Raise UnsafeBackup if a symbolic link leads the path out of the backup target."""
     if not path.resolve().is_relative_to(place.resolve()):

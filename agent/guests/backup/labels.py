@@ -13,7 +13,7 @@ from agent.core.bounded import read_bounded
 from agent.core.command_plan import Command, plan_write_file
 from agent.core.errors import SlipwayError
 from agent.core.model import LenientModel
-from agent.guests.backup.plan import get_partial_path
+from agent.guests.backup.plan import insert_before_flush
 from agent.guests.numbers.model import GuestNumber
 from agent.guests.numbers.table import read_number
 
@@ -38,12 +38,11 @@ def make_label(key: str, notes: str) -> BackupLabel:
 
 
 def with_label(commands: Sequence[Command], label: BackupLabel) -> tuple[Command, ...]:
-    """Add the label to the plan of a backup, which ends by flushing and renaming it."""
-    *steps, flush, end = commands
-    if label != BackupLabel():
-        text = label.model_dump_json(exclude_defaults=True)
-        steps.append(plan_write_file(Path(get_partial_path(end), LABEL_FILE), f"{text}\n"))
-    return *steps, flush, end
+    """Add the label to the plan of a backup, unless it is empty."""
+    if label == BackupLabel():
+        return tuple(commands)
+    text = f"{label.model_dump_json(exclude_defaults=True)}\n"
+    return insert_before_flush(commands, LABEL_FILE, lambda path: plan_write_file(path, text))
 
 
 def read_label(folder: Path) -> BackupLabel:

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import MAXYEAR, UTC, datetime, timedelta
 from pathlib import Path
-from typing import Literal
+from typing import Literal, Protocol, TypeVar
 
 from agent.core.bounded import read_bounded
 from agent.core.errors import ErrorCode, SlipwayError
@@ -21,6 +21,10 @@ TIME_FORMAT = "%Y%m%dT%H%M%SZ"
 BACKUP_NAME_PATTERN = re.compile(r"\d{8}T\d{6}Z", re.ASCII)
 PARTIAL_SUFFIX = ".partial"
 DEFAULT_RETENTION = 7
+# The largest retention that a schedule's record can hold.
+KEEP_ALL = 10**9 - 1
+# The name of the temporary VM of a restore test.
+TEST_COPY_PATTERN = re.compile(r"restore-test-[0-9a-f]{8}")
 # The file with the guest's definition in a backup.
 DEFINITION_FILES: dict[BackupKind, str] = {"vm": "vmconfig.copy.xml", "container": "config"}
 # The limit for a definition or a record in a backup.
@@ -42,6 +46,29 @@ class Backup:
     time: str
     path: Path
     owner: str = ""
+
+
+class NamedBackup(Protocol):
+    """What identifies a backup in a directory or a repository; see `Backup`."""
+
+    @property
+    def kind(self) -> BackupKind:
+        """The guest's kind."""
+
+    @property
+    def guest(self) -> str:
+        """The guest's name."""
+
+    @property
+    def time(self) -> str:
+        """The backup's name."""
+
+    @property
+    def owner(self) -> str:
+        """The VM's UUID or the container's MAC address."""
+
+
+BackupT = TypeVar("BackupT", bound=NamedBackup)
 
 
 def make_backup_name(instant: datetime, before: Iterable[str] = ()) -> str:
@@ -99,7 +126,7 @@ def _owner(kind: BackupKind, folder: Path) -> str:
         return ""
 
 
-def select_backup(backups: Sequence[Backup], guest: str, time: str | None) -> Backup:
+def select_backup(backups: Sequence[BackupT], guest: str, time: str | None) -> BackupT:
     """Return the guest's backup from `time`, or else its newest. Raises SlipwayError."""
     own = [backup for backup in backups if backup.guest == guest]
     matching = [backup for backup in own if time in (None, backup.time)]

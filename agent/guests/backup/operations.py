@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated
@@ -21,13 +21,16 @@ from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
-from agent.core.progress import report_output
+from agent.core.progress import report_output, warn
 from agent.dispatch import router
 from agent.guests.backup import disaster_recovery, executor, failures, schedule, status
-from agent.guests.backup.model import DEFAULT_RETENTION, BackupKind, list_all_backups
+from agent.guests.backup.folders import resolve_backup_target
+from agent.guests.backup.model import DEFAULT_RETENTION, KEEP_ALL, BackupKind, list_all_backups
 from agent.guests.backup.permissions import RestoreScope
 from agent.guests.backup.plan import plan_delete_backup
+from agent.guests.backup.repository import access, editing, settings_backup, snapshots
 from agent.guests.backup.section import SECTION, BackupJob
+from agent.guests.backup.transfer import executor as transfer
 from agent.guests.definitions.owner import locate_guest
 from agent.guests.numbers.model import GuestNumber
 
@@ -87,6 +90,13 @@ class RecoveryRequest(TargetRequest):
     folder: Path
 
 
+class ExtractionRequest(RecoveryRequest):
+    """`key` is the certificate's private key. The default `time` is that of the newest settings."""
+
+    key: Secret
+    time: str | None = None
+
+
 class CertificateRequest(Request):
     """A certificate in PEM format. It is not logged, because the file may include its key."""
 
@@ -111,11 +121,13 @@ class RemoveScheduleRequest(ChangeRequest):
 
 @dataclass(frozen=True)
 class ListedBackup:
-    """A row of `slipway backup list`."""
+    """A row of `slipway backup list`. Only a repository reports notes and protection."""
 
     kind: BackupKind
     time: str
     guest: str
+    notes: str = ""
+    protected: bool = False
 
 
 @dataclass(frozen=True)
@@ -159,6 +171,9 @@ def create_backups(request: BackupRequest) -> Plan:
     """Back up each guest on its node. Raises SlipwayError at the end if any backup failed."""
     if bool(request.guests) is request.all and (request.guests or not request.cluster):
         raise SlipwayError("name the guests, or give --all", code=ErrorCode.INVALID)
+    # `slipway config apply` can give a schedule a retention, which must not prevent its backups.
+    if _has_unused_retention(request.target, request.keep):
+        warn(f"the repository {request.target} has its own retention, so --keep has no effect")
     groups = _group_by_node(request)
     if not any(groups):
         return _back_up_here(request)
@@ -175,6 +190,11 @@ def create_backups(request: BackupRequest) -> Plan:
     return _return_unless_failed(plan, errors)
 
 
+def _has_unused_retention(target: str, keep: int) -> bool:
+    """A schedule's units always give `--keep`, so its default does not count."""
+    return keep not in (DEFAULT_RETENTION, KEEP_ALL) and access.is_repository(target)
+
+
 def _back_up_here(request: BackupRequest) -> Plan:
     settings = request.cluster or (request.all and disaster_recovery.CERTIFICATE.exists())
     own = executor.list_guests_to_back_up() if request.all or request.here else {}
@@ -182,21 +202,42 @@ def _back_up_here(request: BackupRequest) -> Plan:
     names = sorted(own) if request.all else names
     if request.here and not names and not settings:
         return Plan()
+    if access.is_repository(request.target):
+        return _back_up_to_repository(request, names, settings=settings)
     if request.dry_run:
-        place = executor.resolve_backup_target(request.target)
+        place = resolve_backup_target(request.target)
         return _return_unless_failed(*executor.plan_backups(names, place, request.keep))
-    try:
-        place = executor.resolve_backup_target(request.target)
+    with _recording_failure(request.target, names):
+        place = resolve_backup_target(request.target)
         failed = executor.back_up_guests(names, place, request.keep, notes=request.notes)
-    except (SlipwayError, OSError) as error:
-        reason = describe_error_with_remedy(error).what
-        _record_result(request.target, names, dict.fromkeys(names, reason))
-        raise
     _record_result(request.target, names, dict(line.split(": ", 1) for line in failed))
     if settings:
         with uninterruptible():
             disaster_recovery.back_up_configuration(place, request.keep)
     return _return_unless_failed(Plan(), failed)
+
+
+def _back_up_to_repository(request: BackupRequest, names: list[str], *, settings: bool) -> Plan:
+    if request.dry_run:
+        restic = access.open_repository(request.target)
+        return _return_unless_failed(*transfer.plan_backups(names, restic))
+    with _recording_failure(request.target, names):
+        restic = access.open_repository(request.target)
+        failed = transfer.back_up_guests(names, restic, request.notes)
+    _record_result(request.target, names, dict(line.split(": ", 1) for line in failed))
+    if settings:
+        settings_backup.back_up_settings(restic)
+    return _return_unless_failed(Plan(), failed)
+
+
+@contextmanager
+def _recording_failure(target: str, names: Sequence[str]) -> Iterator[None]:
+    """Record an error of the target as the failure of each guest's backup."""
+    try:
+        yield
+    except (SlipwayError, OSError) as error:
+        _record_result(target, names, dict.fromkeys(names, describe_error_with_remedy(error).what))
+        raise
 
 
 def _return_unless_failed(plan: Plan, failed: Sequence[str]) -> Plan:
@@ -220,10 +261,21 @@ def _record_result(target: str, tried: Sequence[str], failed: Mapping[str, str])
 )
 def restore_backup(request: RestoreRequest) -> Plan:
     """Restore a guest; it is not started."""
-    place, name = executor.resolve_backup_target(request.target), request.name or request.guest
+    name = request.name or request.guest
+    if access.is_repository(request.target):
+        restic = access.open_repository(request.target)
+        return transfer.restore_guest(
+            restic,
+            editing.find_backup(restic, request.guest, request.time),
+            name,
+            request.storage,
+            dry_run=request.dry_run,
+            number=request.number,
+            pool=request.pool,
+        )
     return executor.restore_guest(
         request.guest,
-        place,
+        resolve_backup_target(request.target),
         request.time,
         name,
         request.storage,
@@ -237,7 +289,11 @@ def restore_backup(request: RestoreRequest) -> Plan:
 @operation("backup.delete", role=Role.ADMINISTRATOR, changes=True, scope=SHARED)
 def delete_backup(request: DeleteRequest) -> Plan:
     """Delete one backup."""
-    place = executor.resolve_backup_target(request.target)
+    if access.is_repository(request.target):
+        restic = access.open_repository(request.target)
+        found = editing.find_backup(restic, request.guest, request.time, request.kind)
+        return editing.delete_backup(restic, found, dry_run=request.dry_run)
+    place = resolve_backup_target(request.target)
     backup = executor.find_backup(request.guest, place, request.time, request.kind)
     with uninterruptible():
         return apply_plan(plan_delete_backup(backup), dry_run=request.dry_run)
@@ -246,7 +302,12 @@ def delete_backup(request: DeleteRequest) -> Plan:
 @operation("backup.list", role=Role.ADMINISTRATOR, changes=False)
 def list_target_backups(request: TargetRequest) -> tuple[ListedBackup, ...]:
     """Return every complete backup in a target."""
-    found = list_all_backups(executor.resolve_backup_target(request.target))
+    if access.is_repository(request.target):
+        saved = snapshots.list_repository_backups(access.open_repository(request.target))
+        return tuple(
+            ListedBackup(x.kind, x.time, x.guest, x.label.notes, x.protected) for x in saved
+        )
+    found = list_all_backups(resolve_backup_target(request.target))
     return tuple(ListedBackup(each.kind, each.time, each.guest) for each in found)
 
 
@@ -265,6 +326,13 @@ def read_status(_request: Request) -> status.BackupStatus:
 def store_certificate(request: CertificateRequest) -> None:
     """Store the certificate that encrypts backups of settings."""
     disaster_recovery.set_backup_encryption_cert(request.certificate.get_secret_value())
+
+
+@operation("backup.recover.extract", role=Role.ADMINISTRATOR, changes=True)
+def extract_settings(request: ExtractionRequest) -> None:
+    """Decrypt the settings in a repository to a new directory."""
+    restic, key = access.open_repository(request.target), request.key.get_secret_value()
+    settings_backup.extract_settings(restic, key, request.time, request.folder)
 
 
 @operation("backup.recover", role=Role.ADMINISTRATOR, changes=False)
@@ -290,7 +358,14 @@ def save_schedule(request: ScheduleRequest) -> Plan:
     if not request.calendar or not request.target:
         raise SlipwayError("a schedule needs --on and --to", code=ErrorCode.INVALID)
     schedule.check_calendar(request.calendar)
-    executor.resolve_backup_target(request.target)
+    if not access.is_repository(request.target):
+        resolve_backup_target(request.target)
+    if _has_unused_retention(request.target, request.keep):
+        raise SlipwayError(
+            f"the repository {request.target} has its own retention, so --keep does not apply",
+            hint=f"See: slipway backup repository set {request.target} --help",
+            code=ErrorCode.INVALID,
+        )
     new = schedule.BackupSchedule(request.keep, request.target, request.guests, request.calendar)
     shared = local_daemons.is_cluster_configured()
     commands = schedule.plan_install_units(request.name, new, shared=shared)

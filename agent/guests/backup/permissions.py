@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
+from typing import Any, TypeVar
 
 from agent.access.references import read_definition
 from agent.access.rights import read_rights
@@ -18,7 +18,10 @@ from agent.guest_model.container import ContainerConfig
 from agent.guest_model.vm import Vm
 from agent.guests.backup.labels import BackupLabel, read_label
 from agent.guests.backup.model import Backup
+from agent.guests.backup.repository.snapshots import RepositoryBackup
 from agent.guests.definitions.model import make_guest_key, parse_guest_key
+
+AnyBackup = TypeVar("AnyBackup", Backup, RepositoryBackup)
 
 
 class RestoreScope(CreationScope):
@@ -50,20 +53,21 @@ def _read_owner(key: str) -> str:
     return ""
 
 
-def is_own_backup(backup: Backup) -> bool:
+def is_own_backup(backup: Backup | RepositoryBackup) -> bool:
     """Return whether the caller of the running operation may restore or delete a backup."""
     caller, key = current_caller(), make_guest_key(backup.kind, backup.guest)
     if not caller.is_delegated:
         return True
-    return role_for_backup(caller, key, read_label(backup.path), backup.owner) >= Role.ADMINISTRATOR
+    label = read_label(backup.path) if isinstance(backup, Backup) else backup.label
+    return role_for_backup(caller, key, label, backup.owner) >= Role.ADMINISTRATOR
 
 
-def select_own_backups(backups: list[Backup]) -> list[Backup]:
+def select_own_backups(backups: list[AnyBackup]) -> list[AnyBackup]:
     """Return the backups that the caller may restore or delete.
 
     Raises SlipwayError for a limited caller who has none, whether or not any exist.
     """
-    caller, own = current_caller(), list(filter(is_own_backup, backups))
+    caller, own = current_caller(), [each for each in backups if is_own_backup(each)]
     if caller.is_delegated and not own:
         raise SlipwayError(
             f"{caller.name} has the role administrator on no backup of this guest",

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from agent.cluster.names import local_node_name
@@ -45,6 +45,9 @@ from agent.storages.volumes.meters import meter_reading
 # Holds the blocks that a VM overwrites during its backup, on the file system of the disks. AppArmor
 # lets QEMU use it (config-templates/package/etc/apparmor.d/local/abstractions/libvirt-qemu).
 SCRATCH_DIR = Path("/var/lib/libvirt/images/.backup")
+CREATE_SCRATCH_DIR = command(
+    "install", "--directory", "--owner", QEMU_USER, "--mode=0700", SCRATCH_DIR
+)
 # Used instead of a disk's format when the backup has a qcow2 image, or the LZ4 frames of 0.1.0.
 QCOW2_IMAGE_FORMAT, LEGACY_LZ4_FORMAT = "image", "pieces"
 ROOTFS_ARCHIVE = "root.tar.zst"
@@ -67,6 +70,7 @@ def plan_vm_backup(
     *,
     disks: Iterable[str] = (),
     extras: VmNonDiskData | None = None,
+    excluded: Sequence[str] = (),
 ) -> tuple[Command, ...]:
     """Plan a point-in-time backup of all disks of a VM, running or stopped.
 
@@ -74,11 +78,13 @@ def plan_vm_backup(
         raw: The targets of raw disks. virtnbdbackup stores these as images. It would write
             compressed blocks into them, and it writes out all zeros of a volume.
         disks: The targets of all disks that the backup must contain.
+        excluded: The targets of the other disks.
     """
     begin, end = plan_begin_and_commit(place, "vm", guest, time)
     partial = Path(get_partial_path(end))
     compress = () if raw else ("--compress",)
-    options = ("--level", "copy", "--raw", *compress, "--noprogress", "--nocolor")
+    exclude = ("--exclude", ",".join(excluded)) if excluded else ()
+    options = ("--level", "copy", "--raw", *compress, *exclude, "--noprogress", "--nocolor")
     thin = (
         command("fallocate", "--dig-holes", get_virtnbdbackup_file_path(partial, disk))
         for disk in raw
@@ -97,7 +103,7 @@ def plan_vm_backup(
         for disk in disks
     )
     return (
-        command("install", "--directory", "--owner", QEMU_USER, "--mode=0700", SCRATCH_DIR),
+        CREATE_SCRATCH_DIR,
         *begin,
         *(plan_save_non_disk_data(extras, partial) if extras else ()),
         replace(
@@ -199,6 +205,14 @@ def plan_flush(end: Command) -> Command:
     return command("sync", "--file-system", get_partial_path(end))
 
 
+def insert_before_flush(
+    commands: Sequence[Command], file_name: str, plan_write: Callable[[Path], Command]
+) -> tuple[Command, ...]:
+    """Add the step that writes one more file to a backup's plan, which ends with a flush."""
+    *steps, flush, end = commands
+    return *steps, plan_write(Path(get_partial_path(end), file_name)), flush, end
+
+
 def plan_prune(backups: Sequence[Backup]) -> tuple[Command, ...]:
     """Plan to delete backups."""
     return tuple(
@@ -224,6 +238,16 @@ class RestoreVolume:
     size: int
 
 
+@dataclass(frozen=True)
+class RestoredVm:
+    """What a restore creates besides the disks; see `plan_vm_restore`."""
+
+    xml: str = field(repr=False)
+    state: Mapping[str, bytes] = field(repr=False)
+    copies: Mapping[Path, Path]
+    autostart: bool
+
+
 def plan_vm_restore(
     backup: Backup,
     name: str,
@@ -246,24 +270,13 @@ def plan_vm_restore(
         state: The UEFI variables and TPM state; by default, those in the backup.
         copies: The saved file for each new medium or boot file.
     """
-    vm = Vm(xml)
-    state = read_firmware_state(backup.path, vm) if state is None else state
+    state = read_firmware_state(backup.path, Vm(xml)) if state is None else state
     new = volumes or {}
     folder = (SCRATCH_DIR if volumes else images) / f".restore-{name}"
     # This is safe to delete: only one restore per name runs at a time, and it holds no VM's disk.
     remove = destructive_command(*delete_tree_argv(folder), proofs=())
-    free = require_absent("virsh", "domid", name, otherwise=f"a VM named {name} already exists")
     places = {target: restored_disk_path(images, name, target, new.get(target)) for target in disks}
-    # The VM is from this run if it has a disk that this run created.
-    mine = [
-        require_output("virsh", "domblklist", name, says=str(place)) for place in places.values()
-    ]
-    defined = plan_create_with_undo(
-        *("virsh", "define", "/dev/stdin"),
-        # The firmware state is undone separately, because older state may have existed.
-        undo=("virsh", "undefine", name, "--keep-nvram", "--keep-tpm"),
-        mine=next(iter(mine), None),
-    )
+    restored = RestoredVm(xml, state, copies or {}, autostart)
     return (
         remove,
         plan_create_directory(folder, "0700"),
@@ -272,11 +285,24 @@ def plan_vm_restore(
             for target, form in disks.items()
             for each in _restore_disk(backup, target, form, folder, places[target], new.get(target))
         ),
-        *plan_restore_non_disk_data(vm, state, copies or {}),
-        replace(defined, input=xml, proofs=(free,)),
-        *([command("virsh", "autostart", name)] if autostart else []),
+        *plan_define_vm(name, restored, next(map(str, places.values()), "")),
         replace(remove, may_fail=True),
     )
+
+
+def plan_define_vm(name: str, restored: RestoredVm, disk: str) -> Iterator[Command]:
+    """Plan to define a restored VM. A VM with the new `disk`, if any, is known to be this one."""
+    free = require_absent("virsh", "domid", name, otherwise=f"a VM named {name} already exists")
+    defined = plan_create_with_undo(
+        *("virsh", "define", "/dev/stdin"),
+        # The firmware state is undone separately, because older state may have existed.
+        undo=("virsh", "undefine", name, "--keep-nvram", "--keep-tpm"),
+        mine=require_output("virsh", "domblklist", name, says=disk) if disk else None,
+    )
+    yield from plan_restore_non_disk_data(Vm(restored.xml), restored.state, restored.copies)
+    yield replace(defined, input=restored.xml, proofs=(free,))
+    if restored.autostart:
+        yield command("virsh", "autostart", name)
 
 
 def _restore_disk(

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
-from datetime import UTC, datetime
-from pathlib import Path
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 
+from agent.cluster.names import local_node_name
 from agent.core.errors import SlipwayError
 from agent.core.model import Model
 from agent.core.process import run
-from agent.guests.backup import executor, failures, schedule
-from agent.guests.backup.model import TIME_FORMAT, Backup, BackupKind, list_all_backups
+from agent.guests.backup import executor, failures, folder_verification, schedule
+from agent.guests.backup.folders import resolve_backup_target
+from agent.guests.backup.model import TIME_FORMAT, BackupKind, NamedBackup, list_all_backups
+from agent.guests.backup.repository import access, query, snapshots
 from agent.guests.backup.schedule import BackupSchedule
 from agent.guests.definitions.model import JSON_GUEST_KINDS, JsonGuestKind
 
@@ -47,31 +50,67 @@ class GuestBackupStatus(Model):
     failure: str = ""
 
 
+class RepositoryStatus(Model):
+    """A repository that this node maintains; see `query.ListedRepository`."""
+
+    name: str
+    damage: str
+    error: str
+    failed_tests: dict[str, str] = {}
+
+
 class BackupStatus(Model):
-    """The output of `slipway backup status`, for the guests that this node owns."""
+    """The output of `slipway backup status`, for the guests that this node owns.
+
+    Attributes:
+        damaged: The reason by directory, for each backup that this node has found damaged.
+    """
 
     guests: tuple[GuestBackupStatus, ...]
+    repositories: tuple[RepositoryStatus, ...] = ()
+    damaged: dict[str, str] = {}
+
+
+def _list_target(place: str) -> Sequence[NamedBackup]:
+    if access.is_repository(place):
+        # A backup with a clock in the future must not hide that later ones are missing.
+        limit = (datetime.now(UTC) + timedelta(hours=1)).strftime(TIME_FORMAT)
+        saved = snapshots.list_snapshots(access.open_repository(place))
+        return snapshots.select_backups(replace(x, time=x.made) for x in saved if x.made < limit)
+    return list_all_backups(resolve_backup_target(place))
 
 
 def read_backup_status() -> BackupStatus:
     own, known = executor.list_guests_to_back_up(), schedule.list_local_schedules()
-    found: dict[str, tuple[Backup, ...]] = {}
+    found: dict[str, Sequence[NamedBackup]] = {}
     errors: dict[str, str] = {}
     for place in {each.place for each in known.values()} if own else ():
         try:
-            found[place] = list_all_backups(Path(executor.resolve_backup_target(place)))
+            found[place] = _list_target(place)
         except (SlipwayError, OSError) as error:
             errors[place] = str(error)
     pauses = {name: _pause(each.calendar) for name, each in known.items()}
-    return build_backup_status(
+    built = build_backup_status(
         own, known, found, errors, pauses, datetime.now(UTC), failures.load()
     )
+    repositories = tuple(
+        RepositoryStatus(
+            name=each.name,
+            damage=each.state.damage,
+            error=each.failure,
+            failed_tests={vm: test.error for vm, test in each.tests.items() if test.error},
+        )
+        for each in query.list_repositories()
+        if each.node == local_node_name()
+    )
+    damaged = folder_verification.list_damaged_backups()
+    return BackupStatus(guests=built.guests, repositories=repositories, damaged=damaged)
 
 
 def build_backup_status(
     own: Mapping[str, BackupKind],
     known: Mapping[str, BackupSchedule],
-    found: Mapping[str, tuple[Backup, ...]],
+    found: Mapping[str, Sequence[NamedBackup]],
     errors: Mapping[str, str],
     pauses: Mapping[str, float],
     now: datetime,
@@ -87,7 +126,7 @@ def build_backup_status(
         pauses: The longest interval of each schedule, in seconds.
     """
     rows = []
-    by_guest: defaultdict[tuple[str, str], list[Backup]] = defaultdict(list)
+    by_guest: defaultdict[tuple[str, str], list[NamedBackup]] = defaultdict(list)
     for place, backups in found.items():
         for backup in backups:
             by_guest[place, backup.guest].append(backup)
@@ -113,7 +152,7 @@ def build_backup_status(
     return BackupStatus(guests=tuple(rows))
 
 
-def _age(backup: Backup, now: datetime) -> int:
+def _age(backup: NamedBackup, now: datetime) -> int:
     made = datetime.strptime(backup.time, TIME_FORMAT).replace(tzinfo=UTC)
     return max(int((now - made).total_seconds()), 0)
 

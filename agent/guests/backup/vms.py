@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
 from itertools import count
 from pathlib import Path
@@ -12,6 +12,7 @@ from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
 from agent.guest_model import firmware, restore
+from agent.guest_model.excluded_disks import list_excluded_disks
 from agent.guest_model.parts import DeviceKind, DeviceSource
 from agent.guest_model.vm import Vm
 from agent.guests.backup import definition
@@ -30,24 +31,24 @@ MEGABYTE = 1 << 20
 def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
     """Plan a backup, and warn about the parts that it will lack. Raises SlipwayError."""
     xml, known = local_guests.read_vm_definition(name)
-    vm, formats = Vm(xml), definition.list_disk_formats(xml)
-    extras = VmNonDiskData(
-        local_guests.read_stored_definition(name, xml),
-        firmware.read_state(vm),
-        dict(_find_media(vm)),
-    )
-    for part in definition.list_devices_not_backed_up(vm, extras.media):
-        warn(f"{name}: not in the backup: {part}")
+    vm = Vm(xml)
+    extras = read_non_disk_data(vm)
+    formats = definition.list_disk_formats(xml, extras.stored)
+    warn_of_omitted_parts(vm, extras)
     activate = plan_activate_disks(vm)
     if known:
         for disk in (disk for disk, form in formats.items() if form not in (RAW, "qcow2")):
             warn(f"{name}: {disk} cannot be restored from this backup; convert it to qcow2 or raw")
         raw = [disk for disk, form in formats.items() if form == RAW]
-        backup = plan.plan_vm_backup(place, name, time, raw, disks=formats, extras=extras)
+        excluded = list_excluded_disks(vm, extras.stored)
+        backup = plan.plan_vm_backup(
+            place, name, time, raw, disks=formats, extras=extras, excluded=excluded
+        )
         return (*activate.values(), *backup)
     paths = {
         part.name: resolve_disk_path(str(part.source))
         for part in vm.parts_of(DeviceKind.DISK, DeviceKind.LUN)
+        if part.name in formats
     }
     disks = {target: (form, paths[target]) for target, form in formats.items()}
     present = [path for path in paths.values() if path not in activate]
@@ -64,6 +65,20 @@ def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
 
     *commands, end = plan.plan_offline_vm_backup(place, name, time, xml, disks, extras=extras)
     return (*activate.values(), *commands, replace(end, guard=unless_started))
+
+
+def read_non_disk_data(vm: Vm) -> VmNonDiskData:
+    """Read what a backup saves besides the disks. Raises SlipwayError, OSError."""
+    stored = local_guests.read_stored_definition(vm.name, vm.xml)
+    return VmNonDiskData(stored, firmware.read_state(vm), dict(_find_media(vm)))
+
+
+def warn_of_omitted_parts(vm: Vm, extras: VmNonDiskData) -> None:
+    """Name each part that the VM's backup will lack."""
+    for part in definition.list_devices_not_backed_up(vm, extras.media):
+        warn(f"{vm.name}: not in the backup: {part}")
+    for target in list_excluded_disks(vm, extras.stored):
+        warn(f"{vm.name}: not in the backup: the excluded disk {target}")
 
 
 def _find_media(vm: Vm) -> Iterator[tuple[str, Path]]:
@@ -87,7 +102,7 @@ def plan_restore(
         dry_run: The plan will be shown, so it must contain no passwords.
     """
     running, stored = backup_files.read_definitions(backup.path)
-    disks, stem = _find_disks(backup, running), avoid_container_snapshot_name(name)
+    disks, stem = _find_disks(backup, running, stored), avoid_container_snapshot_name(name)
     volumes = {
         target: plan.RestoreVolume(pool, f"{stem}-{target}", _read_size(backup, target, form))
         for target, form in disks.items()
@@ -97,22 +112,42 @@ def plan_restore(
         each: plan.restored_disk_path(images, name, each, volumes.get(each)) for each in disks
     }
     sources = {target: definition.make_disk_source(place) for target, place in places.items()}
-    copies, boot_files = {}, {}
-    for part in running.parts_of(DeviceKind.MEDIA):
-        if (saved := backup_files.medium_path(backup.path, part.name)).is_file():
-            new = _name_new_file(files, f"{name}-{part.name}", restore.MEDIUM_SUFFIX)
-            # QEMU follows no header in a raw file, so this one cannot name other files.
-            copies[new], sources[part.name] = saved, DeviceSource(str(new), format=RAW)
-    for role, path in restore.list_boot_files(running).items():
-        if (saved := backup.path / path.name).is_file():
-            new = _name_new_file(files, f"{name}-{role}")
-            copies[new], boot_files[role] = saved, new
     if taken := [str(path) for path in places.values() if path.exists()]:
         raise SlipwayError(
             f"these files already exist: {', '.join(taken)}",
             hint="move or rename them",
             code=ErrorCode.CONFLICT,
         )
+    new = prepare_restored_vm(backup, name, sources, files, dry_run=dry_run)
+    return plan.plan_vm_restore(
+        backup,
+        name,
+        new.xml,
+        disks,
+        images,
+        volumes,
+        state=new.state,
+        copies=new.copies,
+        autostart=new.autostart,
+    )
+
+
+def prepare_restored_vm(
+    backup: Backup, name: str, disks: Mapping[str, DeviceSource], files: Path, *, dry_run: bool
+) -> plan.RestoredVm:
+    """Return the VM with these new disks; see `plan_restore`. Raises SlipwayError."""
+    running, stored = backup_files.read_definitions(backup.path)
+    sources, copies, boot_files = dict(disks), {}, {}
+    for part in running.parts_of(DeviceKind.MEDIA):
+        if (saved := backup_files.medium_path(backup.path, part.name)).is_file():
+            new = _name_new_file(files, f"{name}-{part.name}", restore.MEDIUM_SUFFIX)
+            # QEMU follows no header in a raw file, so this one cannot name other files.
+            copies[new], sources[part.name] = saved, DeviceSource(str(new), format=RAW)
+    for role, path in restore.list_boot_files(running).items():
+        saved = backup_files.boot_file_path(backup.path, role)
+        if saved.is_file() or (saved := backup.path / path.name).is_file():
+            new = _name_new_file(files, f"{name}-{role}")
+            copies[new], boot_files[role] = saved, new
     vm, omitted = definition.make_restored_definition(
         stored, name, str(uuid4()), sources, boot_files
     )
@@ -128,9 +163,7 @@ def plan_restore(
     xml = (restore.mask_passwords(vm) if dry_run else vm).xml
     # A copy beside the original must not start with the node.
     autostart = stored.name == name and (backup.path / backup_files.AUTOSTART_MARKER).exists()
-    return plan.plan_vm_restore(
-        backup, name, xml, disks, images, volumes, state=state, copies=copies, autostart=autostart
-    )
+    return plan.RestoredVm(xml, state, copies, autostart)
 
 
 def _name_new_file(folder: Path, stem: str, suffix: str = "") -> Path:
@@ -139,11 +172,11 @@ def _name_new_file(folder: Path, stem: str, suffix: str = "") -> Path:
     return next(path for path in paths if not path.exists())
 
 
-def _find_disks(backup: Backup, vm: Vm) -> dict[str, str]:
+def _find_disks(backup: Backup, vm: Vm, stored: Vm) -> dict[str, str]:
     """Return how the backup stores each disk, by its target. Raises SlipwayError."""
     found = {}
     luns = {part.name for part in vm.parts_of(DeviceKind.LUN)}
-    for target, form in definition.list_disk_formats(vm.xml).items():
+    for target, form in definition.list_disk_formats(vm.xml, stored).items():
         image, data = plan.disk_image_path(backup.path, target), plan.get_virtnbdbackup_file_path(
             backup.path, target
         )
@@ -181,7 +214,7 @@ def _check_identity(vm: Vm, name: str) -> None:
 
 
 def _describe_changes(
-    vm: Vm, saved: Vm, disks: Mapping[str, str], state: Mapping[str, bytes]
+    vm: Vm, saved: Vm, disks: Collection[str], state: Mapping[str, bytes]
 ) -> Iterator[str]:
     for part in saved.parts_of(DeviceKind.LUN):
         if part.name in disks:

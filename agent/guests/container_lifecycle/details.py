@@ -67,6 +67,7 @@ def _describe_disk(state: DiskState) -> DiskDetails:
         size_bytes=state.disk.size_bytes,
         shared=state.disk.is_shared,
         can_link=state.volumes.copies_live,
+        backup=state.disk.backup,
     )
 
 

@@ -235,6 +235,7 @@ class DiskDetails(LenientModel):
     size_bytes: int
     shared: bool
     can_link: bool
+    backup: bool = True
 
 
 class RunningSettings(LenientModel):

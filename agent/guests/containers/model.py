@@ -140,12 +140,18 @@ class ContainerDisk(Model):
     Attributes:
         id: Distinguishes it from the container's other disks. Empty for the first root disk.
         path: Where the container mounts it; empty if it is detached.
+        backup: Whether backups contain it.
     """
 
     id: Annotated[str, Field(pattern=f"^({DISK_ID})?$")]
     path: Literal["", "/"] | MountPath
     storage: ContainerStorage
     size_bytes: int
+    backup: bool = True
+
+    @model_serializer(mode="wrap")
+    def _omit_default(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        return {key: x for key, x in serialize(self).items() if (key, x) != ("backup", True)}
 
     def __str__(self) -> str:
         return "rootfs" if self.path == ROOT_PATH else self.path or self.id or "disk0"

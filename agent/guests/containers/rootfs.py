@@ -158,7 +158,8 @@ def plan_extract_backup(archive: Path, root: Path) -> tuple[Command, ...]:
 
     All files get owners in the container's id range. Files of the node's root get its last id.
     """
-    whole = (*AS_ROOT_WITH_HOST_IDS, *EXTRACT_COMMAND, "--zstd", "--file", "-")
+    compression = () if archive.suffix == ".tar" else ("--zstd",)
+    whole = (*AS_ROOT_WITH_HOST_IDS, *EXTRACT_COMMAND, *compression, "--file", "-")
     adopt = ("chown", "--recursive", "--no-dereference")
     return (
         # A new ext4 has lost+found, and so has the archive.

@@ -25,7 +25,7 @@ class StoredItem(LenientModel):
         created: The time at which a file was written; 0 for a disk.
         guest: The key of the guest that a disk or backup belongs to.
         disk: The name by which a container's operations know its disk.
-        label, owner: See agent.guests.backup.
+        label, owner, protected: See agent.guests.backup.
     """
 
     kind: ItemKind
@@ -38,6 +38,7 @@ class StoredItem(LenientModel):
     disk: str = ""
     label: BackupLabel = BackupLabel()
     owner: str = ""
+    protected: bool = False
 
 
 class Destination(Model):

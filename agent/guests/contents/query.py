@@ -11,10 +11,12 @@ from agent.guest_model.disks import list_disks
 from agent.guest_model.parts import DeviceSource
 from agent.guest_model.vm import Vm
 from agent.guest_model.volume_record import read_volume_record
-from agent.guests.backup.executor import resolve_backup_target
 from agent.guests.backup.files import DISK_SIZE
+from agent.guests.backup.folders import resolve_backup_target
 from agent.guests.backup.labels import read_label
 from agent.guests.backup.model import TIME_FORMAT, list_all_backups
+from agent.guests.backup.repository.access import is_repository, open_repository
+from agent.guests.backup.repository.snapshots import list_repository_backups
 from agent.guests.containers.query import find_storage_name
 from agent.guests.containers.volumes import make_volume_backend
 from agent.guests.contents.model import ItemKind, StoredItem
@@ -34,8 +36,11 @@ from agent.storages.volumes.query import DEFAULT_STORAGE, NodeStorages, read_sto
 def list_items(storage: str, kinds: Collection[ItemKind], guest: str = "") -> Iterator[StoredItem]:
     """Yield the items of these kinds. With `guest`, a key, other guests' disks are skipped.
 
-    Raises SlipwayError unless the storage is active.
+    `storage` may also be a backup repository. Raises SlipwayError unless it is active.
     """
+    if is_repository(storage):
+        yield from _list_repository(storage) if "backup" in kinds else ()
+        return
     storages = read_storages()
     has_files = bool(storages.get_active_pool(storage).path)
     if "vm-disk" in kinds:
@@ -136,7 +141,6 @@ def _list_templates() -> Iterator[StoredItem]:
 
 def _list_backups(storage: str) -> Iterator[StoredItem]:
     for backup in list_all_backups(resolve_backup_target(storage)):
-        instant = datetime.strptime(backup.time, TIME_FORMAT).replace(tzinfo=UTC)
         # Retention may be deleting it.
         with suppress(FileNotFoundError, NotADirectoryError):
             yield StoredItem(
@@ -145,8 +149,28 @@ def _list_backups(storage: str) -> Iterator[StoredItem]:
                 format="slipway",
                 size_bytes=sum(path.lstat().st_size for path in backup.path.iterdir()),
                 path=str(backup.path),
-                created=int(instant.timestamp()),
+                created=_parse_time(backup.time),
                 guest=make_guest_key(backup.kind, backup.guest),
                 label=read_label(backup.path),
                 owner=backup.owner,
             )
+
+
+def _list_repository(name: str) -> Iterator[StoredItem]:
+    for backup in list_repository_backups(open_repository(name)):
+        yield StoredItem(
+            kind="backup",
+            name=backup.time,
+            format="restic",
+            size_bytes=backup.size_bytes,
+            path=f"{name}:{backup.id}",
+            created=_parse_time(backup.time),
+            guest=make_guest_key(backup.kind, backup.guest),
+            label=backup.label,
+            owner=backup.owner,
+            protected=backup.protected,
+        )
+
+
+def _parse_time(name: str) -> int:
+    return int(datetime.strptime(name, TIME_FORMAT).replace(tzinfo=UTC).timestamp())

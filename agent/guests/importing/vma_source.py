@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack
 from pathlib import Path
 
 from agent.core.command_plan import Command
-from agent.core.errors import SlipwayError
 from agent.guest_model.firmware import MAX_BYTES
 from agent.guests.images.formats import MAX_DISK_BYTES
 from agent.guests.importing import firmware, proxmox_vm
@@ -15,12 +14,10 @@ from agent.guests.importing.model import Drive, SourceError
 from agent.guests.importing.streams import open_decompressed
 from agent.guests.importing.vma import MEMORY_DEVICE, VmaReader
 from agent.storages.volumes.model import Image, Volume
+from agent.storages.volumes.nbd import open_image
 
 CONFIG_FILE, FIREWALL_FILE = "qemu-server.conf", "qemu-server.fw"
 VARIABLES_KEY, TPM_KEY = "efidisk0", "tpmstate0"
-
-# The arguments are the data and its offset.
-Writer = Callable[[memoryview, int], object]
 
 
 class VmaSource:
@@ -63,14 +60,17 @@ class VmaSource:
     def extract(self, images: Mapping[str, Image]) -> None:
         """Write the devices with these names to images that read as zeros."""
         with ExitStack() as stack:
-            writers = {name: stack.enter_context(_open_writer(x)) for name, x in images.items()}
+            writers = {
+                name: stack.enter_context(open_image(x, writable=True))
+                for name, x in images.items()
+            }
             with open_decompressed(self._path) as stream:
                 archive = VmaReader(stream)
                 if (archive.files, archive.devices) != self._header:
                     raise SourceError("the file has changed during the import")
                 for device, offset, data in archive.read_data():
                     if device.name in writers:
-                        writers[device.name](data, offset)
+                        writers[device.name].write(data, offset)
                     elif offset + len(data) <= len(self._state.get(device.name, b"")):
                         self._state[device.name][offset : offset + len(data)] = data
 
@@ -78,24 +78,3 @@ class VmaSource:
         """Return the firmware state, after the disks have been written."""
         variables, tpm = (bytes(self._state[name]) for name in self._state_devices)
         return firmware.convert_state(self.vm, variables, tpm)
-
-
-@contextmanager
-def _open_writer(image: Image) -> Iterator[Writer]:
-    """Write through a private qemu-nbd, which knows every format and storage; then flush."""
-    import nbd
-
-    connection = nbd.NBD()
-    try:
-        # QEMU itself aligns a disk's last, short request.
-        connection.set_strict_mode(connection.get_strict_mode() & ~nbd.STRICT_ALIGN)
-        server = ["qemu-nbd", *image.options, f"--format={image.format}", image.location]
-        connection.connect_systemd_socket_activation(server)
-        yield connection.pwrite
-        connection.flush()
-        connection.shutdown()
-    except nbd.Error as error:
-        raise SlipwayError(f"a new volume cannot be written: {error.string}") from None
-    finally:
-        # This waits until qemu-nbd has exited.
-        connection.close()

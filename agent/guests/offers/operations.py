@@ -8,10 +8,12 @@ from agent.access.scopes import SHARED
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
+from agent.configuration import read_section
 from agent.core.caller import Role
 from agent.core.errors import SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
+from agent.guests.backup.repository.section import SECTION as REPOSITORIES
 from agent.guests.containers.query import describe_storage, list_bridges
 from agent.guests.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.images import store
@@ -42,6 +44,7 @@ class NodeOffer(LenientModel):
         free_memory_bytes: See agent.guests.placement.operations.NodeRoom.
         cloud_images, isos: Each is STORAGE:NAME.
         templates: The names of its container templates.
+        repositories: The names of the backup repositories.
     """
 
     node: str
@@ -53,6 +56,7 @@ class NodeOffer(LenientModel):
     cloud_images: tuple[str, ...]
     isos: tuple[str, ...]
     templates: tuple[str, ...]
+    repositories: tuple[str, ...] = ()
 
 
 @operation("guest.offer", role=Role.VIEWER, changes=False, scope=SHARED)
@@ -69,6 +73,7 @@ def read_offer(_request: Request) -> NodeOffer:
         cloud_images=tuple(str(each) for each in images if each.kind == "cloud"),
         isos=tuple(str(each) for each in images if each.kind == "iso"),
         templates=tuple(each.name for each in TemplateStore().entries()),
+        repositories=tuple(sorted(read_section(REPOSITORIES).keys())),
     )
 
 

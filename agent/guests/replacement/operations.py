@@ -15,12 +15,16 @@ from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.core.progress import report_note
 from agent.dispatch import router
 from agent.guests.backup import executor
-from agent.guests.backup.labels import read_label
+from agent.guests.backup.folders import resolve_backup_target
+from agent.guests.backup.holding import hold_backups
+from agent.guests.backup.labels import BackupLabel, read_label
+from agent.guests.backup.model import NamedBackup
 from agent.guests.backup.operations import RestoreRequest, restore_backup
+from agent.guests.backup.repository import access, editing
 from agent.guests.definitions.model import make_guest_key
 from agent.guests.definitions.owner import locate_guest
 from agent.guests.numbers.operations import list_guest_numbers
-from agent.guests.replacement.steps import plan_replacement
+from agent.guests.replacement.steps import Step, plan_replacement
 from agent.guests.vms.disks.operations import list_vm_disks
 from agent.guests.vms.model import VmQuery
 
@@ -38,6 +42,17 @@ class ReplaceRequest(ChangeRequest):
     storage: str | None = None
 
 
+def _find_backup(request: ReplaceRequest) -> tuple[NamedBackup, BackupLabel]:
+    if access.is_repository(request.target):
+        restic = access.open_repository(request.target)
+        saved = editing.find_backup(restic, request.guest, request.time)
+        return saved, saved.label
+    backup = executor.find_backup(
+        request.guest, resolve_backup_target(request.target), request.time
+    )
+    return backup, read_label(backup.path)
+
+
 @operation(
     "backup.replace",
     role=Role.ADMINISTRATOR,
@@ -48,8 +63,7 @@ class ReplaceRequest(ChangeRequest):
 )
 def replace_guest(request: ReplaceRequest) -> Plan:
     """Replace a stopped guest with a backup. It keeps its number and its pool."""
-    place = executor.resolve_backup_target(request.target)
-    backup = executor.find_backup(request.guest, place, request.time)
+    backup, label = _find_backup(request)
     key = make_guest_key(backup.kind, backup.guest)
     old = next((each for each in list_guest_numbers(Request()) if each.key == key), None)
     if old is None:
@@ -71,21 +85,26 @@ def replace_guest(request: ReplaceRequest) -> Plan:
     if caller.is_delegated:
         caller = replace(caller, role=Role.ANYONE, is_delegated=False)
     with acting_as(caller):
-        steps = plan_replacement(old, restore, read_label(backup.path))
+        steps = plan_replacement(old, restore, label)
         if request.dry_run:
             return Plan(commands=tuple(step.describe(values) for step, values in steps))
-        report_note("Verifying the backup by restoring a temporary copy")
-        trial, *cleanup, deletion, _ = steps
-        router.call_separately(*trial)
-        with uninterruptible():
-            for step in cleanup:
-                router.call_separately(*step)
-        raise_if_cancelled()
-        report_note(f"Replacing {backup.guest}")
-        with uninterruptible():
-            router.call_separately(*deletion)
-            _restore_deleted_guest(restore)
+        with hold_backups(request.target, backup.guest):
+            _run_steps(steps, restore)
     return Plan()
+
+
+def _run_steps(steps: list[Step], restore: RestoreRequest) -> None:
+    report_note("Verifying the backup by restoring a temporary copy")
+    trial, *cleanup, deletion, _ = steps
+    router.call_separately(*trial)
+    with uninterruptible():
+        for step in cleanup:
+            router.call_separately(*step)
+    raise_if_cancelled()
+    report_note(f"Replacing {restore.guest}")
+    with uninterruptible():
+        router.call_separately(*deletion)
+        _restore_deleted_guest(restore)
 
 
 def _find_storage(vm: str) -> str | None:

@@ -133,7 +133,8 @@ def _pair_devices(running: Vm, stored: Vm) -> Iterator[tuple[str, object, object
         {x.target: x for x in list_drives(y).values()} for y in (running, stored)
     )
     for target in sorted(drives.keys() & next_drives.keys()):
-        for key, value in drives[target].options:
+        # Backups read the stored definition, so their option applies at once.
+        for key, value in (each for each in drives[target].options if each[0] != "backup"):
             yield f"{target} {key}", value, getattr(next_drives[target].options, key)
     cds = (sorted(x.target for x in y.values() if x.kind != "disk") for y in (drives, next_drives))
     yield "CD drives", tuple(next(cds)), tuple(next(cds))

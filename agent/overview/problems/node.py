@@ -54,9 +54,9 @@ def evaluate_node(node: str, answer: NodeReport, state: str) -> Iterator[Problem
             todo="chronyc sources",
             node=node,
         )
-    yield from _evaluate_backups(
-        node, (get_section_value(answer, "backups") or {}).get("guests", ())
-    )
+    backups = get_section_value(answer, "backups") or {}
+    yield from _evaluate_backups(node, backups.get("guests", ()))
+    yield from _evaluate_backup_targets(node, backups)
     for storage in (get_section_value(answer, "storages") or {}).get("storages", ()):
         yield from _evaluate_storage(node, storage)
     applied = NodeStatus.model_validate(get_section_value(answer, "configuration") or {})
@@ -90,6 +90,44 @@ def _evaluate_backups(node: str, rows: Sequence[dict[str, Any]]) -> Iterator[Pro
                 todo=f"journalctl -u slipway-backup-{row['schedules'][0]}",
                 node=node,
             )
+
+
+def _evaluate_backup_targets(node: str, backups: dict[str, Any]) -> Iterator[Problem]:
+    for row in backups.get("repositories", ()):
+        name = row["name"]
+        if row["damage"]:
+            yield Problem(
+                name=f"repository/{name}/damage",
+                level="danger",
+                what=f"the backup repository {name} is damaged: {row['damage']}",
+                todo=f"slipway backup repository repair {name}",
+                node=node,
+            )
+        if row["error"]:
+            yield Problem(
+                name=f"repository/{name}/maintenance",
+                level="warning",
+                what=f"the backup repository {name} is not maintained: {row['error']}",
+                todo=f"slipway backup repository maintain {name}",
+                node=node,
+            )
+        for vm, error in row.get("failed_tests", {}).items():
+            yield Problem(
+                name=f"repository/{name}/restore-test/{vm}",
+                level="warning",
+                what=f"the restore test of {vm} from {name} has failed: {error}",
+                todo=f"slipway backup test {vm} --from {name}",
+                node=node,
+            )
+    if damaged := list(backups.get("damaged", {}).values()):
+        more = f" (and {len(damaged) - 1} more)" if damaged[1:] else ""
+        yield Problem(
+            name=f"{node}/damaged-backups",
+            level="danger",
+            what=f"{node}: {damaged[0]}{more}",
+            todo="slipway backup delete GUEST TIME --from TARGET",
+            node=node,
+        )
 
 
 def _evaluate_agent(node: str, status: dict[str, Any]) -> Iterator[Problem]:

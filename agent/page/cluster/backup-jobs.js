@@ -4,8 +4,10 @@ import { nodes } from "../core/cluster.js";
 import { flags } from "../core/form.js";
 import { count, duration, time } from "../core/format.js";
 import { query } from "../core/store.js";
+import { KEEP_ALL } from "../guest/backups.js";
 import { KINDS, holdsFiles } from "../storage/kinds.js";
 import { listStorages } from "../storage/list.js";
+import { queryRepositories } from "../storage/repositories.js";
 import { card, failure, label, link, loaded } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { actionColumn, adminButton, formItem, guestNames, nameField } from "./controls.js";
@@ -18,32 +20,32 @@ function listTargets() {
 
 /* The operation replaces the whole job, so an edit sends the unchanged settings too. `schedule` is undefined for a new
  * job. */
-export function backupJobForm({ guests, targets, taken }, schedule) {
+export function backupJobForm({ guests, targets, repositories, taken }, schedule) {
     const job = schedule?.job;
     return {
         title: job ? `Edit backup job ${schedule.name}` : "Add a backup job", edit: Boolean(job), success: "Saved the backup job",
         operation: "backup.schedule",
-        fields: ({ all }) => [
+        fields: ({ all, target }) => [
             !job && nameField(taken),
             {
                 name: "calendar", label: "Schedule", value: job?.on ?? "daily", options: CALENDARS, required: true, errors: /calendar/,
                 help: "A systemd calendar event, such as daily or Sat 03:00.",
             },
             {
-                name: "target", label: "Backup target", value: job?.to ?? targets[0], options: targets, required: true,
-                errors: /backup directory|^storage /, help: "A storage, or the path of a directory.",
+                name: "target", label: "Backup target", value: job?.to ?? repositories[0] ?? targets[0], options: [...repositories, ...targets], required: true,
+                errors: /backup directory|^storage /, help: "A repository, a storage, or the path of a directory.",
             },
-            { name: "keep", label: "Backups to keep per guest", type: "number", min: 1, value: job?.keep ?? 7, required: true },
+            !repositories.includes(target) && { name: "keep", label: "Backups to keep per guest", type: "number", min: 1, value: job?.keep ?? 7, required: true },
             { name: "all", label: "Back up all guests, also future ones", type: "checkbox", value: !job?.guests.length },
             all === false && { name: "guests", label: "Guests", type: "checkboxes", options: guests, value: job?.guests, required: true },
         ],
         danger: ({ keep }) => job && keep < job.keep && `The next run will delete all but the newest ${count(keep, "backup")} of each guest.`,
-        request: ({ all: _all, ...values }) => ({ name: schedule?.name, ...values }),
+        request: ({ all: _all, ...values }) => ({ name: schedule?.name, keep: values.target === job?.to && job.keep === KEEP_ALL ? KEEP_ALL : undefined, ...values }),
         command: ({ name, calendar, target, keep, guests: chosen = [] }) => ["backup", "schedule", name, ...chosen, ...flags({ on: calendar, to: target, keep })],
     };
 }
 
-export function runBackupJobForm({ name, job: { to: target, keep, guests } }, members) {
+export function runBackupJobForm({ name, job: { to: target, keep, guests } }, members, repositories = []) {
     const step = (request, node) => ({
         operation: "backup.run", node, request: { target, keep, ...request },
         command: ["backup", "run", ...guests, ...flags({ all: request.all, to: target, keep })],
@@ -51,7 +53,7 @@ export function runBackupJobForm({ name, job: { to: target, keep, guests } }, me
     return {
         title: `Run backup job ${name}?`, submit: "Run now", success: `Finished backup job ${name}`,
         text: `This backs up ${guests.join(", ") || `all guests on ${members.join(", ")}`} to ${target}. ` +
-            `Afterwards, it deletes all but the newest ${count(keep, "backup")} of each guest.`,
+            (repositories.includes(target) ? "" : `Afterwards, it deletes all but the newest ${count(keep, "backup")} of each guest.`),
         steps: () => guests.length ? [step({ guests })] : members.map(node => step({ all: true }, node)),
     };
 }
@@ -63,7 +65,8 @@ export const removeBackupJobForm = ({ name }) => ({
 
 function jobsCard(rows) {
     const key = schedule => `backup-job-${schedule.name}`;
-    const choices = kept => ({ guests: guestNames(kept), targets: listTargets(), taken: rows.map(row => row.name) });
+    const repositories = queryRepositories().value?.map(row => row.name) ?? [];
+    const choices = kept => ({ guests: guestNames(kept), targets: listTargets(), repositories, taken: rows.map(row => row.name) });
     const online = () => nodes().filter(node => node.online).map(node => node.name);
     return card({ id: "backup", title: "Backup jobs", actions: adminButton("backup-jobs-add", "Add job", () => backupJobForm(choices())) }, table({
         id: "backup-jobs", label: "Backup jobs", rows, key, empty: "There are no backup jobs.",
@@ -72,10 +75,10 @@ function jobsCard(rows) {
             { title: "Schedule", cell: row => row.job.on },
             { title: "Next run", cell: row => row.next_run ? time(row.next_run) : "never" },
             { title: "Target", cell: row => row.job.to },
-            { title: "Retention", cell: row => count(row.job.keep, "backup") },
+            { title: "Retention", cell: row => repositories.includes(row.job.to) ? "as in the repository" : count(row.job.keep, "backup") },
             { title: "Guests", cell: row => row.job.guests.join(", ") || "all" },
             actionColumn(key, row => row.name, row => [
-                formItem("run", "Run now", () => runBackupJobForm(row, online())),
+                formItem("run", "Run now", () => runBackupJobForm(row, online(), repositories)),
                 formItem("edit", "Edit", () => backupJobForm(choices(row.job.guests), row)),
                 formItem("delete", "Delete", () => removeBackupJobForm(row), true),
             ]),

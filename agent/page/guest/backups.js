@@ -1,4 +1,4 @@
-/* A guest's backups in the storages, and their restore. */
+/* A guest's backups in the storages and repositories, and their restore. */
 
 import { formItem } from "../cluster/controls.js";
 import { nodes } from "../core/cluster.js";
@@ -7,6 +7,7 @@ import { bytes, count, time } from "../core/format.js";
 import { mayOnAnyPool } from "../core/rights.js";
 import { query } from "../core/store.js";
 import { deleteBackupForm, parseGuestKey } from "../storage/contents.js";
+import { describeBackup, editBackupForm } from "../storage/repositories.js";
 import { card, failure, loaded, spinner } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { formButton, guestStep, isActive, menuColumn } from "./controls.js";
@@ -15,13 +16,19 @@ import { listPools, newNameField, offerOf, poolField, proposeStorage, queryOffer
 import { thenGo } from "./lifecycle.js";
 
 /* backup.run always applies a retention, by default of 7 backups. */
-const KEEP_ALL = 999999999;
+export const KEEP_ALL = 999999999;
+
+function targetField(offer) {
+    const repositories = offer?.repositories ?? [];
+    const field = storageField(offer, "files", { name: "target", label: "Target", value: repositories[0] ?? proposeStorage(offer, "files"), half: true });
+    return { ...field, options: [...repositories.map(value => ({ value, label: `${value} (repository)` })), ...field.options] };
+}
 
 export const backupForm = ({ name }, offer) => ({
     title: `Back up ${name}`, submit: "Back up", success: `Backed up ${name}`, operation: "backup.run",
-    fields: () => [
-        storageField(offer(), "files", { name: "target", label: "Target", value: proposeStorage(offer(), "files"), half: true }),
-        { name: "keep", label: "Backups to keep", type: "number", min: 1, placeholder: "All", half: true },
+    fields: ({ target }) => [
+        targetField(offer()),
+        !offer()?.repositories?.includes(target) && { name: "keep", label: "Backups to keep", type: "number", min: 1, placeholder: "All", half: true },
     ],
     danger: ({ keep, target }) => keep && `All but the newest ${count(keep, "backup")} of ${name} in ${target} will be deleted.`,
     request: ({ target, keep = KEEP_ALL }) => ({ guests: [name], target, keep }),
@@ -63,6 +70,7 @@ function readBackups(guest, offer) {
     const others = nodes().filter(node => node.online && node.name !== guest.node).map(node => node.name);
     const places = offer.storages.filter(storage => storage.files).flatMap(
         ({ name, shared }) => [guest.node, ...shared ? [] : others].map(node => ({ node, storage: name, shared })));
+    places.push(...(offer.repositories ?? []).map(storage => ({ node: guest.node, storage, shared: true, isRepository: true })));
     const states = places.map(place => ({ place, ...query("storage.contents", { storage: place.storage, kinds: ["backup"] }, { node: place.node, seconds: 60 }) }));
     const isOwn = item => {
         const { kind, name } = parseGuestKey(item.guest);
@@ -83,11 +91,12 @@ function backupTable(guest, { rows, errors, loading }, usual, mayReplace) {
             { title: "Time", cell: backup => time(backup.created), sort: backup => backup.created },
             { title: "Target", cell: backup => backup.shared ? backup.storage : `${backup.storage} on ${backup.node}`, sort: backup => backup.storage },
             { title: "Size", cell: backup => bytes(backup.size_bytes), sort: backup => backup.size_bytes },
-            rows.some(backup => backup.label.notes) && { title: "Notes", cell: backup => backup.label.notes },
+            rows.some(backup => backup.label.notes || backup.protected) && { title: "Notes", cell: describeBackup },
             menuColumn(guest, key, backup => `the backup of ${time(backup.created)}`, backup => [
                 mayReplace && backup.node === guest.node && formItem("restore", "Restore", () => replaceForm(guest, backup, offerOf(guest))),
                 mayOnAnyPool("administrator") && formItem("copy", "Restore as a new guest", () => restoreCopyForm(guest, backup, offerOf(backup), usual, listPools)),
-                formItem("delete", "Delete", () => deleteBackupForm(backup, backup), true),
+                backup.isRepository && formItem("edit", "Edit", () => editBackupForm(backup)),
+                !backup.protected && formItem("delete", "Delete", () => deleteBackupForm(backup, backup), true),
             ]),
         ],
     })];

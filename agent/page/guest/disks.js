@@ -64,6 +64,12 @@ export const moveDiskForm = (guest, disk, offer) => ({
     ])],
 });
 
+export const diskBackupForm = (guest, { id, title, backup }) => ({
+    title: backup ? `Exclude ${title} from backups?` : `Include ${title} in backups?`, submit: backup ? "Exclude" : "Include", success: `Changed ${title}`,
+    danger: backup && `New backups will not contain ${title}, and a guest that is restored from them will lack it.`,
+    steps: () => [guestStep(guest, "disk.set", { disk: id, backup: !backup }, [id, backup ? "--no-backup" : "--backup"])],
+});
+
 export const detachDiskForm = (guest, disk) => ({
     title: `Detach ${disk.title}?`, submit: "Detach", success: `Detached ${disk.title}`,
     danger: `${guest.name} loses access to ${disk.title}. The data is kept until you delete the disk, but is no longer backed up.`,
@@ -83,12 +89,17 @@ export const deleteDiskForm = (guest, disk) => ({
     steps: () => [guestStep(guest, "disk.delete", { [guest.kind === "vm" ? "volume" : "disk"]: disk.id }, [disk.id])],
 });
 
+function describeState({ state, backup }) {
+    return state === "attached" ? backup === false && label("orange", "no backup") : label("orange", state);
+}
+
 function listItems(guest, disk) {
     if (disk.state === "detached")
         return [formItem("attach", "Attach", () => attachDiskForm(guest, disk)), formItem("delete", "Delete", () => deleteDiskForm(guest, disk), true)];
     return [
         formItem("resize", "Enlarge", () => resizeDiskForm(guest, disk)),
         formItem("move", "Move", () => moveDiskForm(guest, disk, offerOf(guest))),
+        disk.path !== "/" && formItem("backup", disk.backup ? "Exclude from backups" : "Include in backups", () => diskBackupForm(guest, disk)),
         disk.path !== "/" && formItem("detach", "Detach", () => detachDiskForm(guest, disk), true),
     ];
 }
@@ -100,7 +111,7 @@ export function disksCard(guest, settings) {
     return card({ id: "disks-card", title: "Disks", actions }, loaded(state, rows => table({
         id: "disks", label: "Disks", rows, key, empty: "There are no disks.",
         columns: [
-            { title: "Disk", cell: disk => buttons(disk.title, disk.state !== "attached" && label("orange", disk.state)) },
+            { title: "Disk", cell: disk => buttons(disk.title, describeState(disk)) },
             guest.kind === "vm" ? { title: "Bus", cell: disk => disk.bus } : { title: "Mount point", cell: disk => disk.path },
             { title: "Size", cell: disk => disk.size_bytes === null ? label("red", "missing") : bytes(disk.size_bytes) },
             { title: "Storage", cell: disk => `${disk.storage}${disk.shared ? " (shared)" : ""}` },

@@ -1,15 +1,17 @@
 /* The Storage view: #/storage/TAB, and #/storage/contents/NODE/NAME. */
 
 import { overview } from "../core/cluster.js";
-import { hasRole } from "../core/rights.js";
+import { hasRole, may } from "../core/rights.js";
 import { header, loaded, tabs } from "../widgets/basic.js";
 import { contentsView } from "./contents.js";
 import { storagesTab } from "./list.js";
+import { repositoriesTab } from "./repositories.js";
 import { templatesTab } from "./templates.js";
 
 /* render receives the remaining segments of the URL. isOffered is optional. */
 const TABS = [
     { id: "storages", title: "Storages", render: storagesTab },
+    { id: "repositories", title: "Backup repositories", render: repositoriesTab, isOffered: () => may("viewer") },
     { id: "templates", title: "Container templates", render: templatesTab },
 ];
 

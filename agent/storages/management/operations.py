@@ -15,6 +15,7 @@ from pydantic import SecretStr
 from agent.cluster.names import local_node_name
 from agent.configuration import change_section, read_local_section
 from agent.configuration.members import list_member_names
+from agent.configuration.model import load_sections
 from agent.configuration.store import read_snapshot
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
@@ -144,6 +145,9 @@ def register_storage(request: AddStorageRequest) -> Plan:
             where=where,
             code=ErrorCode.INVALID,
         )
+    # A backup target may be either, so they share their names.
+    if name in read_local_section(load_sections()["backup-repositories"]):
+        raise SlipwayError(f"a backup repository is already named {name}", code=ErrorCode.CONFLICT)
     node, members = local_node_name(), _check_members(request.nodes)
     with _lock_storages(request):
         new = local.LocalStorage(storage, _check_secret(request))

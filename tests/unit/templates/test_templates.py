@@ -80,6 +80,7 @@ PYTHON = 'python3 -m py_compile "$@"'
 # Some are for the initrd, whose functions they source.
 SHELL = 'shellcheck --severity=warning --exclude=SC1091 "$@"'
 SETTINGS = 'shellcheck --shell=sh --exclude=SC2034 "$@"'
+SFTP_LOGIN = 'ssh -G -F "$1" backup@nas | grep "^identityfile /run/key$"'
 SOURCES = "apt-get update --print-uris | grep 0.2.0-3f9a1c"
 DEBIAN_SOURCES = "apt-get update --print-uris | grep debian-security.list/dists/trixie-security"
 SSHD = "mkdir -p /run/sshd; ssh-keygen -t ed25519 -N '' -f /key; sshd -t -h /key"
@@ -110,6 +111,7 @@ READ = {
     "agent/adoption/bridge.*": Read(trees.adopted, PROFILE, f"{PROFILES}/*"),
     "agent/adoption/node.toml": Read(trees.adopted, TOML, "etc/slipway/*"),
     "agent/adoption/sshd.conf": Read(trees.adopted, SSHD, "etc/ssh/sshd_config.d/*"),
+    "agent/backup/ssh_config": Read(trees.storage_servers, SFTP_LOGIN),
     "agent/container/config": Read(trees.containers, LXC),
     "agent/container/etc/network/*": Read(trees.containers, IFUPDOWN, "etc/network/*"),
     "agent/container/etc/systemd/network/*": Read(

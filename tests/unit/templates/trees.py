@@ -268,12 +268,14 @@ def storages(folder: Path) -> Iterator[Path]:
 
 
 def storage_servers(folder: Path) -> Iterator[Path]:
-    """The files with which a node uses a shared volume group, and ZFS over iSCSI."""
+    """The files with which a node uses a shared volume group, ZFS over iSCSI, and SFTP."""
     group = SharedLvm(volume_group="a+b.c", wwids=("3" * 33,))
     server = ZfsIscsi(
         server="nas", host_key=f"{KEY} a %x", dataset="tank", target="iqn.2026-01.org.example:a"
     )
+    login = {"host": "nas", "user": "backup", "identity": "/run/key", "host_key": KEY}
     values: dict[str, dict[str, object]] = {
+        "agent/backup/ssh_config": {"logins": [login]},
         "agent/storages/guest-disks.rules": {"name": "san", "storage": group},
         "agent/storages/ssh_config": {"name": "tank", "storage": server},
         "agent/storages/lio.py": {"username": "ö", "password": "'\"\\", "listen": "[::0]"},

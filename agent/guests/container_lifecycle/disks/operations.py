@@ -1,4 +1,4 @@
-"""The operations that add, resize, move, detach, attach and delete a container's disks.
+"""The operations that add, resize, move, change, detach, attach and delete a container's disks.
 
 A disk is recorded as detached before it is created, and until it is deleted. After a power cut, the
 container therefore still names every disk that it has.
@@ -61,6 +61,12 @@ class MoveRequest(DiskRequest):
 
     storage: str
     delete_snapshots: bool = False
+
+
+class SetDiskRequest(DiskRequest):
+    """Whether backups contain a volume."""
+
+    backup: bool
 
 
 class AttachRequest(DiskRequest):
@@ -159,6 +165,24 @@ def move_disk(request: MoveRequest) -> Plan:
             forget = plan_forget(model.container_dir(request.name))
             return _apply(request, (*commands, plan_pcs_cib_write(*meta), forget))
         return _apply(request, commands)
+
+
+@operation(
+    "container.disk.set",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
+def change_disk(request: SetDiskRequest) -> Plan:
+    """Exclude a volume from backups, or include it again."""
+    with lock_container(request.name, "disk set", skip=request.dry_run) as container:
+        state = _find_disk(container, request.disk)
+        if state.disk.path == ROOT_PATH and not request.backup:
+            raise ContainerError("the root disk cannot be excluded from backups")
+        disks = _replace(container, state, backup=request.backup)
+        record = container.seen.record.with_disks(disks)
+        return _apply(request, plan_change(container, container.config, record))
 
 
 @operation(

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Callable, Iterator
-from typing import Any
 
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
@@ -17,6 +15,7 @@ from agent.guest_model.disks import Bus, Disk
 from agent.guest_model.vm import Vm
 from agent.guests.vms.definition import VmState
 from agent.node import hypervisor
+from agent.node.qemu_monitor import find_block_node, monitor_argv, parse_reply
 from agent.storages.volumes.model import QUERY_SECONDS, Commands, Volume
 
 # The time that a guest has to release a disk.
@@ -152,30 +151,10 @@ def plan_internal_snapshot(name: str, disk: Disk, label: str, *, delete: bool = 
     libvirt can do neither without its own metadata, nor without the VM's memory.
     """
     verb = "blockdev-snapshot-delete-internal-sync" if delete else "blockdev-snapshot-internal-sync"
-    devices = _parse_reply(run(_monitor_argv(name, "query-block"), timeout=QUERY_SECONDS))
-    nodes = (
-        each["inserted"]["node-name"]
-        for each in devices
-        if "inserted" in each and disk.alias in each.get("qdev", "").split("/")
-    )
-    if (node := next(nodes, None)) is None:
-        raise SlipwayError(f"QEMU does not have the disk {disk.target} of {name} open")
+    node = find_block_node(name, disk.alias)["node-name"]
     return plan_activate(name), _plan_monitor(name, verb, device=node, name=label)
 
 
 def _plan_monitor(domain: str, verb: str, **arguments: object) -> Command:
-    argv = _monitor_argv(domain, verb, **arguments)
-    return Command(argv, guard=lambda call: _parse_reply(call()))
-
-
-def _monitor_argv(domain: str, verb: str, **arguments: object) -> tuple[str, ...]:
-    request = json.dumps({"execute": verb, "arguments": arguments})
-    return virsh_argv("qemu-monitor-command", domain, request)
-
-
-def _parse_reply(result: object) -> Any:
-    """virsh succeeds when QEMU answers with an error."""
-    reply = json.loads(getattr(result, "stdout"))
-    if "error" in reply:
-        raise SlipwayError(f"QEMU reports: {reply['error'].get('desc')}")
-    return reply["return"]
+    argv = monitor_argv(domain, verb, arguments)
+    return Command(argv, guard=lambda call: parse_reply(call()))

@@ -48,6 +48,12 @@ class DetachRequest(DiskRequest):
     for_deletion: bool = False
 
 
+class SetDiskRequest(DiskRequest):
+    """Whether backups contain the disk."""
+
+    backup: bool
+
+
 class ResizeRequest(DiskRequest):
     """The disk's new size; or, with `relative`, the bytes to add."""
 
@@ -69,6 +75,7 @@ class DiskRow(LenientModel):
         target: Empty for a detached disk.
         size_bytes: None if the volume is missing or cannot be read.
         state: "attaching" and "detaching" take effect at the VM's next start.
+        backup: Backups contain the disk.
     """
 
     target: str
@@ -79,3 +86,4 @@ class DiskRow(LenientModel):
     size_bytes: int | None
     shared: bool
     state: Literal["attached", "attaching", "detaching", "detached"]
+    backup: bool = False

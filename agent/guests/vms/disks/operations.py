@@ -10,6 +10,7 @@ from agent.core.caller import Role
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan, operation
+from agent.guest_model.excluded_disks import with_exclusion
 from agent.guest_model.vm import Vm
 from agent.guest_model.volume_record import with_detached
 from agent.guests.metadata import check_unprotected
@@ -122,6 +123,15 @@ def resize_disk(request: model.ResizeRequest) -> Plan:
             notify = virsh_argv("blockresize", vm.name, "--path", disk.target, "--size", f"{size}B")
             grow = (*(() if isinstance(volume, ImageVolume) else grow), Command(notify))
         return apply_plan(grow, dry_run=request.dry_run)
+
+
+@operation("vm.disk.set", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
+def change_disk(request: model.SetDiskRequest) -> Plan:
+    """Exclude a disk from backups, or include it again."""
+    with lock_vm(request.name, "vm disk set", skip=request.dry_run) as vm:
+        target = query.find_disk(vm, request.disk).target
+        edit = partial(with_exclusion, target=target, excluded=not request.backup)
+        return apply_plan(plan_definition_change(vm, edit), dry_run=request.dry_run, undo=True)
 
 
 @operation("vm.disk.move", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM)

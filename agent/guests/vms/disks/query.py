@@ -7,6 +7,7 @@ from typing import Literal
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.disks import Disk, list_disks
+from agent.guest_model.excluded_disks import list_excluded_disks
 from agent.guest_model.parts import DeviceSource
 from agent.guest_model.volume_record import read_volume_record
 from agent.guests.vms.definition import VmState
@@ -58,7 +59,8 @@ def list_disk_rows(vm: VmState, storages: NodeStorages) -> tuple[DiskRow, ...]:
             state = "detaching"
         elif vm.running and not is_open(vm, disk):
             state = "attaching"
-        drive = {"target": disk.target, "bus": disk.bus, "state": state}
+        is_saved = disk.target not in list_excluded_disks(vm.stored)
+        drive = {"target": disk.target, "bus": disk.bus, "state": state, "backup": is_saved}
         rows.append(_describe(disk.source, storages).model_copy(update=drive))
     return (*rows, *(_describe(source, storages) for source in list_detached(vm)))
 

@@ -98,9 +98,10 @@ def test_an_operation_without_a_scope_needs_the_role_on_the_cluster(accounts):
 
 
 def test_only_operations_on_guests_and_own_tasks_let_a_limited_user_change_something():
+    # These check the owner of the task or the backup themselves.
+    checking = ("task.cancel", "backup.delete", "backup.set")
     for name, operation in OPERATIONS.items():
-        # These two check the owner of the task or the backup themselves.
-        if operation.scope and operation.changes and name not in ("task.cancel", "backup.delete"):
+        if operation.scope and operation.changes and name not in checking:
             assert isinstance(operation.scope, GuestScope | GuestsScope | CreationScope), name
 
 

@@ -15,6 +15,7 @@ XML_READERS = {
         "health/fail_counts.py",
     },
     "pools and volumes": {"guests/backup/executor.py", "node/hypervisor.py"},
+    "a backup job": {"guests/backup/transfer/running.py"},
     "a CPU baseline": {"guests/migration/cpu_model.py"},
     "an OVF descriptor": {"guests/importing/ovf.py"},
 }

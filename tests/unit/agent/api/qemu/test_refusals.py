@@ -14,7 +14,7 @@ args -device x | hookscript local:snippets/a | hostpci0 00:02.0 | usb0 host=1:2 
 cicustom user=local:snippets/a | citype configdrive2 | scsi31 local:1 | name a/b | ostype plan9
 scsi0 /dev/sda | scsi0 file=/etc/shadow | scsi0 local:0,import-from=/etc/shadow | scsi0 local:0
 scsi0 local:0,import-from=local:import/../../x | scsi0 local:100/vm-100-disk-0.qcow2
-scsi0 local:1,import-from=local:import/a.qcow2 | scsi0 local:import/a.qcow2 | scsi0 local:1,backup=0
+scsi0 local:1,import-from=local:import/a.qcow2 | scsi0 local:import/a.qcow2 | scsi0 local:1,backup=x
 scsi0 local:1,format=vmdk | scsi0 local:1,cache=x | scsi0 local:1,serial=<x> | scsi0 local:1,cyls=9
 scsi0 local:9999999999 | scsi0 local:1,mbps=nan | virtio0 local:1,ssd=1 | scsi0 local:1,size=big
 ide2 /etc/shadow,media=cdrom | ide2 cdrom,media=cdrom | ide2 none,media=cdrom,cache=none

@@ -139,7 +139,7 @@ def test_the_requests_of_ansible(client, capsys):
     assert read_xml("a-web") == before
 
     client.finish(client.put(f"{VM}/resize", disk="scsi0", size="6G"))
-    client.finish(client.post(f"{VM}/config", scsi1="local:1,backup=1"))
+    client.finish(client.post(f"{VM}/config", scsi1="local:1,backup=0"))
     write_seed(definition.read_vm("a-web").stored)
     run(["virsh", "start", "a-web"])
     assert list_pending(client) == {}
@@ -150,7 +150,7 @@ def test_the_requests_of_ansible(client, capsys):
     }
     config = client.get(f"{VM}/config", current=1).data
     assert config["scsi0"].endswith(",size=6G") and config["memory"] == "64"
-    assert config["scsi1"] == "local:7100/vm-7100-disk-1.qcow2,backup=1,size=1G"
+    assert config["scsi1"] == "local:7100/vm-7100-disk-1.qcow2,backup=0,size=1G"
     assert client.put(f"{VM}/cloudinit").data is None
     assert "is running" in client.put(f"{VM}/config", name="other", cores=2).message
     assert client.put(f"{VM}/config", revert="memory").data is None

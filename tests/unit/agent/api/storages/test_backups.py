@@ -113,6 +113,8 @@ def test_a_guest_is_replaced_only_by_a_backup_that_can_be_restored(api):
         restore_steps("container", MAIL, "node1", archive, force=True)
     assert api.put(config, protection=0).data is None
     letter.write_text("changed")
+    # Without checksums, as from 0.2.0, only the trial restore finds the damage.
+    data.with_name("checksums.json").unlink()
     intact = data.read_bytes()
     data.write_bytes(intact[: len(intact) // 2])
     values = {"vmid": MAIL, "ostemplate": archive, "restore": 1, "force": 1}

@@ -259,6 +259,14 @@ def test_a_backup_that_others_changed_makes_nobody_root(
     assert FIRST_ID <= min(owners) and max(owners) < FIRST_ID + 65536
 
 
+def test_a_damaged_definition_is_reported_as_damage(mail: Path, tmp_path: Path) -> None:
+    assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
+    (record,) = tmp_path.glob("container/mail/*/slipway.json")
+    record.write_text(record.read_text()[:20])
+    with pytest.raises(SlipwayError, match="the backup is damaged"):
+        executor.restore_guest("mail", tmp_path, None, "post")
+
+
 def test_a_copy_needs_a_valid_name(mail: Path, tmp_path: Path) -> None:
     assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     with pytest.raises(SlipwayError, match="name"):

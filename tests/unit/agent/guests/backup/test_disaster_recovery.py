@@ -171,6 +171,21 @@ boot = { esps = [], kernel_parameters = [] }""",
     assert restore in disaster_recovery.build_recovery_commands(tmp_path, "nas")
 
 
+def test_a_repository_restores_a_vm_to_ceph(vault, tmp_path: Path) -> None:
+    source = "<source protocol='rbd' name='guests/web'><host name='192.0.2.5'/></source>"
+    files = {
+        "cib.xml": CIB.format("".join(PAIR.format(*each) for each in TEXTS.items())),
+        "definitions/vm-web.xml": f"<domain><devices><disk type='network'>{source}</disk></devices>"
+        "</domain>",
+        "storages/ceph.toml": 'kind = "rbd"\nmonitors = ["192.0.2.5"]\npool = "guests"',
+    }
+    for name, content in files.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(content)
+    commands = disaster_recovery.build_recovery_commands(tmp_path, "vault")
+    assert "slipway backup restore web --from vault --storage ceph" in commands
+
+
 def test_settings_are_not_written_through_a_link(key: Path, tmp_path: Path) -> None:
     folder, other = tmp_path / "place/cluster/node1", tmp_path / "other"
     folder.mkdir(parents=True)

@@ -10,7 +10,7 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.guests.backup import executor
+from agent.guests.backup import executor, folders
 from agent.guests.backup.model import BackupKind
 from agent.node import storage as kinds
 from agent.node.storage import Directory, LvmThin, Zfs
@@ -62,10 +62,10 @@ def mounts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
 
 
 def test_a_place_is_a_folder_or_a_storage_that_is_in_use(mounts: Path) -> None:
-    assert executor.resolve_backup_target(str(mounts)) == mounts
-    assert executor.resolve_backup_target("there") == mounts / "there/backup"
+    assert folders.resolve_backup_target(str(mounts)) == mounts
+    assert folders.resolve_backup_target("there") == mounts / "there/backup"
     registry.save("plain", Directory(path=mounts / "plain"), "")
-    assert executor.resolve_backup_target("plain") == mounts / "plain/backup"
+    assert folders.resolve_backup_target("plain") == mounts / "plain/backup"
     for word, problem in (
         (f"{mounts}/missing", "directory does not exist"),
         ("missing", "no storage missing"),
@@ -73,16 +73,16 @@ def test_a_place_is_a_folder_or_a_storage_that_is_in_use(mounts: Path) -> None:
         ("away", "the storage is not mounted"),
     ):
         with pytest.raises(SlipwayError, match=problem):
-            executor.resolve_backup_target(word)
+            folders.resolve_backup_target(word)
 
 
 def test_every_storage_with_files_takes_backups(mounts: Path) -> None:
     for storage in (Smb(server="nas", share="x"), LvmThin(volume_group="x", thin_pool="y")):
         registry.save("there", storage, "")
-        assert executor.resolve_backup_target("there") == mounts / "there/backup"
+        assert folders.resolve_backup_target("there") == mounts / "there/backup"
     registry.save("there", Zfs(dataset="tank"), "")
     with pytest.raises(SlipwayError, match="cannot hold backup files"):
-        executor.resolve_backup_target("there")
+        folders.resolve_backup_target("there")
 
 
 @pytest.mark.parametrize(

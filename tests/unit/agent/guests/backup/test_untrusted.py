@@ -95,6 +95,7 @@ def test_a_stream_cannot_choose_the_file_that_is_created(made, change):
     end = 40 + int(data[22:38], 16)
     header = json.dumps(json.loads(data[40:end]) | change).encode()
     stream.write_bytes(b"meta %016x %016x\r\n" % (0, len(header)) + header + data[end:])
+    write_checksums(made)
     with pytest.raises(UnsafeBackupError, match="its header"):
         restore(made)
 
@@ -121,6 +122,7 @@ def test_only_regular_files_are_read(tmp_path, name, create):
 def test_the_firmware_archive_cannot_choose_its_files(made):
     with tarfile.open(made / files.FIRMWARE_STATE, "w") as archive:
         archive.addfile(tarfile.TarInfo(f"../../../../..{OUTSIDE}"), io.BytesIO())
+    write_checksums(made)
     with pytest.raises(SlipwayError, match="unexpected member"):
         restore(made)
 
@@ -128,6 +130,7 @@ def test_the_firmware_archive_cannot_choose_its_files(made):
 def test_a_target_is_not_a_path(made):
     path = made / "vmconfig.copy.xml"
     path.write_text(path.read_text().replace("dev='vda'", f"dev='../../../..{OUTSIDE}'"))
+    write_checksums(made)
     with pytest.raises(SlipwayError, match="a drive with the target"):
         restore(made)
 

@@ -18,7 +18,7 @@ const RULE = {
     action: "accept", group: null, direction: "in", protocol: "tcp", ports: ["80", "443"], source_ports: ["1024-2048"], source: ["@admins"],
     destination: [], interface: "net0", log: true, enabled: false, comment: "The shop's site",
 };
-const CHOICES = { guests: ["db", "web"], targets: ["nas"], taken: [] };
+const CHOICES = { repositories: ["vault"], guests: ["db", "web"], targets: ["nas"], taken: [] };
 const JOB = { name: "nightly", job: { on: "Sat 03:00", to: "/srv/backups", keep: 3, guests: ["web"] } };
 const NAT = { name: "lab", nat: "10.10.0.1/24", dhcp: true, nodes: ["node1"] };
 const ALERTS = { mail: ["root"], sender: "a@example.org", webhook_format: "auto", heartbeat: "********" };
@@ -37,7 +37,9 @@ export default [
     [replication.replicateNowForm, ["web"], {}],
     [replication.removeReplicationForm, ["web"], {}],
     [backup.backupJobForm, [CHOICES], { name: "nightly" }],
+    [backup.backupJobForm, [CHOICES], { name: "nightly", target: "nas", keep: "3" }],
     [backup.backupJobForm, [CHOICES, JOB], { calendar: "daily" }],
+    [backup.backupJobForm, [CHOICES, { ...JOB, job: { ...JOB.job, to: "vault", keep: 999999999 } }], { calendar: "daily" }],
     [backup.runBackupJobForm, [JOB, NODES], {}],
     [backup.runBackupJobForm, [{ ...JOB, job: { ...JOB.job, guests: [] } }, NODES], {}],
     [backup.removeBackupJobForm, [JOB], {}],

@@ -1,6 +1,8 @@
 import { backupForm, replaceForm, restoreCopyForm } from "../../../../../agent/page/guest/backups.js";
 import { cloudInitForm, dnsForm } from "../../../../../agent/page/guest/cloud-init.js";
-import { addDiskForm, attachDiskForm, deleteDiskForm, detachDiskForm, moveDiskForm, resizeDiskForm } from "../../../../../agent/page/guest/disks.js";
+import {
+    addDiskForm, attachDiskForm, deleteDiskForm, detachDiskForm, diskBackupForm, moveDiskForm, resizeDiskForm,
+} from "../../../../../agent/page/guest/disks.js";
 import { guestFirewallForm } from "../../../../../agent/page/guest/firewall.js";
 import { addHaForm, editHaForm, removeHaForm } from "../../../../../agent/page/guest/ha.js";
 import { containerSizeForm, mediaForm, optionsForm, vmSizeForm } from "../../../../../agent/page/guest/hardware.js";
@@ -37,6 +39,7 @@ function listCommon(guest) {
         [addDiskForm, [guest, offer, "local"], { size: "10", ...path }],
         [resizeDiskForm, [guest, disk], { size: "1.5G" }],
         [moveDiskForm, [guest, disk, offer], { storage: "nas", [isVm ? "keep_source" : "delete_snapshots"]: true }],
+        ...[true, false].map(backup => [diskBackupForm, [guest, { ...disk, backup }], {}]),
         [detachDiskForm, [guest, disk], {}],
         [attachDiskForm, [guest, disk], path],
         [deleteDiskForm, [guest, disk], {}],

@@ -1,0 +1,1 @@
+"""Backup repositories: deduplicated, encrypted backup targets that restic maintains."""

@@ -1,0 +1,1 @@
+"""Moves the data of guests into repositories and out of them."""

@@ -1,0 +1,1 @@
+"""Tests a VM's backup by restoring it and booting it without a network."""

@@ -1,0 +1,145 @@
+"""The operation of `slipway backup test`."""
+
+from __future__ import annotations
+
+import secrets
+from functools import partial
+from pathlib import Path
+from typing import Annotated
+
+from pydantic import Field
+
+from agent.core.caller import Role
+from agent.core.cancellation import raise_if_cancelled, uninterruptible
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.lock import file_lock
+from agent.core.obstacle import describe_error_with_remedy
+from agent.core.operation import Plan, Request, operation
+from agent.core.process import run
+from agent.core.progress import report_note, report_output
+from agent.core.wait import poll_until
+from agent.guest_model.disks import has_connected_agent
+from agent.guest_model.isolation import DESCRIPTION, isolate
+from agent.guest_model.metadata import read_metadata
+from agent.guest_model.vm import Vm
+from agent.guests.backup import executor, files
+from agent.guests.backup.model import TEST_COPY_PATTERN
+from agent.guests.backup.repository import access, editing, restore_tests
+from agent.guests.backup.transfer.mounts import mount_backup
+from agent.guests.backup.transfer.restoring import plan_vm_restore
+from agent.guests.vms.model import VmRequest
+from agent.guests.vms.operations import delete_stopped_vm
+from agent.node import hypervisor
+
+LOCK = Path("/run/slipway/restore-test.lock")
+DEFAULT_SECONDS = 300
+POLL_SECONDS = 1.0
+PING = '{"execute": "guest-ping"}'
+
+
+class RestoreTestRequest(Request):
+    """A VM's backup in a repository. `timeout` is the seconds that the copy has to come up."""
+
+    guest: str
+    target: str
+    time: str | None = None
+    storage: str | None = None
+    timeout: Annotated[int, Field(ge=1, le=86400)] = DEFAULT_SECONDS
+
+
+@operation("backup.test", role=Role.ADMINISTRATOR, changes=True, task=True)
+def boot_backup(request: RestoreTestRequest) -> Plan:
+    """Boot a temporary copy without a network. Raises SlipwayError unless it comes up."""
+    settings = access.read_repository(request.target)
+
+    def record(error: str) -> None:
+        if request.time is None:
+            restore_tests.record_result(request.target, settings, request.guest, error)
+
+    with file_lock(LOCK, lambda: report_note("another restore test is running; waiting for it")):
+        try:
+            # A node that has failed during a test still has its copy.
+            _delete_copies()
+            _boot_copy(request, request.storage or settings.test_storage)
+        except (SlipwayError, OSError) as error:
+            raise_if_cancelled()
+            record(describe_error_with_remedy(error).what)
+            raise
+        record("")
+    return Plan()
+
+
+def _delete_copies() -> None:
+    named = (x for x in hypervisor.list_domain_definitions() if TEST_COPY_PATTERN.fullmatch(x.name))
+    for vm in (Vm(each.xml) for each in named):
+        if read_metadata(vm).description == DESCRIPTION:
+            run(["virsh", "destroy", "--domain", vm.name], check=False)
+            delete_stopped_vm(VmRequest(name=vm.name))
+
+
+def _boot_copy(request: RestoreTestRequest, storage: str | None) -> None:
+    restic = access.open_repository(request.target)
+    backup = editing.find_backup(restic, request.guest, request.time)
+    if backup.kind != "vm":
+        raise SlipwayError(
+            f"{backup.guest} is a container, and only the backup of a VM can be booted as a test",
+            hint=f"Run: slipway backup restore {backup.guest} --from {restic.name} --as NEW_NAME",
+            code=ErrorCode.INVALID,
+        )
+    name, subject = (
+        f"restore-test-{secrets.token_hex(4)}",
+        f"backup {backup.time} of {backup.guest}",
+    )
+    try:
+        with mount_backup(restic, backup) as mounted:
+            saved = files.read_definitions(mounted.path)[0]
+            _check_memory(saved)
+            planner = partial(plan_vm_restore, edit=isolate)
+            executor.restore_backup(
+                mounted, name, storage, planner, dry_run=False, number=None, pool=None
+            )
+        raise_if_cancelled()
+        report_note(f"Booting the {subject} as {name}, without a network")
+        _check_memory(saved)
+        had_agent = has_connected_agent(saved)
+        run(["virsh", "start", "--domain", name])
+        look = partial(_find_sign_of_life, name, subject, needs_agent=had_agent)
+        if not (sign := poll_until(bool, look, request.timeout, POLL_SECONDS)):
+            lack = "its guest agent has not answered" if had_agent else "it has written to no disk"
+            raise SlipwayError(
+                f"the {subject} has not come up: {lack} within {request.timeout} seconds",
+                hint="To examine it, restore it with --as, and open its console.",
+            )
+    finally:
+        with uninterruptible():
+            _delete_copies()
+    report_output(f"The {subject} has come up: {sign}.")
+
+
+def read_available_bytes() -> int:
+    """Return how much RAM a new program can use without swapping."""
+    return int(Path("/proc/meminfo").read_text().partition("MemAvailable:")[2].split()[0]) << 10
+
+
+def _check_memory(vm: Vm) -> None:
+    """A test must not make the kernel kill a guest."""
+    # libvirt writes every definition with KiB.
+    needed = int(vm.copy_root().findtext("memory", "0")) << 10
+    available = read_available_bytes()
+    if needed > available:
+        raise SlipwayError(
+            f"the copy needs {needed >> 20} MiB of RAM, but {available >> 20} MiB are available",
+            hint="Run the test on another node with --node.",
+            code=ErrorCode.UNAVAILABLE,
+        )
+
+
+def _find_sign_of_life(name: str, subject: str, *, needs_agent: bool) -> str:
+    """Return what shows that the VM has booted, if anything. Raises SlipwayError if it stopped."""
+    if not hypervisor.list_active_vms().get(name):
+        raise SlipwayError(f"the {subject} has not come up: the VM has stopped or paused")
+    if run(["virsh", "qemu-agent-command", "--domain", name, PING], check=False).status == 0:
+        return "its guest agent answers"
+    values = hypervisor.read_vm_statistics([name]).get(name, {})
+    has_written = any(count for key, count in values.items() if key.endswith(".wr.bytes"))
+    return "it writes to its disks" if has_written and not needs_agent else ""

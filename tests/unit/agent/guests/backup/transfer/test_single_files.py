@@ -1,0 +1,74 @@
+"""Single files and whole disks are read from backups without a restore."""
+
+import os
+import re
+
+import pytest
+
+from agent.core.errors import SlipwayError
+from agent.core.process import run
+from agent.guests.backup.transfer import single_files
+from tests.places import TOP
+from tests.unit.agent.guests.backup.test_machines import IMAGES
+from tests.unit.agent.guests.backup.transfer.guests import (
+    DISK,
+    MIB,
+    back_up,
+    extract,
+    list_files,
+    make_disk,
+)
+from tests.unit.agent.own_node import define
+
+pytestmark = pytest.mark.usefixtures("node", "vault")
+
+
+def test_a_file_is_read_from_a_partition(tmp_path):
+    (tree := tmp_path / "tree/etc").mkdir(parents=True)
+    (tree / "a (b) c").write_bytes(content := os.urandom(5 * MIB + 3))
+    run(["truncate", "--size=20M", disk := IMAGES / "system"])
+    run(["sfdisk", disk], input="label: gpt\nsize=1MiB\nsize=16MiB\n")
+    run(["mkfs.ext4", "-q", "-E", f"offset={2 * MIB}", "-d", tree.parent, disk, "16M"])
+    define("web", make_disk("web", "vda", "raw", MIB) + DISK.format("raw", disk, "vdb", ""))
+    back_up("web")
+
+    assert list_files("web", "/") == ("vda/", "vdb/", "vdb1/", "vdb2/")
+    assert list_files("web", "vdb2/etc/") == ("a (b) c",)
+    extract("web", "/vdb2/etc/a (b) c", output := tmp_path / "output")
+    assert output.read_bytes() == content and output.stat().st_mode & 0o777 == 0o600
+    with pytest.raises(SlipwayError, match="the file exists"):
+        extract("web", "/vdb2/etc/other", output)
+    assert output.read_bytes() == content
+    with pytest.raises(SlipwayError, match="not found"):
+        extract("web", "/vdb2/etc/other", tmp_path / "other")
+    assert not (tmp_path / "other").exists()
+    with pytest.raises(SlipwayError, match="unknown file system"):
+        list_files("web", "/vdb1")
+
+
+def test_the_parser_has_no_privileges():
+    script = "grep -E '^(Uid|CapEff|NoNewPrivs)' /proc/self/status; ip -brief link show up"
+    said = run([*single_files.UNPRIVILEGED, "sh", "-c", script]).stdout.split()
+    assert said == [
+        "Uid:",
+        *[str(single_files.PARSER_ID)] * 4,
+        "CapEff:",
+        "0" * 16,
+        "NoNewPrivs:",
+        "1",
+    ]
+
+
+def test_the_manual_rebuilds_a_disk_with_restic_alone(vault, tmp_path):
+    define("web", make_disk("web", "vda", "qcow2", 1032 * MIB + 512, 0, 33, 37, 1029, 1032))
+    back_up("web")
+    page = (TOP / "docs/backup-data.md").read_text()
+    script = re.search(r"## Rebuild a disk with restic alone.*?```sh\n(.*?)```", page, re.S)[1]
+    (snapshot,) = vault.query("snapshots")
+    variables = {**vault.environment(), "RESTIC_REPOSITORY": vault.address}
+    variables["RESTIC_CACHE_DIR"] = str(tmp_path / "cache")
+    run(
+        ["sh", "-ec", script.replace("SNAPSHOT", snapshot["short_id"])], env=variables, cwd=tmp_path
+    )
+    run(["qemu-img", "compare", IMAGES / "web.vda", tmp_path / "vda.raw"])
+    assert (tmp_path / "vda.raw").stat().st_size == 1032 * MIB + 512
