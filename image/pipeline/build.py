@@ -35,6 +35,7 @@ from image.pipeline.steps import (
     StepResult,
     collect_medium_files,
 )
+from image.rootfs.ceph import list_ceph_packages
 from image.rootfs.unit_names import check_unit_names
 from image.rootfs.zfs_modules import EXPORT_NAME
 from installer.core.medium import NODE_IMAGE, ZFS_IMAGE
@@ -84,16 +85,22 @@ class Build:
         deb = add(steps.package(tree if has_files else None))
         node_image = add(steps.node(tree, deb))
         zfs = add(steps.zfs(tree, zfs_packages, node_image)) if zfs_packages else None
-        upgrades = add(steps.upgrades(deb, zfs_packages))
+        ceph_package, ceph = None, list[StepResult]()
+        if list_ceph_packages(steps.stack):
+            ceph_package = add(steps.ceph_package())
+            ceph.append(add(steps.ceph(tree, ceph_package, node_image)))
+            if zfs_packages and zfs:
+                ceph.append(add(steps.zfs_ceph(tree, zfs_packages, node_image, zfs, ceph[0])))
+        upgrades = add(steps.upgrades(deb, zfs_packages, ceph_package))
         template = add(steps.debian_template())
-        installer = add(steps.installer(live_system, node_image, zfs, template))
-        files = collect_medium_files(live_system, node_image, zfs, template, installer)
+        installer = add(steps.installer(live_system, node_image, zfs, template, ceph))
+        files = collect_medium_files(live_system, node_image, zfs, template, installer, ceph)
         # The installer's ID covers the other parts, because it holds their digests.
         parts, loaders = [installer], add(steps.boot_loaders())
         add(steps.iso(files, None, parts, loaders))
         add(steps.iso(files, upgrades, parts, loaders))
         add(steps.netboot(files, parts, loaders))
-        add(steps.bill(tree, deb, zfs_packages))
+        add(steps.bill(tree, deb, zfs_packages, ceph_package))
         add(steps.administrator(add(steps.wheel())))
         add(steps.used_lock())
         return planned

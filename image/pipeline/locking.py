@@ -25,11 +25,12 @@ from image.core.lock import (
     read_lock,
 )
 from image.media.iso import BOOT_LOADER_PACKAGES
-from image.rootfs import debian_template, live, zfs, zfs_modules
+from image.rootfs import ceph, debian_template, live, zfs, zfs_modules
 
-# The groups of packages. LIVE and ZFS hold only what they add to NODE.
+# The groups of packages. Those in LAYERS hold only what they add to NODE.
 NODE, LIVE, ZFS, TEMPLATE, COMPILER = "node", "live", "zfs", "template", "compiler"
-LAYERS = (LIVE, ZFS)
+CEPH = "ceph"
+LAYERS = (LIVE, ZFS, CEPH)
 # The packages of these groups are only unpacked, so their dependencies are not needed.
 BOOT, SOURCE = "boot", "source"
 # The programs of the tools tree whose version can change the bytes of the output.
@@ -52,12 +53,13 @@ def list_requests(stack: SoftwareStack) -> Requests:
         NODE: list_stack_packages(stack),
         LIVE: live.PACKAGES,
         ZFS: zfs.list_zfs_packages(stack),
+        CEPH: ceph.list_ceph_packages(stack),
         TEMPLATE: debian_template.PACKAGES,
         COMPILER: (stack.kernel, headers, *zfs_modules.COMPILER_PACKAGES),
         BOOT: BOOT_LOADER_PACKAGES,
         SOURCE: (zfs_modules.SOURCE_PACKAGE,),
     }
-    return {group: sorted(names) for group, names in requests.items()}
+    return {group: sorted(names) for group, names in requests.items() if names}
 
 
 def read_tool_versions() -> dict[str, str]:

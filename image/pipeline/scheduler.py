@@ -12,7 +12,7 @@ from image.core.reproducible import hide_host_name
 
 # The steps' durations on two cores, in seconds, for a cache that has not run them yet.
 TYPICAL_SECONDS = {"zfs-modules": 400, "packages": 120, "debian-template": 30, "live": 40}
-TYPICAL_SECONDS |= {"node": 30, "zfs": 15, "zfs-packages": 10}
+TYPICAL_SECONDS |= {"node": 30, "zfs": 15, "zfs-packages": 10, "ceph": 30, "zfs-ceph": 15}
 OTHER_STEP_SECONDS = 5
 REDRAW_SECONDS = 1
 

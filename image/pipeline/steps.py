@@ -34,8 +34,8 @@ from image.core.version import compose_version, read_source_date
 from image.media import iso, netboot
 from image.packaging import agent_deb, bill_of_materials, console_page, repository
 from image.packaging.deb import MANUAL_FILES
-from image.pipeline.locking import BOOT, COMPILER, LIVE, NODE, SOURCE, TEMPLATE, ZFS
-from image.rootfs import base, debian_template, live, node, zfs, zfs_modules
+from image.pipeline.locking import BOOT, CEPH, COMPILER, LIVE, NODE, SOURCE, TEMPLATE, ZFS
+from image.rootfs import base, ceph, debian_template, live, node, zfs, zfs_modules
 from installer.core import medium
 
 NAME_PREFIX = f"slipway-{__version__}-amd64"
@@ -43,6 +43,14 @@ ISO_NAME, INSTALL_ISO_NAME = f"{NAME_PREFIX}.iso", f"{NAME_PREFIX}-install.iso"
 BOM_NAME, USED_LOCK_NAME = f"{NAME_PREFIX}.cdx.json", f"{NAME_PREFIX}.lock"
 # The packages of the compiler's tree whose version can change the modules.
 COMPILER_PATTERN = re.compile(r"binutils|gcc-\d+|linux-headers-\d.*-amd64")
+# The image that each of these steps writes.
+IMAGES = {
+    "node": medium.NODE_IMAGE,
+    "zfs": medium.ZFS_IMAGE,
+    "ceph": medium.CEPH_IMAGE,
+    "zfs-ceph": medium.ZFS_CEPH_IMAGE,
+    "debian-template": medium.TEMPLATE_IMAGE,
+}
 
 Make = Callable[[Path, OutputListener], None]
 
@@ -255,10 +263,63 @@ class BuildSteps:
 
         return _define_step("zfs", inputs, make, self.epoch)
 
-    def upgrades(self, deb: StepResult, zfs_packages: StepResult | None) -> BuildStep:
+    def ceph_package(self) -> BuildStep:
+        """The metapackage `slipway-ceph`."""
+        inputs = {
+            "templates": _hash_templates("deb", "metapackage"),
+            "release": repr(read_newest_release(self.top / "CHANGELOG.md")),
+            "code": self._hash_code(ceph.build_ceph_deb),
+        }
+        return BuildStep(
+            "ceph-package", inputs, lambda folder, _: ceph.build_ceph_deb(self.top, folder)
+        )
+
+    def ceph(self, tree: StepResult, ceph_package: StepResult, node_image: StepResult) -> BuildStep:
+        """The layer for nodes with Ceph. Like that for ZFS, it contains the whole dpkg database."""
+        inputs = {
+            **_list_ids(tree, ceph_package, node_image),
+            "versions": self.lock.compute_digest(CEPH),
+            "code": self._hash_code(ceph.build_ceph_layer),
+        }
+        lower = [node_image.folder / "layer", tree.folder / "root"]
+
+        def make(folder: Path, hear: OutputListener) -> None:
+            with self._serve(hear, CEPH) as apt:
+                ceph.build_ceph_layer(lower, ceph_package.folder, apt, folder, hear)
+
+        return _define_step("ceph", inputs, make, self.epoch)
+
+    def zfs_ceph(
+        self,
+        tree: StepResult,
+        zfs_packages: StepResult,
+        node_image: StepResult,
+        zfs_layer: StepResult,
+        ceph_layer: StepResult,
+    ) -> BuildStep:
+        """The layer that reconciles those for ZFS and Ceph on a node with both."""
+        inputs = {
+            **_list_ids(zfs_layer, ceph_layer),
+            "code": self._hash_code(ceph.build_zfs_ceph_layer),
+        }
+        lower = [ceph_layer.folder / "layer", node_image.folder / "layer", tree.folder / "root"]
+
+        def make(folder: Path, hear: OutputListener) -> None:
+            with self._serve(hear, ZFS) as apt:
+                modules = zfs_packages.folder
+                ceph.build_zfs_ceph_layer(lower, modules, zfs_layer.folder, apt, folder, hear)
+
+        return _define_step("zfs-ceph", inputs, make, self.epoch)
+
+    def upgrades(
+        self,
+        deb: StepResult,
+        zfs_packages: StepResult | None,
+        ceph_package: StepResult | None = None,
+    ) -> BuildStep:
         """The signed repository with all node packages, for upgrades."""
-        groups = (NODE, ZFS) if zfs_packages else (NODE,)
-        own = [deb, zfs_packages] if zfs_packages else [deb]
+        groups = (NODE, CEPH, ZFS) if zfs_packages else (NODE, CEPH)
+        own = [each for each in (deb, zfs_packages, ceph_package) if each]
         date = max(read_source_date(self.top), self.lock.date, self.keys.read_date())
         inputs = {
             **_list_ids(*own),
@@ -301,15 +362,16 @@ class BuildSteps:
         node_image: StepResult,
         zfs_layer: StepResult | None,
         template: StepResult,
+        ceph_layers: Sequence[StepResult] = (),
     ) -> BuildStep:
         """The live system's image with the installer."""
         inputs = {
-            **_list_ids(live_system, node_image, zfs_layer, template),
+            **_list_ids(live_system, node_image, zfs_layer, template, *ceph_layers),
             "installer": hash_paths([self.top / "installer"], self.top),
             "templates": _hash_templates("."),
             "code": self._hash_code(live.build_installer_image),
         }
-        images = list(_locate_images(node_image, zfs_layer, template).values())
+        images = list(_locate_images(node_image, zfs_layer, template, *ceph_layers).values())
 
         def make(folder: Path, hear: OutputListener) -> None:
             live.build_installer_image(self.top, live_system.folder, images, folder, hear)
@@ -356,10 +418,16 @@ class BuildSteps:
             "netboot", inputs, lambda folder, _: netboot.build_netboot_tree(files, folder, root)
         )
 
-    def bill(self, tree: StepResult, deb: StepResult, zfs_packages: StepResult | None) -> BuildStep:
+    def bill(
+        self,
+        tree: StepResult,
+        deb: StepResult,
+        zfs_packages: StepResult | None,
+        ceph_package: StepResult | None = None,
+    ) -> BuildStep:
         """The bill of materials. The source of OpenZFS stands for its modules' licenses."""
-        groups = (NODE, LIVE, TEMPLATE, BOOT, *((ZFS, SOURCE) if zfs_packages else ()))
-        own = [deb, zfs_packages] if zfs_packages else [deb]
+        groups = (NODE, CEPH, LIVE, TEMPLATE, BOOT, *((ZFS, SOURCE) if zfs_packages else ()))
+        own = [each for each in (deb, zfs_packages, ceph_package) if each]
         inputs = {
             **_list_ids(tree, *own),
             "versions": self.lock.compute_digest(*groups),
@@ -399,25 +467,19 @@ def collect_medium_files(
     zfs_layer: StepResult | None,
     template: StepResult,
     installer: StepResult,
+    ceph_layers: Sequence[StepResult] = (),
 ) -> dict[str, Path]:
     """Return the large files that the ISO image and the netboot tree share: source by path."""
     files = {name: live_system.folder / name for name in (medium.KERNEL, medium.INITRD)}
-    files |= _locate_images(node_image, zfs_layer, template)
+    files |= _locate_images(node_image, zfs_layer, template, *ceph_layers)
     return {
         **{medium.PATHS_ON_MEDIUM[name]: path for name, path in files.items()},
         live.INSTALLER_FILE: installer.folder / live.INSTALLER_IMAGE,
     }
 
 
-def _locate_images(
-    node_image: StepResult, zfs_layer: StepResult | None, template: StepResult
-) -> dict[str, Path]:
-    steps = {
-        medium.NODE_IMAGE: node_image,
-        medium.ZFS_IMAGE: zfs_layer,
-        medium.TEMPLATE_IMAGE: template,
-    }
-    return {name: result.folder / name for name, result in steps.items() if result}
+def _locate_images(*results: StepResult | None) -> dict[str, Path]:
+    return {IMAGES[x.name]: x.folder / IMAGES[x.name] for x in results if x}
 
 
 def _locate_root(loaders: StepResult | None) -> Path:

@@ -121,9 +121,14 @@ def build_zfs_layer(
         modules: The output directory of `build_zfs_debs`.
     """
     with mount_overlay(lower, folder / "overlay") as (root, upper):
-        with mount_system_filesystems(root):
-            apt_install_files(root, apt, sorted(modules.glob("*.deb")), hear)
-        delete_matching_paths(root, DELETED_PATHS)
-        delete_logs(root)
+        install_zfs(root, modules, apt, hear)
         write_squashfs(upper, folder / ZFS_IMAGE, hear)
     shutil.rmtree(folder / "overlay")
+
+
+def install_zfs(root: Path, modules: Path, apt: Path, hear: OutputListener) -> None:
+    """Install the packages in `modules` and the ZFS tools in a node's tree."""
+    with mount_system_filesystems(root):
+        apt_install_files(root, apt, sorted(modules.glob("*.deb")), hear)
+    delete_matching_paths(root, DELETED_PATHS)
+    delete_logs(root)

@@ -23,6 +23,9 @@ MEDIUM_DIR = Path(LIVE_MEDIUM_MOUNT_POINT)
 NODE_IMAGE = "node.squashfs"
 KERNEL, INITRD = "vmlinuz", "initrd.img"
 ZFS_IMAGE = "zfs.squashfs"
+CEPH_IMAGE = "ceph.squashfs"
+# A node with both layers gets Ceph's, then that of ZFS, and then this one, which reconciles them.
+ZFS_CEPH_IMAGE = "zfs-ceph.squashfs"
 TEMPLATE_IMAGE = "debian-template.squashfs"
 # live-boot stacks the images in /live, in the order of their names.
 PATHS_ON_MEDIUM = {
@@ -30,6 +33,8 @@ PATHS_ON_MEDIUM = {
     INITRD: "live/initrd.img",
     NODE_IMAGE: "live/10-node.squashfs",
     ZFS_IMAGE: "layers/zfs.squashfs",
+    CEPH_IMAGE: "layers/ceph.squashfs",
+    ZFS_CEPH_IMAGE: "layers/zfs-ceph.squashfs",
     TEMPLATE_IMAGE: "layers/debian-template.squashfs",
 }
 CHUNK_BYTES = 1 << 20
@@ -96,11 +101,17 @@ class MediumManifest(BaseModel):
                 )
 
     def require(self, names: Collection[str]) -> None:
-        """Raise SlipwayError if the names include the ZFS layer and the medium has none."""
+        """Raise SlipwayError if the names include an optional layer that the medium lacks."""
         if ZFS_IMAGE in names and ZFS_IMAGE not in self.files:
             raise SlipwayError(
                 "this installation medium was built without ZFS; no disk was changed",
                 hint="Choose another file system, or build the medium again without --without-zfs.",
+            )
+        if CEPH_IMAGE in names and CEPH_IMAGE not in self.files:
+            raise SlipwayError(
+                "this installation medium was built without Ceph; no disk was changed",
+                hint='Remove the entry with layout = "ceph", or boot the medium of a stack that '
+                "has the roles hypervisor and cluster.",
             )
 
     def obtain(self, names: Iterable[str]) -> None:

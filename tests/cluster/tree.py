@@ -64,6 +64,13 @@ def layers() -> tuple[Path, Path]:
     raise FileNotFoundError("no built node in the cache; run ./build.sh")
 
 
+def ceph_layer() -> Path:
+    """The newest built Ceph layer in the cache, unpacked. It belongs on top of `layers()`."""
+    if found := list((CACHE / "ceph").glob("*/inputs.json")):
+        return max(found, key=lambda path: path.stat().st_mtime).parent / "layer"
+    raise FileNotFoundError("no built Ceph layer in the cache; run ./build.sh")
+
+
 def template() -> Path:
     """The image with the newest built template for containers."""
     found = (CACHE / "debian-template").glob("*/*.squashfs")
