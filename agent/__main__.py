@@ -41,6 +41,7 @@ COMMANDS = {
     "disk": "agent.commands.disk",
     "ovs": "agent.commands.ovs",
     "storage": "agent.commands.storage",
+    "ceph": "agent.commands.ceph",
     "network": "agent.commands.network",
     "firewall": "agent.commands.firewall",
     "backup": "agent.commands.backup",

@@ -14,8 +14,6 @@ from agent.cluster import (
     local_daemons,
     peer_config,
     qdevice,
-    readdress,
-    remove_node,
     status,
 )
 from agent.cluster.clock import peers
@@ -45,20 +43,6 @@ class CreateClusterRequest(Request):
 
     name: str
     ha: bool = False
-
-
-class RemoveMemberRequest(Request):
-    """The member to remove. `off` confirms that it is powered off."""
-
-    node: str
-    off: bool = False
-
-
-class LinksRequest(ChangeRequest):
-    """A member and its new addresses, in link order."""
-
-    node: str
-    addresses: tuple[str, ...]
 
 
 class QdeviceRequest(Request):
@@ -126,13 +110,6 @@ def create_cluster(request: CreateClusterRequest) -> None:
     )
 
 
-@operation("cluster.remove", role=Role.ADMINISTRATOR, changes=True)
-def remove_member(request: RemoveMemberRequest) -> None:
-    """Remove another node from the cluster."""
-    state, _ = status.read_cluster(local_node_name())
-    remove_node.remove_member(request.node, state, off=request.off)
-
-
 @operation("cluster.renew-authority", role=Role.ADMINISTRATOR, changes=True)
 def renew_authority(_request: Request) -> None:
     """Replace the cluster's CA with one whose key is on this node."""
@@ -144,14 +121,6 @@ def renew_authority(_request: Request) -> None:
         )
     with lock_membership(shared, own):
         renewal.replace_authority(state.name, own, ClusterStateDir(), shared)
-
-
-@operation("cluster.links.set", role=Role.ROOT, changes=True)
-def set_links(request: LinksRequest) -> Plan:
-    """Change a member's Corosync addresses."""
-    return readdress.change_addresses(
-        request.node, request.addresses, local_node_name(), dry_run=request.dry_run
-    )
 
 
 @operation("cluster.qdevice.add", role=Role.ROOT, changes=True)

@@ -273,10 +273,10 @@ def renew_ca(_options: argparse.Namespace) -> int:
 
 def set_link_addresses(options: argparse.Namespace) -> int:
     """Change a member's addresses, and show the cluster."""
-    request = operations.LinksRequest(
+    request = membership.LinksRequest(
         node=options.node, addresses=options.addresses, dry_run=options.explain
     )
-    call_change(options, operations.set_links, request)
+    call_change(options, membership.set_links, request)
     return 0 if options.explain else _print(options)
 
 
@@ -336,8 +336,8 @@ def show_status(options: argparse.Namespace) -> int:
 
 def remove_member(options: argparse.Namespace) -> int:
     """Remove a node, and show the cluster."""
-    request = operations.RemoveMemberRequest(node=options.node, off=options.off)
-    call_operation(options, operations.remove_member, request)
+    request = membership.RemoveMemberRequest(node=options.node, off=options.off)
+    call_operation(options, membership.remove_member, request)
     return _print(options)
 
 

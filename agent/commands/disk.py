@@ -1,4 +1,4 @@
-"""`slipway disk replace`: rebuild a mirror or RAID array onto a new disk."""
+"""`slipway disk replace`: rebuild a mirror, a RAID array or a disk of Ceph onto a new disk."""
 
 from __future__ import annotations
 
@@ -25,11 +25,14 @@ def add_parser(commands: Subcommands) -> None:
         "replace",
         "replace a failed or old disk",
         "Partition the new disk like the others, make it bootable, and rebuild the array onto it. "
-        "The node keeps running.",
+        "For a disk of Ceph, add the new disk, and then drain and remove the old one. The node "
+        "keeps running.",
         "slipway disk replace missing /dev/sdb",
         "slipway disk replace /dev/sda /dev/sdc --wipe",
     )
-    parser.add_argument("old", metavar="OLD", help='the old disk, or "missing" if it is gone')
+    parser.add_argument(
+        "old", metavar="OLD", help='the old disk, "missing" if it is gone, or osd.NUMBER for Ceph'
+    )
     parser.add_argument("new", metavar="NEW", help="the new disk, such as /dev/sdb")
     parser.add_argument("--wipe", action="store_true", help="erase all data on the new disk")
     add_no_wait_option(parser)

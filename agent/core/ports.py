@@ -22,6 +22,11 @@ QNETD = 5403
 COROSYNC = "5405-5412"
 # libvirt assigns these to QEMU for the memory and disks of migrating VMs.
 MIGRATION = "49152-49215"
+CEPH_MONITOR = 3300
+# The range is that of the OSDs and managers.
+CEPH = (CEPH_MONITOR, "6800-7568")
+# The firewall's mark on members' packets to those ports.
+CEPH_MARK = "0x63657068"
 
 
 def format_host(host: str) -> str:

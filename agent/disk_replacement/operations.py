@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pydantic import Field
 
+from agent.ceph.replacement import plan_ceph_replacement
 from agent.core.caller import Role
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError
@@ -50,6 +51,8 @@ def plan_replacement(request: DisksRequest) -> ReplacementPlan:
         diskseq=disk_query.read_kernel_diskseq(new),
         esp_uuid=generate_esp_uuid(),
     )
+    if in_ceph := plan_ceph_replacement(request.old, new, wipe=request.wipe):
+        return ReplacementPlan(steps=in_ceph.describe(), request=planned)
     actions = prepare_replacement_plan(
         request.old, new, wipe=request.wipe, esp_uuid=planned.esp_uuid
     )
@@ -61,6 +64,10 @@ def run_replacement(request: ReplacementRequest) -> None:
     """Replace a disk, reporting each action before it runs."""
     new = disk_query.disk_path(request.new)
     _check_same(new, request.diskseq)
+    if in_ceph := plan_ceph_replacement(request.old, new, wipe=request.wipe):
+        _check_same(new, request.diskseq)
+        in_ceph.run()
+        return
     actions = prepare_replacement_plan(
         request.old, new, wipe=request.wipe, esp_uuid=request.esp_uuid
     )

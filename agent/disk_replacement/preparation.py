@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets
 from dataclasses import replace
 
+from agent.ceph.disks import is_ceph_disk
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guests.definitions.disk_dependencies import check_unused_by_guests
 from agent.node import config
@@ -45,6 +46,7 @@ def prepare_replacement_plan(
 
 def _with_users(disk: Disk, sets: tuple[DiskArray, ...]) -> Disk:
     names = [group.name for group in sets for m in group.members if m.disk == disk.path]
+    names += ["Ceph"] if is_ceph_disk(disk.path) else []
     return replace(disk, used_by=(*disk.used_by, *names))
 
 

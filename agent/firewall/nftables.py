@@ -49,6 +49,7 @@ def render_node_table(settings: FirewallConfig, node: str, members: Sequence[str
         members=_by_family(members),
         corosync=ports.COROSYNC,
         cluster_ports=_format_set(CLUSTER_PORTS),
+        ceph_mark=ports.CEPH_MARK,
         ntp=ports.NTP,
         networks_group=GROUP,
         rules=_format_rules(list_node_rules(settings, node), "node", can_reject=True),

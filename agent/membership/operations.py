@@ -1,8 +1,11 @@
-"""The cluster's status, its common CPU model, and joining and leaving it."""
+"""The cluster's status, its common CPU model, and changes of its members."""
 
 from __future__ import annotations
 
-from agent.cluster import leave, local_daemons, status
+from agent.ceph import availability as ceph
+from agent.ceph.model import GUEST_STORAGE
+from agent.ceph.sync import clean_up_after_leaving
+from agent.cluster import leave, local_daemons, readdress, remove_node, status
 from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.kit_state import is_forming
 from agent.cluster.names import local_node_name
@@ -13,8 +16,9 @@ from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.configuration import read_section
 from agent.configuration.members import list_member_names
 from agent.core.caller import Role
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
-from agent.core.operation import ChangeRequest, Request, Secret, operation
+from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
 from agent.core.progress import report_output
 from agent.guests import leave_cluster as guests
 from agent.guests.definitions import query as definitions_query
@@ -22,6 +26,7 @@ from agent.guests.definitions import report
 from agent.guests.definitions.model import definition_copy_path
 from agent.guests.migration import cpu_model
 from agent.membership import joining
+from agent.node.ceph import STORAGE
 from agent.node.config import FORMING_KIT
 from agent.storages import registry
 from agent.storages.management.section import SECTION as STORAGES
@@ -40,6 +45,20 @@ class CommonCpu(LenientModel):
 
     option: str
     host_cpu_vms: tuple[str, ...]
+
+
+class RemoveMemberRequest(Request):
+    """The member to remove. `off` confirms that it is powered off."""
+
+    node: str
+    off: bool = False
+
+
+class LinksRequest(ChangeRequest):
+    """A member and its new addresses, in link order."""
+
+    node: str
+    addresses: tuple[str, ...]
 
 
 class JoinClusterRequest(Request):
@@ -70,6 +89,24 @@ def read_common_cpu(_request: Request) -> CommonCpu:
     return CommonCpu(option=option, host_cpu_vms=tuple(cpu_model.find_host_cpu_vms(texts)))
 
 
+@operation("cluster.remove", role=Role.ADMINISTRATOR, changes=True)
+def remove_member(request: RemoveMemberRequest) -> None:
+    """Remove another node from the cluster."""
+    state, _ = status.read_cluster(local_node_name())
+    if not request.off:
+        ceph.check_node_may_be_removed(request.node)
+    remove_node.remove_member(request.node, state, off=request.off)
+
+
+@operation("cluster.links.set", role=Role.ROOT, changes=True)
+def set_links(request: LinksRequest) -> Plan:
+    """Change a member's Corosync addresses."""
+    ceph.check_addresses_may_change(request.node, request.addresses)
+    return readdress.change_addresses(
+        request.node, request.addresses, local_node_name(), dry_run=request.dry_run
+    )
+
+
 @operation("join.check", role=Role.ROOT, changes=False)
 def check_join(_request: Request) -> bool:
     """Return whether an interrupted join can be resumed. Raises SlipwayError on a member."""
@@ -98,6 +135,7 @@ def leave_cluster(request: ChangeRequest) -> None:
         departure = guests.read_guest_state_before_leave()
         report_output(guests.format_leave_plan(departure))
         guests.check_guests_can_leave(departure)
+        ceph.check_node_may_be_removed(own)
         _check_shared_storages(own)
         if request.dry_run:
             return
@@ -109,12 +147,20 @@ def leave_cluster(request: ChangeRequest) -> None:
         report_output("this node is no longer a member; its cluster configuration would be deleted")
         return
     guests.delete_cluster_guest_state()
+    clean_up_after_leaving()
     leave.become_standalone()
     report_output("this node is standalone now")
 
 
 def _check_shared_storages(node: str) -> None:
     storages = registry.load()
+    if storages.get(STORAGE) == GUEST_STORAGE:
+        raise SlipwayError(
+            f"only members can use the storage {STORAGE}",
+            hint="Migrate the guests that use it, or move their disks, and then run on this node: "
+            f"slipway storage remove {STORAGE}",
+            code=ErrorCode.CONFLICT,
+        )
     if any(isinstance(each, SharedLvm) for each in storages.values()):
         others = [name for name in list_member_names() if name != node]
         check_storages_can_leave(storages, read_section(STORAGES), others)

@@ -16,7 +16,7 @@ from agent.upgrade.releases import KEY_HINT, NodeVersionAndKey, UpgradeDryRunRes
 CheckName = Literal["members", "guests", "processor", "memory", "disks", "space", "zfs", "release"]
 CHECK_NAMES: tuple[CheckName, ...] = get_args(CheckName)
 # Alerts with these names block an upgrade, because data has lost redundancy.
-BLOCKING_ALERTS = ("pool/", "replica/")
+BLOCKING_ALERTS = ("pool/", "replica/", "ceph/OSD_DOWN", "ceph/MON_DOWN", "ceph/UNREACHABLE")
 
 
 class FailedCheck(LenientModel):

@@ -38,8 +38,11 @@ WANTED = UNITS / "sysinit.target.wants" / UNIT
 WEEK = 7 * 86400
 # The files of the newer system that rollbacks have replaced, in one directory each.
 REPLACED = FOLDER / "newer-system"
-# The units that start guests.
-GUEST_UNITS = ("libvirtd.service", "lxc.service", "slipway-resume.service")
+# The units that start guests, and those of Ceph, whose monitor would start from an outdated store.
+GUEST_UNITS = (
+    *("libvirtd.service", "lxc.service", "slipway-resume.service"),
+    *("ceph-mon@.service", "slipway-ceph.service"),
+)
 
 
 def detect_root_volume() -> RootVolume | None:

@@ -10,7 +10,9 @@ import logging
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from operator import not_
 
+from agent.ceph.availability import explain_unsafe_stop
 from agent.cluster import local_daemons
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker.cib import Cib
@@ -148,6 +150,9 @@ def _empty(own: str, _what: UpgradePlan, place: RecordStore) -> UpgradeStep:
     if not local_daemons.is_cluster_configured():
         # Guests shut down with the node, and start with it.
         return "installing"
+    # Ceph may still be copying the writes that the previous node has missed.
+    if reason := poll_until(not_, lambda: explain_unsafe_stop(own), DRAIN_SECONDS, POLL_SECONDS):
+        raise SlipwayError(f"{own} must not stop: {reason}")
     if own not in parse_maintenance_records(place.texts()):
         maintenance.enter_maintenance(own, place, stay=False)
     maintenance.start_maintenance_if_needed(own, place.texts())

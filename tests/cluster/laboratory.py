@@ -175,11 +175,11 @@ def why_not_quorate(member: Node) -> str | None:
 
 @contextmanager
 def laboratory(
-    name: str, *, ipv6: bool = False, released: Path | None = None
+    name: str, *, ipv6: bool = False, released: Path | None = None, ceph: bool = False
 ) -> Iterator[Laboratory]:
     """A laboratory with its own switch, while the context lasts; logs stay in out/cluster/.
 
-    released: the layer of an older release's node, to begin with.
+    released: the layer of an older release's node, to begin with. ceph: nodes have Ceph's layer.
     """
     folder = TOP / "out/cluster-lab" / name
     shutil.rmtree(folder, ignore_errors=True)
@@ -191,7 +191,7 @@ def laboratory(
     own.mkdir(exist_ok=True)
     try:
         with (
-            shared_tree(CACHE.parent / f"lab-{name}", released) as lower,
+            shared_tree(CACHE.parent / f"lab-{name}", released, ceph=ceph) as lower,
             switch(f"{name}sw", ipv6=ipv6) as bridges,
         ):
             lab = Laboratory(name, bridges, folder, lower, own)

@@ -78,7 +78,9 @@ def template() -> Path:
 
 
 @contextmanager
-def shared_tree(folder: Path, released: Path | None = None) -> Iterator[list[Path]]:
+def shared_tree(
+    folder: Path, released: Path | None = None, *, ceph: bool = False
+) -> Iterator[list[Path]]:
     """The lower folders of every node's overlay, the first on top.
 
     folder: on the file system of the cache, whose trees are linked and not used in place, as a
@@ -88,7 +90,8 @@ def shared_tree(folder: Path, released: Path | None = None) -> Iterator[list[Pat
     folder.mkdir(parents=True)
     lower = []
     node, packages = layers()
-    for name, source in (("node", released or node), ("packages", packages)):
+    sources = {"ceph": ceph_layer()} if ceph else {}
+    for name, source in (sources | {"node": released or node, "packages": packages}).items():
         lower.append(folder / name)
         run(["cp", "--archive", "--link", source, folder / name])
     upper, merged, work = (folder / name for name in ("checkout", "merged", "work"))

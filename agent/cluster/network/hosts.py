@@ -2,15 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 from agent.cluster.network.tunnel import tunnel_hostname
 from agent.core.files import write_atomically
+from agent.core.lock import file_lock
 
 PATH = Path("/etc/hosts")
+LOCK = Path("/run/slipway/hosts.lock")
 BEGIN = "# Members of the cluster, kept by slipway"
 END = "# End of the cluster's members"
+
+
+@dataclass(frozen=True)
+class Block:
+    """The comments before and after lines that Slipway owns."""
+
+    begin: str
+    end: str
+
+
+MEMBERS = Block(BEGIN, END)
 
 
 def replace_member_block(text: str, members: Mapping[str, Sequence[str]], own: str) -> str:
@@ -20,31 +34,43 @@ def replace_member_block(text: str, members: Mapping[str, Sequence[str]], own: s
     Each member also gets an alias for connections through the tunnel. This node (`own`) has its
     line already. Without other members, the block is removed.
     """
-    kept = "".join(f"{line}\n" for line in _outside(text.splitlines()))
     lines = [
         f"{addresses[0]} {name}\n127.0.0.1 {tunnel_hostname(name)}"
         for name, addresses in sorted(members.items())
         if name != own and addresses
     ]
-    region = "\n".join([BEGIN, *lines, END]) + "\n" if lines else ""
-    return kept + region
+    return replace_block(text, MEMBERS, lines)
 
 
 def update_hosts_file(members: Mapping[str, Sequence[str]], own: str, path: Path = PATH) -> bool:
     """Write the members to the file, and return whether it changed. Raises OSError."""
-    before = path.read_text() if path.exists() else ""
-    after = replace_member_block(before, members, own)
-    if after != before:
-        write_atomically(path, after)
+    return edit_hosts_file(lambda text: replace_member_block(text, members, own), path)
+
+
+def edit_hosts_file(edit: Callable[[str], str], path: Path = PATH) -> bool:
+    """Change the file's text, and return whether it differs. Raises OSError."""
+    with file_lock(LOCK):
+        before = path.read_text() if path.exists() else ""
+        after = edit(before)
+        if after != before:
+            write_atomically(path, after)
     return after != before
 
 
-def _outside(lines: Sequence[str]) -> Iterator[str]:
+def replace_block(text: str, block: Block, lines: Sequence[str]) -> str:
+    """Return the text with these lines in the block. Without lines, the block is removed."""
+    region = "\n".join([block.begin, *lines, block.end]) + "\n" if lines else ""
+    if region and region in text and text.count(block.begin) == 1:
+        return text
+    return "".join(f"{line}\n" for line in _outside(text.splitlines(), block)) + region
+
+
+def _outside(lines: Sequence[str], block: Block) -> Iterator[str]:
     inside = False
     for line in lines:
-        if line == BEGIN:
+        if line == block.begin:
             inside = True
-        elif inside and line == END:
+        elif inside and line == block.end:
             inside = False
         elif not inside:
             yield line

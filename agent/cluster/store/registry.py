@@ -24,6 +24,7 @@ class Watcher(StrEnum):
     GUESTS = "guests"
     TOTP = "totp"
     CONFIGURATION = "configuration"
+    CEPH = "ceph"
 
 
 @dataclass(frozen=True)
@@ -97,9 +98,9 @@ KIT = _declare("kit", TEXT)
 KIT_GRANTS = _declare_family("grant-", TEXT)
 
 # The number of key rotations. Each removal of a member causes one.
-KEY_ROTATION = _declare("rotation", NUMBER, Watcher.CERTIFICATES, Watcher.GUESTS)
+KEY_ROTATION = _declare("rotation", NUMBER, Watcher.CERTIFICATES, Watcher.GUESTS, Watcher.CEPH)
 # Some member does not have Corosync's new key yet.
-COROSYNC_KEY_PENDING = _declare("rotation-corosync", FLAG, Watcher.CERTIFICATES, Watcher.GUESTS)
+COROSYNC_KEY_PENDING = _declare("rotation-corosync", FLAG, Watcher.CERTIFICATES, Watcher.GUESTS, Watcher.CEPH)
 # parting-NODE: from the node's request to leave until its removal.
 LEAVE_REQUESTS = _declare_family("parting-", FLAG, Watcher.CERTIFICATES)
 # The holder and expiry of the lock, during a change of the membership.
@@ -135,6 +136,14 @@ TRANSFER_ADDRESSES = _declare_family("transfers-", ADDRESSES, Watcher.TOKENS, Wa
 # lvm-lock-GROUP: the node that changes a shared volume group, for the duration of one command.
 VOLUME_GROUP_LOCKS = _declare_family("lvm-lock-", TEXT)
 
+# Ceph's identity and monitors, and ceph-node-NODE: a member's address and disks.
+CEPH_CLUSTER = _declare("ceph-cluster", TEXT, Watcher.CEPH)
+CEPH_NODES = _declare_family("ceph-node-", TEXT, Watcher.CEPH)
+# ceph-admitted-NODE: the time at which a fenced member last asked to leave Ceph's blocklist.
+CEPH_ADMISSIONS = _declare_family("ceph-admitted-", NUMBER)
+# ceph-error-NODE: why the member cannot set up its part of Ceph.
+CEPH_ERRORS = _declare_family("ceph-error-", TEXT)
+
 # schedule-NAME: a backup schedule for the whole cluster.
 BACKUP_SCHEDULES = _declare_family("schedule-", TEXT, Watcher.GUESTS)
 # repository-NAME: the results of the maintenance of a backup repository.
@@ -148,7 +157,7 @@ BACKUP_CERTIFICATE = _declare("backup-certificate", PEM)
 API_SPELLINGS = _declare_family("spelling-", TEXT)
 
 # maintenance-NODE: the state of the drain, from `slipway maintenance on` to `off`.
-MAINTENANCE = _declare_family("maintenance-", TEXT, Watcher.GUESTS)
+MAINTENANCE = _declare_family("maintenance-", TEXT, Watcher.GUESTS, Watcher.CEPH)
 # leaving-NODE: the time of the node's shutdown, until its next boot.
 SHUTDOWNS = _declare_family("leaving-", NUMBER, Watcher.GUESTS)
 # moved-KEY: a drained guest's home node, until the guest has returned.

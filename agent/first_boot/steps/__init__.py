@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from agent.first_boot.step import Step
+from agent.first_boot.steps.ceph import CephStep
 from agent.first_boot.steps.cluster import ClusterStep
 from agent.first_boot.steps.first_boot import FirstBootScriptStep
 from agent.first_boot.steps.network import HostNetworkStep, NetworkStep
@@ -14,7 +15,7 @@ from agent.first_boot.steps.storages import NetworkStorageStep
 from agent.first_boot.steps.templates import TemplatesStep
 from agent.first_boot.steps.time import TimeStep
 from agent.guests.templates.store import TemplateStore
-from agent.node import clock
+from agent.node import ceph, clock
 from agent.node.config import NodeConfig
 from agent.node.stack import CLUSTER, HYPERVISOR, SoftwareStack
 from agent.node.systemd import Systemd
@@ -42,6 +43,7 @@ def build_steps(config: NodeConfig, stack: SoftwareStack) -> tuple[Step, ...]:
         *([NetworkStorageStep(systemd)] if guests else []),
         *([ClusterStep(config, systemd)] if stack.has_role(CLUSTER) else []),
         ServicesStep(stack, systemd),
+        *([CephStep()] if guests and ceph.PATH.exists() else []),
         *([TemplatesStep(config.templates, systemd, TemplateStore())] if guests else []),
     )
     names = tuple(step.name for step in work)

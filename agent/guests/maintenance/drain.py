@@ -12,6 +12,7 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
+from agent.ceph.availability import check_node_may_stop
 from agent.cluster import package_holds
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
@@ -230,6 +231,8 @@ def _empty(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
         return
     what = "Pacemaker to move its guests"
     wait_until(lambda: not query.list_local_ha_guests(own), HA_DRAIN_TIMEOUT_SECONDS, what, pause=2)
+    # Another node may have failed, or entered maintenance, since the request.
+    check_node_may_stop(own)
     package_holds.release_packages()
     _write_state(own, MaintenanceRecord("empty", state.time, state.stay), shared)
 

@@ -6,6 +6,7 @@ import time
 from typing import Literal
 
 from agent.access.scopes import ListScope, Visibility
+from agent.ceph.availability import check_node_may_stop
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
@@ -119,6 +120,7 @@ def turn_maintenance_on(request: DrainRequest) -> None:
     """Request a drain, and wait for it. The node does the work, also if the caller goes away."""
     node, shared = _check_member(request.node), Cib()
     check_drain_plan(request.plan or router.call(read_drain_table, DrainPlanRequest(node=node)))
+    check_node_may_stop(node)
     drain.enter_maintenance(node, shared, stay=request.stay)
     drain.start_maintenance_if_needed(local_node_name(), shared.texts())
     state = poll_until(

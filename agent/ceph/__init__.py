@@ -1,0 +1,1 @@
+"""Replicated storage on the members' own disks, with Ceph."""

@@ -1,0 +1,62 @@
+"""Prepares this node for a guest that uses Ceph: fenced members are blocked, and this one is not.
+
+libvirt's hook calls this module, so it must not call libvirt.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from contextlib import suppress
+from pathlib import Path
+
+from agent.ceph import blocklist, query
+from agent.ceph.model import MONITOR_HOSTS, POOL
+from agent.ceph.servers import operations as servers
+from agent.ceph.servers.calls import call_server
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.store.registry import CEPH_ADMISSIONS
+from agent.core.errors import OperatorRequiredError
+from agent.core.files import write_atomically
+from agent.core.lock import file_lock
+
+# The fenced members at this boot's last admission. While they are the same, nothing is to be done.
+ADMITTED = Path("/run/slipway/ceph/admitted")
+LOCK = Path("/run/slipway/ceph/admission.lock")
+RUNNING_VMS = Path("/run/libvirt/qemu")
+MAPPED_IMAGES = Path("/sys/bus/rbd/devices")
+
+
+def admit_this_node() -> None:
+    """Raises TransientError while Ceph is unavailable, and OperatorRequiredError."""
+    with file_lock(LOCK):
+        own, fenced = local_node_name(), blocklist.read_fenced()
+        if ADMITTED.exists() and json.loads(ADMITTED.read_text()) == fenced:
+            return
+        ADMITTED.unlink(missing_ok=True)
+        is_idle = not has_open_images()
+        if own in fenced and is_idle:
+            # This node's clock may be behind those that recorded the fencing.
+            CEPH_ADMISSIONS[own].write(Cib(), max(int(time.time()), fenced.pop(own)))
+        request = servers.BlocklistRequest(admit=own if is_idle else "")
+        if own in call_server(servers.update_blocklist, request, query.read_members()):
+            raise OperatorRequiredError(
+                f"{own} was fenced, and stays blocked in Ceph while guests from before still run",
+                hint="Reboot this node, and check why its watchdog did not reset it.",
+            )
+        write_atomically(ADMITTED, json.dumps(fenced))
+
+
+def has_open_images() -> bool:
+    """Return whether a VM or a container on this node has a disk in Ceph open."""
+    for pid_file in RUNNING_VMS.glob("*.pid"):
+        # Any guest may stop meanwhile.
+        with suppress(FileNotFoundError):
+            if f"'{MONITOR_HOSTS[0]}'" in pid_file.with_suffix(".xml").read_text():
+                return True
+    for device in MAPPED_IMAGES.glob("*"):
+        with suppress(FileNotFoundError):
+            if (device / "pool").read_text().strip() == POOL:
+                return True
+    return False

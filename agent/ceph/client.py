@@ -1,0 +1,87 @@
+"""Sends commands to Ceph's monitors and manager with librados, which only servers have."""
+
+from __future__ import annotations
+
+import errno
+import importlib
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from agent.ceph.model import STATUS_HINT
+from agent.core.errors import TransientError
+
+CONFIG = Path("/etc/ceph/ceph.conf")
+ADMIN, ADMIN_KEYRING = "client.admin", Path("/etc/ceph/ceph.client.admin.keyring")
+TIMEOUT_SECONDS = 20
+UNREACHABLE = "Ceph's monitors cannot be reached, or have no quorum"
+
+
+class CephUnavailableError(TransientError):
+    """The monitors have no quorum, or the manager does not respond."""
+
+
+class CephRefusalError(TransientError):
+    """Ceph has rejected a command. `reason` is its explanation."""
+
+    def __init__(self, command: str, reason: str) -> None:
+        super().__init__(f"Ceph refused `{command}`: {reason}", hint=STATUS_HINT)
+        self.reason = reason
+
+
+@dataclass(frozen=True)
+class Ceph:
+    """A connection. The arguments of a command have the names that `ceph --help` shows."""
+
+    _rados: Any
+
+    def ask(self, command: str, /, **arguments: object) -> Any:
+        """Send a command to the monitors, and return its JSON; None if it prints nothing."""
+        return json.loads(self.read(command, format="json", **arguments).strip() or "null")
+
+    def ask_manager(self, command: str, /, **arguments: object) -> Any:
+        """Like `ask`, for the commands that need the statistics of the OSDs."""
+        found = self._send(self._rados.mgr_command, command, {"format": "json", **arguments})
+        return json.loads(found.strip() or "null")
+
+    def read(self, command: str, /, **arguments: object) -> bytes:
+        """Send a command to the monitors, and return its plain output."""
+        return self._send(self._rados.mon_command, command, arguments)
+
+    @staticmethod
+    def _send(send: Any, command: str, arguments: dict[str, object]) -> bytes:
+        status, output, reason = send(json.dumps({"prefix": command, **arguments}), b"")
+        if status == -errno.ETIMEDOUT:
+            raise CephUnavailableError(f"Ceph did not respond to `{command}`", hint=STATUS_HINT)
+        if status:
+            raise CephRefusalError(command, reason or errno.errorcode.get(-status, str(status)))
+        return bytes(output)
+
+
+@contextmanager
+def connect(
+    name: str = ADMIN, keyring: Path | None = None, seconds: int = TIMEOUT_SECONDS
+) -> Iterator[Ceph]:
+    """Connect to the monitors. The timeout also applies to each command. Raises TransientError."""
+    # The packages may have been installed since this process started.
+    importlib.invalidate_caches()
+    rados = importlib.import_module("rados")
+    settings = {
+        "keyring": str(keyring or ADMIN_KEYRING),
+        "client_mount_timeout": str(seconds),
+        "rados_mon_op_timeout": str(seconds),
+        "log_to_stderr": "false",
+        "err_to_stderr": "false",
+    }
+    try:
+        connection = rados.Rados(name=name, conffile=str(CONFIG), conf=settings)
+        connection.connect()
+    except rados.Error as error:
+        raise CephUnavailableError(f"{UNREACHABLE}: {error}", hint=STATUS_HINT) from None
+    try:
+        yield Ceph(connection)
+    finally:
+        connection.shutdown()

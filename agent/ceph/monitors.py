@@ -1,0 +1,110 @@
+"""Creates, starts and retires this node's monitor and manager."""
+
+from __future__ import annotations
+
+import logging
+import os
+import shutil
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from agent.ceph import client, keys
+from agent.ceph.client import Ceph
+from agent.ceph.daemons import AS_CEPH, DATA, give_to_ceph, start_daemon, stop_daemon
+from agent.ceph.model import EXTERNAL_MONITOR, CephCluster
+from agent.ceph.node_files import format_monitor, render_config
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.files import write_atomically
+from agent.core.process import run
+from agent.core.template import render
+from agent.node.ceph import plan_memory
+
+MANAGER_CAPS = ["mon", "allow profile mgr", "osd", "allow *", "mds", "allow *"]
+log = logging.getLogger(__name__)
+
+
+def _store(name: str) -> Path:
+    return DATA / "mon" / f"ceph-{name}"
+
+
+def _is_store_of(cluster: CephCluster, name: str) -> bool:
+    marker = _store(name) / "slipway-fsid"
+    return marker.exists() and marker.read_text() == cluster.fsid
+
+
+def start_monitor(cluster: CephCluster, name: str) -> None:
+    """Start the monitor, after creating its store if necessary. Raises SlipwayError or OSError."""
+    if not _is_store_of(cluster, name):
+        retire_monitor(name)
+        _create_store(cluster, name)
+    start_daemon("mon", name)
+
+
+def _create_store(cluster: CephCluster, name: str) -> None:
+    log.info("creating the monitor")
+    new = _store(name).with_name(f"new-{name}")
+    shutil.rmtree(new, ignore_errors=True)
+    with TemporaryDirectory(dir="/run") as scratch:
+        monmap, keyring = Path(scratch, "monmap"), Path(scratch, "keyring")
+        _write_monitor_map(cluster, monmap)
+        keyring.write_text(keys.read_monitor_key(cluster.fsid))
+        new.mkdir(mode=0o750)
+        give_to_ceph(Path(scratch), new)
+        inputs = ("--monmap", monmap, "--keyring", keyring)
+        run(["ceph-mon", "--mkfs", "--id", name, "--mon-data", new, *inputs, *AS_CEPH])
+    (new / "slipway-fsid").write_text(cluster.fsid)
+    os.sync()
+    new.rename(_store(name))
+
+
+def _write_monitor_map(cluster: CephCluster, path: Path) -> None:
+    # Two monitors that started from an initial map again would form an empty cluster.
+    if cluster.is_formed:
+        with client.connect(keys.MONITOR, keys.monitor_keyring_path(cluster.fsid)) as ceph:
+            path.write_bytes(ceph.read("mon getmap"))
+        return
+    argv = ["monmaptool", "--create", "--fsid", cluster.fsid, "--set-min-mon-release", "reef"]
+    for name, address in cluster.monitors.items():
+        argv += ["--addv", name, format_monitor(address)]
+    run([*argv, path])
+
+
+def start_manager(ceph: Ceph, name: str) -> None:
+    """Start the manager. Raises SlipwayError or OSError."""
+    path = DATA / "mgr" / f"ceph-{name}" / "keyring"
+    keyring = ceph.read("auth get-or-create", entity=f"mgr.{name}", caps=MANAGER_CAPS)
+    if not path.exists() or path.read_bytes() != keyring:
+        write_atomically(path, keyring, mode=0o600)
+    give_to_ceph(path.parent)
+    start_daemon("mgr", name)
+
+
+def retire_monitor(name: str) -> None:
+    """Stop the monitor and the manager. The last store is kept, for a recovery by hand."""
+    if _store(name).exists():
+        log.info("retiring the monitor")
+        stop_daemon("mgr", name)
+        stop_daemon("mon", name)
+        kept = _store(name).with_name(f"retired-{name}")
+        shutil.rmtree(kept, ignore_errors=True)
+        _store(name).rename(kept)
+
+
+def render_external_script(cluster: CephCluster) -> str:
+    """Return the script that sets the third monitor up. It holds the monitors' key."""
+    address, keyring = cluster.monitors.get(EXTERNAL_MONITOR), keys.read_monitor_key(cluster.fsid)
+    if not address:
+        raise SlipwayError("this cluster has no external monitor", code=ErrorCode.NOT_FOUND)
+    if not keyring:
+        raise SlipwayError(
+            "this node lacks the key of Ceph's monitors",
+            hint="Run the command on a node with Ceph disks.",
+            code=ErrorCode.NOT_FOUND,
+        )
+    return render(
+        "agent/ceph/external-monitor.sh",
+        name=EXTERNAL_MONITOR,
+        fsid=cluster.fsid,
+        config=render_config(cluster, EXTERNAL_MONITOR, address, plan_memory(0, 0)),
+        keyring=keyring,
+    )

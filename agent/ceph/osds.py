@@ -1,0 +1,123 @@
+"""Runs an OSD on each of this node's disks, and removes those that have been drained."""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+import shutil
+from collections.abc import Collection, Mapping
+from pathlib import Path
+
+from agent.ceph.client import Ceph, CephRefusalError
+from agent.ceph.daemons import AS_CEPH, DATA, give_to_ceph, start_daemon, stop_daemon
+from agent.ceph.model import Osd
+from agent.core.errors import OperatorRequiredError
+from agent.core.files import write_atomically
+from agent.core.process import run
+from agent.core.template import render
+from agent.node import ceph as node_ceph
+
+PARTITIONS = Path("/dev/disk/by-partuuid")
+UDEV_RULES = Path("/etc/udev/rules.d/90-slipway-ceph.rules")
+# This file is written last into an OSD's directory, and holds the disk's UUID.
+MARKER = "slipway-uuid"
+OSD_CAPS = ["mon", "allow profile osd", "mgr", "allow profile osd", "osd", "allow *"]
+log = logging.getLogger(__name__)
+
+
+def list_local_osds() -> dict[str, int]:
+    """Return the numbers of the OSDs that this node has set up, by UUID."""
+    markers = (DATA / "osd").glob(f"ceph-*/{MARKER}")
+    return {each.read_text(): int(each.parent.name.removeprefix("ceph-")) for each in markers}
+
+
+def grant_access(uuids: Collection[str]) -> None:
+    """Have udev give the partitions to the OSDs' account. Raises SlipwayError or OSError."""
+    rules = render("agent/ceph/disks.rules", disks=uuids)
+    if not UDEV_RULES.exists() or UDEV_RULES.read_text() != rules:
+        write_atomically(UDEV_RULES, rules)
+        run(["udevadm", "control", "--reload"])
+
+
+def read_label(device: Path) -> Mapping[str, str]:
+    """Return BlueStore's label; empty unless an OSD was completely created on the device."""
+    done = run(["ceph-bluestore-tool", "show-label", "--dev", device], check=False)
+    label = {} if done.status else next(iter(json.loads(done.stdout).values()))
+    return label if label.get("ready") == "ready" else {}
+
+
+def start_osd(ceph: Ceph, uuid: str, known: Osd | None) -> None:
+    """Start a disk's OSD. A disk with data is used as it is. Raises SlipwayError or OSError."""
+    device = PARTITIONS / uuid
+    if known and list_local_osds().get(uuid) == known.id:
+        # Ceph reports a disk that is missing or has failed.
+        if device.exists():
+            start_daemon("osd", str(known.id))
+        return
+    if not device.exists():
+        raise OperatorRequiredError(
+            f"the disk with the partition {uuid} is missing",
+            hint="Connect it, or run: slipway disk replace missing NEW",
+        )
+    label = read_label(device)
+    # An empty OSD with the old number would claim to have the old one's data.
+    if (known is None) if label else (known and known.has_run):
+        reason = "belongs to no OSD of this cluster" if label else "has lost its label"
+        raise OperatorRequiredError(
+            f"the partition {device.resolve()} {reason}",
+            hint="To erase its disk, run: slipway disk replace DISK DISK --wipe",
+        )
+    number = known.id if known else ceph.ask("osd new", uuid=uuid)["osdid"]
+    _create_directory(ceph, uuid, number, is_new=not label)
+    start_daemon("osd", str(number))
+
+
+def _create_directory(ceph: Ceph, uuid: str, number: int, *, is_new: bool) -> None:
+    log.info("%s osd.%d", "creating" if is_new else "taking over", number)
+    device, folder = PARTITIONS / uuid, DATA / "osd" / f"ceph-{number}"
+    # Ceph reuses numbers. The directory holds no data, but an old one would stop mkfs.
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    if not is_new:
+        places = ("--dev", device, "--path", folder)
+        run(["ceph-bluestore-tool", "prime-osd-dir", *places, "--no-mon-config"])
+        (folder / "block").unlink(missing_ok=True)
+    (folder / "block").symlink_to(device)
+    keyring = ceph.read("auth get-or-create", entity=f"osd.{number}", caps=OSD_CAPS)
+    write_atomically(folder / "keyring", keyring, mode=0o600)
+    give_to_ceph(folder, device.resolve())
+    if is_new:
+        run(["ceph-osd", "--mkfs", "--id", str(number), "--osd-uuid", uuid, *AS_CEPH])
+    os.sync()
+    write_atomically(folder / MARKER, uuid)
+
+
+def is_safe_to_destroy(ceph: Ceph, osd: Osd) -> bool:
+    """Return whether all data has all of its copies on other disks."""
+    try:
+        found = ceph.ask_manager("osd safe-to-destroy", ids=[str(osd.id)])
+    except CephRefusalError:
+        return False
+    # With JSON output, the command succeeds whatever its verdict is.
+    return osd.id in found["safe_to_destroy"]
+
+
+def purge_osd(ceph: Ceph, osd: Osd) -> None:
+    """Remove a stopped OSD from Ceph, after `is_safe_to_destroy`. Its disk is not erased."""
+    log.info("removing %s", osd.name)
+    ceph.ask("osd down", ids=[str(osd.id)])
+    # The manager's own check would now demand that all other disks are healthy too.
+    ceph.ask_manager("osd purge", id=osd.id, force=True)
+
+
+def forget_disks(uuids: Collection[str]) -> None:
+    """Remove disks from this node's settings, and stop their OSDs. Their data is not touched."""
+    config = node_ceph.load()
+    kept = tuple(each for each in config.disks if str(each) not in uuids)
+    if kept != config.disks:
+        node_ceph.save(config.model_copy(update={"disks": kept}))
+    for uuid, number in list_local_osds().items():
+        if uuid in uuids:
+            stop_daemon("osd", str(number))
+            shutil.rmtree(DATA / "osd" / f"ceph-{number}")

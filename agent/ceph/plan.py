@@ -1,0 +1,130 @@
+"""Decides where monitors run, and whether a node or a disk may go. All functions are pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from ipaddress import ip_address, ip_network
+
+from agent.ceph.model import (
+    EXTERNAL_MONITOR,
+    MONITOR_COUNT,
+    CephCluster,
+    CephNode,
+    Monitor,
+    Osd,
+)
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.node.ceph import CephConfig
+
+FULL_COPIES = 3
+# Ceph stops moving data to a disk at 90 %, and does not fill its disks evenly.
+MAX_USAGE_AFTER_REMOVAL = 0.85
+TWO_NODES = (
+    "two nodes need a third monitor on the quorum device's host, because otherwise the loss of "
+    "either node stops all writes"
+)
+
+
+def plan_cluster(
+    fsid: str, founder: str, nodes: Mapping[str, CephNode], config: CephConfig
+) -> CephCluster | None:
+    """Plan a new cluster with the founder's settings; None while too few nodes have disks."""
+    network = str(config.network or "")
+    ready = {
+        name: node
+        for name, node in nodes.items()
+        if node.disks and (not network or ip_address(node.address) in ip_network(network))
+    }
+    if founder not in ready or len(ready) < (2 if config.monitor else FULL_COPIES):
+        return None
+    external = {EXTERNAL_MONITOR: str(config.monitor)} if config.monitor else {}
+    return CephCluster(
+        fsid=fsid,
+        founder=founder,
+        network=network,
+        monitors=choose_monitors(external, ready, ready),
+        copies=min(len(ready), FULL_COPIES),
+    )
+
+
+def choose_monitors(
+    current: Mapping[str, str], nodes: Mapping[str, CephNode], online: Collection[str]
+) -> dict[str, str]:
+    """Keep the members' monitors, and fill vacancies with the online servers that have most RAM.
+
+    A monitor on a node that was reinstalled without Ceph, or on the quorum device's host, stays
+    until a server can replace it.
+    """
+    kept = {name: x for name, x in current.items() if name in nodes and nodes[name].is_server}
+    spare = sorted(
+        (name for name, x in nodes.items() if x.is_server and name in online and name not in kept),
+        key=lambda name: (-nodes[name].memory, name),
+    )
+    last = {name: x for name, x in current.items() if name in (*nodes, EXTERNAL_MONITOR)}
+    chosen = kept | {name: nodes[name].address for name in spare}
+    chosen |= {name: address for name, address in last.items() if name not in chosen}
+    return dict(list(chosen.items())[:MONITOR_COUNT])
+
+
+def select_obsolete_monitors(wanted: Collection[str], monitors: Sequence[Monitor]) -> list[str]:
+    """Return the monitors to remove now. One that still votes waits for all of its successors."""
+    is_complete = set(wanted) <= {each.name for each in monitors if each.in_quorum}
+    return [x.name for x in monitors if x.name not in wanted and (is_complete or not x.in_quorum)]
+
+
+def count_hosts(osds: Collection[Osd]) -> int:
+    """Count the nodes that can take a copy now."""
+    return len({each.node for each in osds if each.is_up and each.is_in})
+
+
+def explain_quorum_loss(stopping: Collection[str], monitors: Sequence[Monitor]) -> str:
+    """Return why the monitors would lose their quorum without these nodes, or ""."""
+    left = [each.name for each in monitors if each.in_quorum and each.name not in stopping]
+    if 2 * len(left) > len(monitors):
+        return ""
+    return f"only {len(left)} of Ceph's {len(monitors)} monitors would remain"
+
+
+def check_disk_removal(disk: Osd, osds: Collection[Osd], copies: int) -> None:
+    """Raise SlipwayError unless the other disks can hold all copies of the data."""
+    others = [x for x in osds if x.id != disk.id and x.is_up and x.is_in and not x.is_retiring]
+    hint = f"Add a disk first, or run on its node: slipway disk replace {disk.name} NEW"
+    if (hosts := count_hosts(others)) < copies:
+        raise SlipwayError(
+            f"without {disk.name}, only {hosts} nodes would have a disk for {copies} copies",
+            hint=hint,
+            code=ErrorCode.CONFLICT,
+        )
+    sizes = Counter[str]()
+    for each in others:
+        sizes[each.node] += each.size_bytes
+    # A node holds at most one copy. The largest node's share stands in for a disk that is down.
+    used = Counter[str]()
+    for each in osds:
+        used[each.node] += each.used_bytes
+    copy = max(sum(used.values()) / copies, *used.values())
+    if (
+        sum(min(size * MAX_USAGE_AFTER_REMOVAL, copy) for size in sizes.values())
+        < copy * copies - 1
+    ):
+        raise SlipwayError(
+            f"without {disk.name}, the other disks would be more than "
+            f"{MAX_USAGE_AFTER_REMOVAL:.0%} full",
+            hint=hint,
+            code=ErrorCode.CONFLICT,
+        )
+
+
+def check_initial_nodes(nodes: Collection[str], monitor: str) -> None:
+    """Raise SlipwayError unless Ceph can be set up on these nodes, with this third monitor."""
+    if len(nodes) < 2:
+        what, hint = "Ceph needs disks on three nodes, or on two", "Name a disk of each node."
+    elif len(nodes) == 2 and not monitor:
+        what = TWO_NODES
+        hint = "Name a disk of a third node, or run: slipway cluster qdevice add --help"
+    elif len(nodes) > 2 and monitor:
+        what, hint = "three nodes need no external monitor", "Omit --monitor."
+    else:
+        return
+    raise SlipwayError(what, hint=hint, code=ErrorCode.INVALID)

@@ -1,0 +1,220 @@
+"""`slipway ceph`: replicated storage on the members' own disks."""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import sys
+from pathlib import Path
+
+from agent.ceph import operations
+from agent.ceph.model import CephStatus, Osd
+from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.core.cli_help import add_command
+from agent.core.cli_table import format_table
+from agent.core.cli_terminal import set_handler
+from agent.core.files import write_atomically
+from agent.core.operation import Request
+from agent.node.ceph import GIB, STORAGE
+
+
+def add_parser(commands: Subcommands) -> None:
+    """Add `ceph` to the command line."""
+    actions = add_command_group(
+        commands,
+        "ceph",
+        "manage replicated storage on the nodes' own disks",
+        f"Manage the storage `{STORAGE}`, which keeps copies of guests' disks on several nodes.",
+        "slipway ceph init node1:/dev/sdb node2:/dev/sdb node3:/dev/sdb",
+        "slipway ceph status",
+    )
+    _add_init(actions)
+    _add_disk_commands(actions)
+    parser = add_command(
+        actions,
+        "status",
+        "show Ceph's health, capacity and disks",
+        "Show Ceph's health, capacity, monitors and disks, and what to do about each problem.",
+        "slipway ceph status",
+    )
+    add_json_option(parser)
+    set_handler(parser, show_status)
+    parser = add_command(
+        actions,
+        "monitor-script",
+        "write the script that sets up the third monitor of two nodes",
+        "Write a script that sets up a monitor on the quorum device's host. Run it there as root, "
+        "and then delete it: it holds a key that gives access to all data in Ceph.",
+        "slipway ceph monitor-script monitor.sh",
+    )
+    parser.add_argument("file", type=Path, metavar="FILE", help="the script to write")
+    set_handler(parser, write_monitor_script, report="Wrote {file}.")
+    parser = add_command(
+        actions, "sync", INTERNAL, "Set up this node's part of Ceph.", "slipway ceph sync"
+    )
+    set_handler(parser, synchronize)
+    parser = add_command(
+        actions,
+        "admit",
+        INTERNAL,
+        "Ensure that fenced members are blocked in Ceph, and that this node is not.",
+        "slipway ceph admit",
+    )
+    set_handler(parser, admit)
+
+
+def _add_init(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "init",
+        "set Ceph up on the members' disks",
+        f"Erase the disks, set Ceph up on them, and add the storage `{STORAGE}` to all members. "
+        "All disks are checked before the first is erased.",
+        "slipway ceph init node1:/dev/sdb node2:/dev/sdb node3:/dev/sdb",
+        "slipway ceph init node1:sdb node2:sdb node3:sdb --network 198.51.100.0/24 --wipe",
+    )
+    parser.add_argument(
+        "disks", nargs="*", type=_parse_node_disk, metavar="NODE:DISK", help="a member's disk"
+    )
+    parser.add_argument(
+        "--network", metavar="CIDR", help="network for Ceph's traffic; default: Corosync's link 0"
+    )
+    parser.add_argument(
+        "--monitor",
+        metavar="ADDRESS",
+        help="address of the third monitor of two nodes; default: that of the quorum device",
+    )
+    _add_change_options(parser, wipe=True)
+    set_handler(parser, initialize, question=_ask_before_wipe)
+
+
+def _add_disk_commands(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "add-disk",
+        "give a disk to Ceph",
+        "Erase a disk and give it to Ceph. A disk that has an OSD of this cluster keeps its data.",
+        "slipway ceph add-disk /dev/sdc --node node2",
+    )
+    parser.add_argument("disk", metavar="DISK", help="a whole disk, such as /dev/sdc")
+    add_node_option(parser)
+    _add_change_options(parser, wipe=True)
+    set_handler(parser, add_disk, question=_ask_before_wipe)
+    parser = add_command(
+        actions,
+        "remove-disk",
+        "drain a disk and remove it from Ceph",
+        "Copy a disk's data to the other disks, and then remove it from Ceph. It is not erased.",
+        "slipway ceph remove-disk osd.3",
+        "slipway ceph remove-disk /dev/sdc --node node2",
+    )
+    parser.add_argument("disk", metavar="DISK", help="osd.NUMBER, or a device of the node")
+    add_node_option(parser)
+    _add_change_options(parser, wipe=False)
+    set_handler(parser, remove_disk)
+
+
+def _add_change_options(parser: argparse.ArgumentParser, *, wipe: bool) -> None:
+    if wipe:
+        parser.add_argument("--wipe", action="store_true", help="erase disks that contain data")
+    parser.add_argument("--dry-run", action="store_true", help="only show what would happen")
+    add_no_wait_option(parser)
+
+
+def _parse_node_disk(text: str) -> operations.NodeDisk:
+    node, _, disk = text.partition(":")
+    if not node or not disk or "/" in node or len(disk) > operations.MAX_DISK_NAME:
+        raise argparse.ArgumentTypeError(f"{text!r} is not NODE:DISK, such as node1:/dev/sdb")
+    return operations.NodeDisk(node=node, disk=disk)
+
+
+def _ask_before_wipe(options: argparse.Namespace) -> str:
+    if not options.wipe:
+        return ""
+    return "Erase all data on {disk}?" if "disk" in options else "Erase all data on these disks?"
+
+
+def initialize(options: argparse.Namespace) -> int:
+    """Set Ceph up."""
+    names = ("disks", "network", "monitor", "wipe", "dry_run")
+    request = operations.InitRequest(**{name: getattr(options, name) for name in names})
+    return call_change(options, operations.initialize, request)
+
+
+def add_disk(options: argparse.Namespace) -> int:
+    """Give a disk to Ceph."""
+    request = operations.AddDiskRequest(
+        disk=options.disk, wipe=options.wipe, dry_run=options.dry_run
+    )
+    return call_change(options, operations.add_disk, request)
+
+
+def remove_disk(options: argparse.Namespace) -> int:
+    """Drain and remove a disk."""
+    request = operations.RemoveDiskRequest(disk=options.disk, dry_run=options.dry_run)
+    return call_change(options, operations.remove_disk, request)
+
+
+def show_status(options: argparse.Namespace) -> int:
+    """Print the status."""
+    status = call_operation(options, operations.read_status, Request())
+    print(status.model_dump_json(indent=2) if options.json else format_status(status))
+    return 0
+
+
+def format_status(status: CephStatus) -> str:
+    """Return the status as text."""
+    if status.state == "absent":
+        return "Ceph is not set up. See: slipway ceph init --help"
+    rows = {"health": status.health if status.state == "ready" else "not set up completely"}
+    if status.monitors:
+        rows["data"] = (
+            f"{_format_size(status.used_bytes)} used, {_format_size(status.available_bytes)} "
+            f"available, {status.copies} copies"
+        )
+        monitors = (f"{x.name}{'' if x.in_quorum else ' (down)'}" for x in status.monitors)
+        rows["monitors"] = ", ".join(monitors)
+    if status.recovering_percent:
+        rows["recovery"] = f"{status.recovering_percent} % of the copies are missing or moving"
+    rows["network"] = status.network or "Corosync's link 0"
+    rows["RAM"] = ", ".join(f"{k} {_format_size(x)}" for k, x in status.reserved_bytes.items())
+    rows["blocked"] = ", ".join(status.blocked)
+    parts = ["\n".join(f"{name + ':':10}{value}" for name, value in rows.items() if value)]
+    if status.disks:
+        header = ("OSD", "NODE", "DEVICE", "STATE", "USED", "SIZE")
+        parts.append(format_table(header, map(_format_disk, status.disks)))
+    parts += [f"{each.level}: {each.what}\n  {each.todo}" for each in status.problems]
+    return "\n\n".join(parts)
+
+
+def _format_disk(osd: Osd) -> tuple[str, ...]:
+    state = "up" if osd.is_up else "down"
+    state += ", draining" if osd.is_retiring else "" if osd.is_in else ", out"
+    sizes = (_format_size(x) if osd.size_bytes else "-" for x in (osd.used_bytes, osd.size_bytes))
+    return osd.name, osd.node or "-", osd.device or "-", state, *sizes
+
+
+def _format_size(size: int) -> str:
+    return f"{size / GIB:.1f} GiB"
+
+
+def write_monitor_script(options: argparse.Namespace) -> int:
+    """Write the script for the quorum device's host."""
+    script = call_operation(options, operations.render_monitor_script, Request())
+    write_atomically(options.file, script, mode=0o700)
+    return 0
+
+
+def synchronize(options: argparse.Namespace) -> int:
+    """Set up this node's part of Ceph. slipway-ceph.service calls this."""
+    logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
+    for reason in call_operation(options, operations.synchronize, Request()):
+        print(f"waiting: {reason}")
+    return 0
+
+
+def admit(options: argparse.Namespace) -> int:
+    """Prepare this node for a guest that uses Ceph. The hooks of libvirt and LXC call this."""
+    call_operation(options, operations.admit_node, Request())
+    return 0

@@ -1,0 +1,108 @@
+"""This node's part in the cluster's Ceph: /etc/slipway/ceph.toml, and the RAM of its daemons.
+
+The installer writes the file, and `slipway ceph` changes it.
+"""
+
+from __future__ import annotations
+
+import tomllib
+from dataclasses import dataclass
+from pathlib import Path
+from uuid import UUID
+
+from pydantic import IPvAnyAddress, IPvAnyNetwork, ValidationError
+
+from agent.core import schema_version
+from agent.core.errors import SlipwayError
+from agent.core.files import write_atomically
+from agent.core.model import Model
+from agent.core.template import render
+
+PATH = Path("/etc/slipway/ceph.toml")
+# The storage that every member gets.
+STORAGE = "cluster"
+# A disk has one GPT partition of this type and name. The partition's UUID is that of its OSD.
+PARTITION_TYPE = "4fbd7e29-9d25-41b8-afd0-062c0ceff05d"
+PARTITION_NAME = "slipway-ceph"
+MIB, GIB = 1 << 20, 1 << 30
+MIN_DISK_BYTES = 4 * GIB
+# The kernel of a node with 4 GiB reports somewhat less.
+MIN_MEMORY_BYTES = 3 * GIB
+# The range of `osd_memory_target`: the least that Ceph accepts, and its default.
+OSD_MEMORY_RANGE = (896 * MIB, 4 * GIB)
+SMALL_OSD_BYTES = 512 * MIB
+MONITOR_AND_MANAGER_BYTES = 512 * MIB
+
+
+class CephConfig(Model):
+    """The contents of the file.
+
+    Attributes:
+        disks: The UUIDs of the partitions that belong to Ceph.
+        network: The network for all of Ceph's traffic; by default that of Corosync's link 0.
+        monitor: The address of the third monitor of a cluster with two nodes.
+
+    The last two apply only when Ceph is set up. Afterwards, the cluster's record holds them.
+    """
+
+    disks: tuple[UUID, ...] = ()
+    network: IPvAnyNetwork | None = None
+    monitor: IPvAnyAddress | None = None
+
+
+@dataclass(frozen=True)
+class MemoryPlan:
+    """The RAM of Ceph's daemons on one node, in bytes.
+
+    Attributes:
+        is_small: The OSDs have a small, fixed cache, because their share is below Ceph's minimum.
+        reserved: The total, including a monitor and a manager.
+    """
+
+    per_osd: int
+    is_small: bool
+    reserved: int
+
+
+def plan_memory(memory: int, disks: int) -> MemoryPlan:
+    """Divide an eighth of the node's RAM among its OSDs."""
+    share = memory // 8 // max(disks, 1) // MIB * MIB
+    is_small = share < OSD_MEMORY_RANGE[0]
+    per_osd = SMALL_OSD_BYTES if is_small else min(share, OSD_MEMORY_RANGE[1])
+    return MemoryPlan(per_osd, is_small, per_osd * disks + MONITOR_AND_MANAGER_BYTES)
+
+
+def check_memory(memory: int, disks: int) -> str:
+    """Return why a node with this much RAM cannot run OSDs for so many disks, or ""."""
+    needed = max(MIN_MEMORY_BYTES, 2 * (disks * SMALL_OSD_BYTES + MONITOR_AND_MANAGER_BYTES))
+    if memory >= needed:
+        return ""
+    return (
+        f"Ceph with {disks} disk{'s' * (disks != 1)} needs {needed / GIB:.0f} GiB of RAM, and this "
+        f"node has {memory / GIB:.1f} GiB"
+    )
+
+
+def load() -> CephConfig:
+    """Read the file; without one, the node has no disks for Ceph. Raises SlipwayError."""
+    return parse(PATH.read_text(errors="replace")) if PATH.exists() else CephConfig()
+
+
+def parse(text: str, path: Path = PATH) -> CephConfig:
+    """Parse the file's text. `path` is used in errors. Raises SlipwayError."""
+    try:
+        values = schema_version.strip_schema_version(tomllib.loads(text), path)
+        return CephConfig.model_validate(values)
+    except (tomllib.TOMLDecodeError, ValidationError) as error:
+        raise SlipwayError(f"Ceph's settings are not valid: {error}", where=str(path)) from error
+
+
+def render_config(config: CephConfig) -> str:
+    """Return the file's text."""
+    values = config.model_dump(mode="json", exclude_none=True)
+    return render("agent/etc/slipway/ceph.toml", settings=values)
+
+
+def save(config: CephConfig) -> None:
+    """Write the file. Raises OSError."""
+    write_atomically(PATH, render_config(config))

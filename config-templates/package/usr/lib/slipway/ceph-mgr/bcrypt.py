@@ -1,0 +1,1 @@
+"""Replaces bcrypt for Ceph's manager, whose subinterpreters cannot load the real module."""
