@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 from agent.alerts.model import ActiveAlert, AlertChanges, AlertState
 from agent.overview.model import AlertLevel, Overview, Problem
 from agent.overview.problems import EVALUATION_FAILED_SUFFIX
+from agent.overview.problems.ceph import CEPH_PREFIX, is_ceph_unheard
 
 DAY = 86400.0
 # Problems of severity 0 are only displayed. They cause no notification.
@@ -20,8 +21,8 @@ def plan_notifications(
 
     Args:
         found: The current problems.
-        unheard: Nodes whose report is incomplete; "" stands for the cluster. Their alerts stay
-            active until a complete report resolves them.
+        unheard: Nodes whose report is incomplete; "" stands for the cluster, and CEPH_PREFIX for
+            Ceph. Their alerts stay active until a complete report resolves them.
     """
     silences = {name: end for name, end in before.silences.items() if end > now}
     current = {problem.name: problem for problem in found if SEVERITY[problem.level]}
@@ -63,10 +64,15 @@ def _split_resolved(
     resolved = {
         name: each
         for name, each in before.known.items()
-        if name not in current and "" not in unheard and each.node not in unheard
+        if name not in current and not _is_unheard(name, each, unheard)
     }
     kept = {name: each for name, each in before.known.items() if name not in resolved}
     return kept, {name: each for name, each in resolved.items() if each.told is not None}
+
+
+def _is_unheard(name: str, alert: ActiveAlert, unheard: Collection[str]) -> bool:
+    source = alert.node or (CEPH_PREFIX if name.startswith(CEPH_PREFIX) else "")
+    return "" in unheard or source in unheard
 
 
 def _make_alert(problem: Problem, since: float, told: float | None) -> ActiveAlert:
@@ -81,7 +87,7 @@ def is_silenced(name: str, silences: Iterable[str]) -> bool:
 
 
 def find_incompletely_reported_nodes(found: Overview) -> frozenset[str]:
-    """Return the nodes whose report is incomplete, and "" if the cluster's report is."""
+    """Return the nodes whose report is incomplete, "" for the cluster, CEPH_PREFIX for Ceph."""
     incomplete = {
         name
         for name, answer in found.nodes.items()
@@ -90,7 +96,9 @@ def find_incompletely_reported_nodes(found: Overview) -> frozenset[str]:
     incomplete |= {
         each.node for each in found.problems if each.name.endswith(EVALUATION_FAILED_SUFFIX)
     }
-    parts = found.cluster.parts.values()
+    if is_ceph_unheard(found):
+        incomplete.add(CEPH_PREFIX)
+    parts = (part for name, part in found.cluster.parts.items() if name != "ceph")
     if found.cluster.error or not found.alone and any(part.error for part in parts):
         incomplete.add("")
     return frozenset(incomplete)

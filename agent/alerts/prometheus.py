@@ -6,12 +6,16 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from agent.ceph.model import CephStatus
 from agent.core.files import write_atomically
 from agent.overview.model import NodeReport, Overview
 from agent.overview.problems import get_section_value
+from agent.overview.problems.ceph import get_ceph_status
 
 # Debian's prometheus-node-exporter reads the *.prom files in this directory.
 TEXTFILE_PATH = Path("/var/lib/prometheus/node-exporter/slipway.prom")
+# These are the values of Ceph's own metric `ceph_health_status`.
+CEPH_HEALTH = {"ok": 0, "warning": 1, "critical": 2}
 
 
 def write_metrics(found: Overview, path: Path = TEXTFILE_PATH) -> None:
@@ -34,10 +38,22 @@ def format_metrics(found: Overview) -> str:
     if state := get_section_value(found.cluster, "cluster"):
         lines.append(_format_sample("quorate", state["quorum"]["quorate"]))
         lines.append(_format_sample("nodes_that_may_fail", state["quorum"]["may_fail"]))
+    if (ceph := get_ceph_status(found)) and ceph.state != "absent":
+        lines += _format_ceph(ceph)
     for node, answer in found.nodes.items():
         lines.append(_format_sample("up", not answer.error, node=node))
         lines += _format_node(node, answer)
     return "".join(f"{line}\n" for line in dict.fromkeys(lines))
+
+
+def _format_ceph(status: CephStatus) -> Iterator[str]:
+    yield _format_sample("ceph_health", CEPH_HEALTH[status.health])
+    for disk in status.disks:
+        labels = {"node": disk.node, "disk": disk.name}
+        yield _format_sample("ceph_disk_up", disk.is_up, **labels)
+        if disk.size_bytes:
+            yield _format_sample("ceph_disk_used_bytes", disk.used_bytes, **labels)
+            yield _format_sample("ceph_disk_capacity_bytes", disk.size_bytes, **labels)
 
 
 def _format_node(node: str, answer: NodeReport) -> Iterator[str]:

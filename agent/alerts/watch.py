@@ -8,13 +8,15 @@ from typing import NoReturn
 
 from agent.alerts.delivery import read_delivery_health
 from agent.alerts.notifier import Notifier
+from agent.ceph.availability import is_set_up
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.query import cached_queries
+from agent.core.errors import SlipwayError
 from agent.core.obstacle import describe_error_with_remedy
 from agent.health import collector
 from agent.health.isolation import isolate_failure
 from agent.overview import reports
-from agent.overview.client import OverviewPoller
+from agent.overview.client import OverviewPoller, has_ceph_files
 from agent.overview.collector import collect_in_process
 from agent.overview.model import NodeReport, Overview
 from agent.overview.sections import select_sections
@@ -27,11 +29,19 @@ PEER_WAIT_SECONDS = 4.0
 log = logging.getLogger(__name__)
 
 
+def has_cluster_ceph() -> bool:
+    """Return whether the cluster has Ceph, even if this node could not be set up to use it."""
+    try:
+        return has_ceph_files() or is_set_up()
+    except SlipwayError:
+        return False
+
+
 def monitor_forever() -> NoReturn:
     """Run health checks and send notifications until the process is terminated."""
     checks = {**collector.HEALTH_CHECKS, "delivery": collector.HealthCheck(read_delivery_health)}
     watcher = collector.HealthCollector(collector.load(), checks)
-    nodes = OverviewPoller(local_node_name())
+    nodes = OverviewPoller(local_node_name(), has_ceph=has_cluster_ceph)
 
     def overview() -> Overview:
         # Most of these Pacemaker queries are already cached in this round.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Callable, Generator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
@@ -11,8 +12,10 @@ from typing import Any
 import requests
 from pydantic import ValidationError
 
+from agent.ceph import node_files
 from agent.core import ports
-from agent.overview.model import NodeReport, Overview, ReportSubject
+from agent.node import ceph as node_ceph
+from agent.overview.model import NodeReport, Overview, ReportSection, ReportSubject
 from agent.overview.problems import find_problems, is_standalone
 
 # The server collects for at most 30 seconds. The tunnel to a dead node times out after 5.
@@ -21,6 +24,8 @@ REQUEST_TIMEOUT = 35.0
 MIN_UPDATE_INTERVAL = 0.5
 # The key suffix of a node's backup report, which is polled separately because it may be slow.
 BACKUP_KEY_SUFFIX = " backups"
+# The key of Ceph's report, which is slow without its monitors. It joins the cluster's report.
+CEPH_KEY = " ceph"
 FetchFunction = Callable[[str, ReportSubject], NodeReport]
 
 
@@ -40,13 +45,24 @@ def fetch(host: str, subject: ReportSubject) -> NodeReport:
             return NodeReport(error="does not respond")
 
 
+def has_ceph_files() -> bool:
+    """Return whether this node has disks for Ceph, or is set up to use the cluster's Ceph."""
+    return any(map(os.path.exists, (node_files.RULES, node_ceph.PATH)))
+
+
 @dataclass
 class OverviewPoller:
-    """Polls the nodes and keeps their latest reports. `own` is this node's name."""
+    """Polls the nodes and keeps their latest reports.
+
+    Attributes:
+        own: This node's name.
+        has_ceph: Returns whether Ceph's report is worth requesting.
+    """
 
     own: str
     fetch: FetchFunction = fetch
     clock: Callable[[], float] = time.monotonic
+    has_ceph: Callable[[], bool] = has_ceph_files
     _heard: dict[str, tuple[float, NodeReport]] = field(default_factory=dict)
     _errors: dict[str, str] = field(default_factory=dict)
 
@@ -56,7 +72,8 @@ class OverviewPoller:
         due: dict[str, float] = {}
         with ThreadPoolExecutor(max_workers=64) as pool:
             while True:
-                for name, (host, subject) in _add_backup_requests(self.places()).items():
+                requested = _add_backup_requests(self.places()) | self._plan_ceph_request()
+                for name, (host, subject) in requested.items():
                     if name not in pending and self.clock() >= due.get(name, 0):
                         due[name] = self.clock() + seconds
                         pending[name] = pool.submit(self.fetch, host, subject)
@@ -75,14 +92,16 @@ class OverviewPoller:
         with ThreadPoolExecutor(max_workers=64) as pool:
             self._poll(pool, first)
             # The members are known now.
-            self._poll(pool, {k: v for k, v in self.places().items() if k not in first})
+            others = {k: v for k, v in self.places().items() if k not in first}
+            self._poll(pool, others | self._plan_ceph_request())
         return self.overview()
 
     def nodes_of(self, cluster: NodeReport) -> Overview:
         """Poll every node once, using a cluster report that the caller has already collected."""
         self.take("", cluster)
+        nodes = {name: target for name, target in self.places().items() if name}
         with ThreadPoolExecutor(max_workers=64) as pool:
-            self._poll(pool, {name: target for name, target in self.places().items() if name})
+            self._poll(pool, nodes | self._plan_ceph_request())
         return self.overview()
 
     def places(self) -> dict[str, tuple[str, ReportSubject]]:
@@ -104,6 +123,7 @@ class OverviewPoller:
         """Combine the latest reports and evaluate their problems."""
         nodes = {name: self._latest_report(name) for name in self.places() if name}
         cluster = self._latest_report("")
+        cluster = cluster.model_copy(update={"parts": cluster.parts | self._get_ceph_parts()})
         overview = Overview(
             node=self.own, alone=is_standalone(cluster), cluster=cluster, nodes=nodes
         )
@@ -117,6 +137,17 @@ class OverviewPoller:
         _, backups = self._heard.get(name + BACKUP_KEY_SUFFIX, (at, NodeReport()))
         parts = answer.parts | backups.parts
         return NodeReport(parts=parts, error=error, heard=round(self.clock() - at, 1))
+
+    def _plan_ceph_request(self) -> dict[str, tuple[str, ReportSubject]]:
+        """Once there is a report, it is kept current, also after this node has left the cluster."""
+        is_wanted = CEPH_KEY in self._errors or self.has_ceph()
+        return {CEPH_KEY: ("127.0.0.1", "ceph")} if is_wanted else {}
+
+    def _get_ceph_parts(self) -> dict[str, ReportSection]:
+        report = self._latest_report(CEPH_KEY)
+        if report.error:
+            return {"ceph": ReportSection(error=f"this node's overview service {report.error}")}
+        return report.parts
 
     def _has_local_reports(self) -> bool:
         return "" in self._errors and self.own in self._errors

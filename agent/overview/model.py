@@ -9,8 +9,9 @@ from agent.core.obstacle import ProblemWithRemedy
 
 # "node": local state. "backups": backup status, which may wait for remote servers. "cluster": state
 # that all members share. "maintenance": the plan for draining this node. "events": this node's
-# event log. "upgrade": this node's upgrade checks and installed versions.
-ReportSubject = Literal["node", "backups", "cluster", "maintenance", "events", "upgrade"]
+# event log. "upgrade": this node's upgrade checks and installed versions. "ceph": the status of the
+# cluster's Ceph, which may wait for its monitors.
+ReportSubject = Literal["node", "backups", "cluster", "maintenance", "events", "upgrade", "ceph"]
 SUBJECTS: tuple[ReportSubject, ...] = get_args(ReportSubject)
 AlertLevel = Literal["danger", "warning", "info"]
 _DISPLAY_NAMES = {"danger": "critical", "over": "resolved"}

@@ -36,7 +36,7 @@ def _query(name: str, command: str) -> Section:
 
 
 def _call_operation(name: str) -> ReportSection:
-    """Run an operation in this process; a report never waits for the router or another member."""
+    """Run an operation in this process, without the router."""
     operation = _load_registry()[name]
     return ReportSection(value=operation.dump_result(operation(operation.parse_request({}))))
 
@@ -67,6 +67,7 @@ SECTIONS: Mapping[ReportSubject, Mapping[str, Section]] = {
         "checks": _query("upgrade.node", "upgrade node"),
         "installation": _query("upgrade.installed", "upgrade installed"),
     },
+    "ceph": {"ceph": _query("ceph.status", "ceph status --json")},
 }
 # These sections share a process, because they only read files or query Pacemaker.
 SHARED_PROCESS_SECTIONS: Mapping[ReportSubject, tuple[str, ...]] = {

@@ -16,7 +16,7 @@ def keep_own_guests(overview: Overview, visible: Visibility) -> Overview:
     """Filter each section as its operation does, and evaluate the problems again."""
     of_nodes = {**SECTIONS["node"], **SECTIONS["backups"]}
     nodes = {name: _filter_report(x, of_nodes, visible) for name, x in overview.nodes.items()}
-    cluster = _filter_report(overview.cluster, SECTIONS["cluster"], visible)
+    cluster = _filter_report(overview.cluster, {**SECTIONS["cluster"], **SECTIONS["ceph"]}, visible)
     kept = overview.model_copy(update={"nodes": nodes, "cluster": cluster})
     return kept.model_copy(update={"problems": find_problems(kept)})
 

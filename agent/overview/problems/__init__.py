@@ -8,6 +8,7 @@ from typing import Any
 from agent.cluster.pacemaker.corosync_conf import NO_CLUSTER
 from agent.core.obstacle import describe_error_with_remedy
 from agent.overview.model import NodeReport, Overview, Problem
+from agent.overview.problems.ceph import evaluate_ceph, list_covered_problems
 from agent.overview.problems.cluster import evaluate_cluster
 from agent.overview.problems.common import (
     EVALUATION_FAILED_SUFFIX,
@@ -28,9 +29,12 @@ def find_problems(found: Overview) -> tuple[Problem, ...]:
     detected = [
         *_isolate(evaluate_cluster(found), "cluster"),
         *_isolate(evaluate_upgrade(found), "upgrade"),
+        *evaluate_ceph(found),
     ]
     for name, answer in found.nodes.items():
         detected += _isolate(evaluate_node(name, answer, _state(found, name)), name, node=name)
+    covered = list_covered_problems(found)
+    detected = [each for each in detected if each.name not in covered]
     known = (get_section_value(found.cluster, "alerts") or {}).get("known", {})
     dated = (each.model_copy(update={"since": _since(known, each)}) for each in detected)
     return tuple(sorted(dated, key=lambda problem: LEVEL_ORDER[problem.level]))
