@@ -34,6 +34,7 @@ VIEWS = {
     "nodes/node1/firewall": "firewall",
     "nodes/node1/agent": "steps-node1",
     "storage": "storage-node1-local",
+    "storage/ceph": "ceph-absent",
     "storage/templates": "templates",
     "storage/contents/node1/local": "items",
     "cluster/status": "cluster",

@@ -12,6 +12,8 @@ const CAUSES = [
     [/^replica\/.+\/newer$/, "Guests have started from a replica"],
     [/^replica\//, "Replication jobs have failed or are overdue"],
     [/^cluster\/advice$/, "Recommendations for the cluster"],
+    [/^ceph\/OSD_OUT\//, "Disks of Ceph are down and hold no data"],
+    [/^ceph\/NODE\//, "Nodes could not set up their part of Ceph"],
     [/^member$/, "Nodes are not online"],
     [/^fenced$/, "Nodes were fenced"],
     [/^link\//, "Cluster links are down"],

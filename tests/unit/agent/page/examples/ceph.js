@@ -1,0 +1,15 @@
+import { addCephDiskForm, initCephForm, removeCephDiskForm, replaceCephDiskForm } from "../../../../../agent/page/storage/ceph-forms.js";
+
+const NODES = ["node1", "node2"];
+const DISK = { name: "osd.3", node: "node2" };
+const WIPE = { wipe: true, consent: "erase" };
+
+export default [
+    [initCephForm, [NODES], { "disks-node1": "/dev/sdb, sdc", "disks-node2": "/dev/disk/by-path/pci-0000:00:17.0-ata-2" }],
+    [initCephForm, [NODES], { "disks-node2": "sdb", network: "198.51.100.0/24", monitor: "198.51.100.9", ...WIPE }],
+    [addCephDiskForm, [NODES], { node: "node2", disk: "/dev/sdc" }],
+    [addCephDiskForm, [NODES], { node: "node1", disk: "sdc", ...WIPE }],
+    [removeCephDiskForm, [DISK], {}],
+    [replaceCephDiskForm, [DISK], { new: "/dev/sdc" }],
+    [replaceCephDiskForm, [DISK], { new: "/dev/sdc", ...WIPE }],
+];
