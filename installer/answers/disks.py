@@ -13,6 +13,8 @@ from typing import Annotated, Any, Literal
 from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 
 from agent.core.field_types import Name, invalid_value_error
+from agent.node.ceph import STORAGE as CEPH_STORAGE
+from installer.answers.addresses import HostAddress, RouteDestination
 from installer.answers.table import (
     AnswerTable,
     Gibibytes,
@@ -25,6 +27,7 @@ from installer.answers.table import (
 
 ZfsRaid = Literal["raid0", "raid1", "raid10", "raidz-1", "raidz-2", "raidz-3"]
 BtrfsRaid = Literal["raid0", "raid1", "raid10"]
+OptionTable = Literal["lvm", "zfs", "btrfs"]
 # The smallest number of disks for each level, the same for ZFS, btrfs and md.
 MINIMUM_DISKS = {"raid0": 1, "raid1": 2, "raid10": 4, "raidz-1": 3, "raidz-2": 4, "raidz-3": 5}
 
@@ -118,7 +121,7 @@ class DiskSelect(DiskMatch):
         ge=1,
         le=1024,
         description="Number of disks to select; default: all matching disks, or one for a layout "
-        "without RAID. If more disks match, `sort` is required",
+        "without RAID other than `ceph`. If more disks match, `sort` is required",
     )
     sort: Literal["name", "smallest", "largest"] | None = Field(
         None, description="Order of the matching disks; the first `count` are selected"
@@ -238,8 +241,8 @@ class DiskLayout(AnswerTable):
     btrfs: BtrfsOptions | None = Field(None, description="Options for btrfs")
 
     @property
-    def option_table(self) -> Literal["lvm", "zfs", "btrfs"]:
-        """The name of the option table that applies to this layout."""
+    def option_table(self) -> OptionTable | None:
+        """The name of the option table that applies to this layout. Ceph has none."""
         raise NotImplementedError
 
     @property
@@ -248,18 +251,26 @@ class DiskLayout(AnswerTable):
         options = self.zfs or self.btrfs or self.lvm
         return options.raid if options else None
 
+    @property
+    def has_one_disk(self) -> bool:
+        """Whether the layout takes exactly one disk."""
+        return self.option_table == "lvm" and self.raid is None
+
     @model_validator(mode="after")
     def _check_layout(self) -> DiskLayout:
         given = [name for name in ("disk_list", "filter", "select") if getattr(self, name)]
         if len(given) != 1:
             raise conflict_error("exactly one of disk-list, filter and select is needed")
-        for name in {"zfs", "lvm", "btrfs"} - {self.option_table}:
-            if getattr(self, name) is not None:
-                raise conflict_error(f"only [{self.option_table}] options apply here, not [{name}]")
-        if self.option_table != "lvm" and self.raid is None:
+        for name in ("zfs", "lvm", "btrfs"):
+            if name == self.option_table or getattr(self, name) is None:
+                continue
+            if self.option_table is None:
+                raise conflict_error(f"[{name}] options have no meaning for Ceph")
+            raise conflict_error(f"only [{self.option_table}] options apply here, not [{name}]")
+        if self.option_table in ("zfs", "btrfs") and self.raid is None:
             raise conflict_error(f"{self.option_table}.raid is needed")
         if self.disk_list is not None:
-            _check_disk_list(self.disk_list, self.raid)
+            _check_disk_list(self.disk_list, self.raid, one=self.has_one_disk)
         count = self.select.count if self.select else len(self.disk_list or ())
         width = self.zfs.vdev_width if self.zfs else None
         if count and width and count % width:
@@ -267,10 +278,10 @@ class DiskLayout(AnswerTable):
         return self
 
 
-def _check_disk_list(names: tuple[str, ...], raid: str | None) -> None:
+def _check_disk_list(names: tuple[str, ...], raid: str | None, *, one: bool) -> None:
     if len(set(names)) != len(names):
         raise conflict_error("disk-list names a disk twice")
-    if raid is None and len(names) != 1:
+    if one and len(names) != 1:
         raise conflict_error(
             f"disk-list must name exactly one disk for this layout, not {len(names)}"
         )
@@ -279,14 +290,52 @@ def _check_disk_list(names: tuple[str, ...], raid: str | None) -> None:
 
 
 class DataPool(DiskLayout):
-    """A `[[disk-setup.data]]` table: a storage pool for guests on additional disks."""
+    """A `[[disk-setup.data]]` table: additional disks for a storage pool, or for Ceph."""
 
-    name: Name = Field(description="Name of the storage pool, and of its volume group or ZFS pool")
-    layout: Literal["lvm-thin", "zfs", "btrfs"] = Field(description="Storage type of the pool")
+    name: Name | None = Field(
+        None,
+        description="Name of the storage pool, and of its volume group or ZFS pool; required "
+        f"except with `ceph`, whose storage is named `{CEPH_STORAGE}`",
+    )
+    layout: Literal["lvm-thin", "zfs", "btrfs", "ceph"] = Field(
+        description="Storage type of the pool. `ceph` gives the disks to the cluster's "
+        "[replicated storage](ceph.md)"
+    )
+    network: RouteDestination | None = Field(
+        None,
+        description="Network for Ceph's traffic, in CIDR notation; only with `ceph`. Default: "
+        "that of the cluster's first link",
+    )
+    monitor: HostAddress | None = Field(
+        None,
+        description="IP address of the third monitor, on the quorum device's host; only with "
+        "`ceph`, and required for a cluster of two nodes",
+    )
 
     @property
-    def option_table(self) -> Literal["lvm", "zfs", "btrfs"]:
+    def pool_name(self) -> str:
+        """The name under which guests use the storage."""
+        return self.name or CEPH_STORAGE
+
+    @property
+    def option_table(self) -> OptionTable | None:
+        if self.layout == "ceph":
+            return None
         return "lvm" if self.layout == "lvm-thin" else self.layout
+
+    @model_validator(mode="after")
+    def _check_keys(self) -> DataPool:
+        if self.layout != "ceph":
+            if self.name is None:
+                raise conflict_error(f'layout "{self.layout}" needs name')
+            for key in ("network", "monitor"):
+                if getattr(self, key) is not None:
+                    raise conflict_error(f'{key} has no meaning with layout "{self.layout}"')
+        elif self.pool_name != CEPH_STORAGE:
+            raise conflict_error(f"Ceph's storage is always named {CEPH_STORAGE}; remove name")
+        elif self.network and self.monitor and self.network.version != self.monitor.version:
+            raise conflict_error("network and monitor must both be IPv4, or both IPv6")
+        return self
 
     @model_validator(mode="after")
     def _check_sizes(self) -> DataPool:
@@ -305,14 +354,25 @@ class DiskSetup(DiskLayout):
     data: tuple[DataPool, ...] = Field((), description="Additional storage pools for guests")
 
     @property
-    def option_table(self) -> Literal["lvm", "zfs", "btrfs"]:
+    def ceph(self) -> DataPool | None:
+        """The entry of `data` that gives disks to Ceph, if there is one."""
+        return next((pool for pool in self.data if pool.layout == "ceph"), None)
+
+    @property
+    def option_table(self) -> OptionTable:
         if self.filesystem == "zfs" or self.filesystem == "btrfs":
             return self.filesystem
         return "lvm"
 
     @model_validator(mode="after")
     def _check_data(self) -> DiskSetup:
-        names = [pool.name for pool in self.data]
+        names = [pool.pool_name for pool in self.data]
+        if sum(pool.layout == "ceph" for pool in self.data) > 1:
+            raise conflict_error('only one entry can have layout "ceph"; select all disks in it')
+        if self.ceph and names.count(CEPH_STORAGE) > 1:
+            raise conflict_error(
+                f"Ceph provides the storage {CEPH_STORAGE}, so no other pool can have that name"
+            )
         if len(set(names)) != len(names):
             raise conflict_error("two data pools have the same name")
         return self

@@ -9,7 +9,7 @@ from pathlib import Path
 from pydantic import SecretStr
 
 from installer.core.medium import NODE_IMAGE, MediumManifest
-from installer.execute import accounts, files, target
+from installer.execute import accounts, ceph, files, target
 from installer.execute.storage import EXECUTORS as STORAGE
 from installer.execute.storage.disk_identity import verify_planned_disks
 from installer.plan.formatting import format_action
@@ -25,6 +25,7 @@ from installer.plan.model import (
     SetPassword,
     Unmount,
     UnpackImage,
+    WriteCephConfig,
     WriteFiles,
     WriteFirstBootProgram,
     WriteSecret,
@@ -81,6 +82,9 @@ class PlanExecutor:
                 target.copy_kernel(self.medium, self.root)
             case WriteFiles():
                 files.write_files(self.plan.files, self.root)
+            case WriteCephConfig():
+                verify_planned_disks(self.plan.disks)
+                ceph.write_ceph_config(action, self.root)
             case WriteFirstBootProgram():
                 files.write_root_only_executable(self.first_boot, action.path, self.root)
             case WriteSecret():

@@ -83,9 +83,9 @@ def select_disks(
     data = {}
     for pool in setup.data:
         taken = {disk.path for selection in selections for disk in selection.disks}
-        selection = _select(pool, machine, where=f"disk-setup.data.{pool.name}", taken=taken)
+        selection = _select(pool, machine, where=f"disk-setup.data.{pool.pool_name}", taken=taken)
         selections.append(selection)
-        data[pool.name] = tuple(selection.disks)
+        data[pool.pool_name] = tuple(selection.disks)
     chosen = [disk for selection in selections for disk in selection.disks]
     consented = {disk.path for disk in chosen if count_attempts(disk, installation)}
     if wipe != "unfinished":
@@ -137,7 +137,7 @@ def _select(
         _by_filter(layout, layout.filter, usable, selection)
     elif layout.select is not None:
         _by_conditions(
-            layout.select, usable, selection, machine, one=layout.raid is None, where=where
+            layout.select, usable, selection, machine, one=layout.has_one_disk, where=where
         )
     _check_found(layout, selection, machine, where)
     return selection
@@ -253,7 +253,7 @@ def _check_found(
         raise SlipwayError(
             "no disk matches", where=where, hint=_format_reasons(machine, selection.reasons)
         )
-    if layout.raid is None and len(selection.disks) > 1:
+    if layout.has_one_disk and len(selection.disks) > 1:
         raise SlipwayError(
             f"{len(selection.disks)} disks match and one is wanted",
             where=where,

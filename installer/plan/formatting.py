@@ -30,6 +30,7 @@ ACTION_TITLES = {
     "unpack-image": "unpack {image}",
     "copy-kernel": "put kernel and initrd into /boot",
     "write-files": "write the node's configuration",
+    "write-ceph-config": "give {disks} to the cluster's Ceph",
     "write-first-boot": "put the first-boot program from {source} at {path}",
     "write-secret": "leave the {secret} for the first boot in {path}",
     "set-password": "set the password of {user}",

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Annotated, Final, Literal
 
-from pydantic import Field
+from pydantic import Field, IPvAnyAddress, IPvAnyNetwork
 
 from agent.core.model import Model
 from agent.node.storage import Directory, LvmThin, Zfs
@@ -22,7 +22,8 @@ class PlannedDisk(Model):
     """The current contents and the planned use of one disk.
 
     Attributes:
-        use: "system" for a system disk, "data" for a data pool, "untouched" if it is not modified.
+        use: "system" for a system disk, "data" for a data pool or Ceph, "untouched" if it is not
+            modified.
         reason: A human-readable explanation of why the disk was or was not selected.
     """
 
@@ -55,6 +56,19 @@ class WriteFiles(Model):
     """Write the plan's `files` into the target."""
 
     kind: Literal["write-files"] = "write-files"
+
+
+class WriteCephConfig(Model):
+    """Write /etc/slipway/ceph.toml. It lists the UUIDs of the partitions on `disks`.
+
+    The UUIDs are random, so they are known only after partitioning. An erased disk must not be
+    taken for the OSD that it held before.
+    """
+
+    kind: Literal["write-ceph-config"] = "write-ceph-config"
+    disks: tuple[str, ...]
+    network: IPvAnyNetwork | None = None
+    monitor: IPvAnyAddress | None = None
 
 
 class WriteFirstBootProgram(Model):
@@ -141,6 +155,7 @@ PlanAction = Annotated[
     | UnpackImage
     | CopyKernel
     | WriteFiles
+    | WriteCephConfig
     | WriteFirstBootProgram
     | WriteSecret
     | SetPassword

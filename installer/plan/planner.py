@@ -10,10 +10,11 @@ from pydantic import SecretStr
 from agent.core.errors import SlipwayError
 from agent.node.config import FIRST_BOOT, ZFS_POOL
 from installer.answers.schema import Answer
-from installer.core.medium import NODE_IMAGE, TEMPLATE_IMAGE, ZFS_IMAGE
+from installer.core.medium import CEPH_IMAGE, NODE_IMAGE, TEMPLATE_IMAGE, ZFS_CEPH_IMAGE, ZFS_IMAGE
 from installer.inventory.model import Inventory
 from installer.plan.alerts import plan_alerts_file, serialize_alert_settings
 from installer.plan.answer_warnings import collect_answer_warnings
+from installer.plan.ceph import check_ceph, list_ceph_disks, plan_ceph_config
 from installer.plan.cluster import (
     build_cluster_secrets,
     check_cluster,
@@ -100,12 +101,11 @@ def make_plan(answer: Answer, inventory: Inventory) -> InstallationPlan:
         actions=(
             plan_storage_preflight(storage.prepare),
             *storage.prepare,
-            UnpackImage(image=NODE_IMAGE),
-            *((UnpackImage(image=ZFS_IMAGE),) if has_zfs(storage) else ()),
-            UnpackImage(image=TEMPLATE_IMAGE),
+            *(UnpackImage(image=image) for image in _list_images(storage)),
             CopyKernel(),
             *_accounts(answer),
             WriteFiles(),
+            *plan_ceph_config(answer, storage),
             *_first_boot(answer),
             *_secret_files(answer),
             *plan_pam_commands(answer.sign_in),
@@ -122,6 +122,13 @@ def make_plan(answer: Answer, inventory: Inventory) -> InstallationPlan:
         files=files,
         reboot=answer.global_.reboot_mode,
     )
+
+
+def _list_images(storage: StoragePlan) -> list[str]:
+    """Return the images to unpack, in order. Each overwrites files of those before it."""
+    ceph, zfs = bool(list_ceph_disks(storage)), has_zfs(storage)
+    layers = {CEPH_IMAGE: ceph, ZFS_IMAGE: zfs, ZFS_CEPH_IMAGE: ceph and zfs}
+    return [NODE_IMAGE, *(name for name, wanted in layers.items() if wanted), TEMPLATE_IMAGE]
 
 
 def _module_options(storage: StoragePlan) -> Iterator[str]:
@@ -209,8 +216,9 @@ def check_answer(answer: Answer) -> None:
     _check_supported(answer)
     check_network(answer.network)
     for pool in answer.disk_setup.data:
-        check_pool_name(pool.name, pool.layout, f"disk-setup.data.{pool.name}")
-    pools = {LIBVIRT_POOL, *(pool.name for pool in answer.disk_setup.data)}
+        check_pool_name(pool.pool_name, pool.layout, f"disk-setup.data.{pool.pool_name}")
+    check_ceph(answer)
+    pools = {LIBVIRT_POOL, *(pool.pool_name for pool in answer.disk_setup.data)}
     pools |= {ZFS_POOL} if answer.disk_setup.zfs else set()
     check_storages(answer.storage, pools)
     check_sections(answer, pools)

@@ -16,12 +16,13 @@ from agent.cluster import kit
 from agent.cluster.trust.token import JoinToken
 from agent.core.errors import SlipwayError
 from agent.first_boot.webhook import WebhookTarget
-from agent.node import config, template_logins
+from agent.node import ceph, config, template_logins
 from agent.storages import registry
 
 # Maps a path pattern to the answer file key that the file is generated from, and to its parser.
 PARSERS_BY_PATH: Mapping[str, tuple[str, Callable[[str], object]]] = {
     str(config.PATH): ("node settings", config.parse),
+    str(ceph.PATH): ("disk-setup.data", ceph.parse),
     str(config.JOIN_TOKEN): ("cluster.token", JoinToken.decode),
     str(config.CLUSTER_KIT): ("cluster", kit.parse_ca_and_token_records),
     str(config.FORMING_KIT): ("cluster.kit", kit.ClusterKit.decode),

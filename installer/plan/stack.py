@@ -30,6 +30,8 @@ def check_answer_fits_stack(answer: Answer, stack: SoftwareStack) -> None:
 def _list_needed_roles(answer: Answer) -> Iterator[tuple[str, str]]:
     if answer.cluster.mode != "none":
         yield "cluster", CLUSTER
+    if answer.disk_setup.ceph:
+        yield "disk-setup.data", HYPERVISOR
     if answer.storage:
         yield "storage", HYPERVISOR
     if any(bridge.kind == "openvswitch" for bridge in answer.network.bridges):

@@ -56,6 +56,7 @@ PROVEN = {
     "agent/upgrade/releases.py": "a copy of a release, which members fetch",
     "agent/upgrade/restore.py": "files of packages that it has set aside itself, on a full disk",
     "agent/web_certificate/operations.py": "files with Slipway's name",
+    "installer/execute/ceph.py": "reads the table",
     "installer/execute/storage/filesystems.py": "the executor proves all disks before each action",
     "installer/execute/storage/lvm.py": "the executor proves all disks before each action",
     "installer/execute/storage/raid.py": "the executor proves all disks before each action",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from agent.core.errors import SlipwayError
 from agent.node.boot.partition import esp_options
@@ -15,6 +15,7 @@ from installer.plan.install_marker import make_install_attempt_marker
 from installer.plan.model import PlanAction, PlannedDisk, StoragePlan
 from installer.plan.storage import lvm, zfs
 from installer.plan.storage.btrfs import plan_btrfs, plan_btrfs_data
+from installer.plan.storage.ceph import plan_ceph_partitions, summarize_ceph
 from installer.plan.storage.existing_storage import (
     check_no_active_bcache,
     find_existing_storage,
@@ -26,7 +27,10 @@ from installer.plan.storage.layout import StorageLayout, derive_fat_volume_id
 from installer.plan.storage.layout_warnings import collect_layout_warnings
 from installer.plan.storage.pool_names import check_pool_name
 from installer.plan.storage.zfs_arc import calculate_arc_max_bytes
-from installer.plan.storage_actions import MakeFilesystem, PartitionDisk, WipeDisk
+from installer.plan.storage_actions import MakeFilesystem, Partition, PartitionDisk, WipeDisk
+
+# The partitions of each selected disk, by its path.
+Tables = Mapping[str, tuple[Partition, ...]]
 
 
 def plan_storage(
@@ -49,13 +53,18 @@ def plan_storage(
     """
     choice = select_disks(setup, wipe, inventory, installation)
     system = _plan_system(setup, choice.system, inventory.memory_mib)
-    pools = {pool.name: _plan_pool(pool, choice.data[pool.name]) for pool in setup.data}
+    local = {pool.pool_name: pool for pool in setup.data if pool.layout != "ceph"}
+    pools = {name: _plan_pool(pool, choice.data[name]) for name, pool in local.items()}
     layouts = (system, *pools.values())
+    ceph_disks = choice.data[setup.ceph.pool_name] if setup.ceph else ()
+    tables = {device: table for layout in layouts for device, table in layout.partitions.items()}
+    tables |= plan_ceph_partitions(ceph_disks, inventory.memory_mib)
+    summaries = (*(x.summary for x in layouts), *summarize_ceph(ceph_disks, inventory.memory_mib))
     _check_modules(layouts, inventory)
     esps = tuple(_esp(disk, system) for disk in choice.system)
     return StoragePlan(
-        disks=_planned_disks(choice, system, layouts, inventory),
-        prepare=tuple(_prepare(choice, layouts, inventory, rename_old, installation)),
+        disks=_planned_disks(choice, system, tables, inventory),
+        prepare=tuple(_prepare(choice, layouts, tables, inventory, rename_old, installation)),
         finish=tuple(action for layout in layouts for action in layout.finish),
         kernel_root=(*system.kernel_root, *_host_id(choice, layouts)),
         fstab=tuple(line for layout in layouts for line in layout.fstab),
@@ -63,7 +72,7 @@ def plan_storage(
         guests=system.guests,
         data_pools={name: layout.guests for name, layout in pools.items()},
         zfs_arc_max_bytes=calculate_arc_max_bytes(inventory.memory_mib, _requested_arc_max(setup)),
-        summary="\n".join(layout.summary for layout in layouts),
+        summary="\n".join(summaries),
         warnings=tuple(_collect_warnings(setup, choice, system, pools)),
     )
 
@@ -73,8 +82,9 @@ def _collect_warnings(
 ) -> Iterator[str]:
     yield from collect_layout_warnings(setup, choice.system, system, "disk-setup")
     for pool in setup.data:
-        where = f"disk-setup.data.{pool.name}"
-        yield from collect_layout_warnings(pool, choice.data[pool.name], pools[pool.name], where)
+        if (name := pool.pool_name) in pools:
+            where = f"disk-setup.data.{name}"
+            yield from collect_layout_warnings(pool, choice.data[name], pools[name], where)
 
 
 def _plan_system(setup: DiskSetup, disks: tuple[Disk, ...], memory_mib: int) -> StorageLayout:
@@ -87,13 +97,14 @@ def _plan_system(setup: DiskSetup, disks: tuple[Disk, ...], memory_mib: int) -> 
 
 
 def _plan_pool(pool: DataPool, disks: tuple[Disk, ...]) -> StorageLayout:
-    where = f"disk-setup.data.{pool.name}"
-    check_pool_name(pool.name, pool.layout, where)
+    name = pool.pool_name
+    where = f"disk-setup.data.{name}"
+    check_pool_name(name, pool.layout, where)
     if pool.zfs:
-        return zfs.plan_zfs_data(pool.name, disks, pool.zfs, where)
+        return zfs.plan_zfs_data(name, disks, pool.zfs, where)
     if pool.btrfs:
-        return plan_btrfs_data(pool.name, disks, pool.btrfs, where)
-    return lvm.plan_lvm_data(pool.name, disks, pool.lvm or LvmOptions(), where)
+        return plan_btrfs_data(name, disks, pool.btrfs, where)
+    return lvm.plan_lvm_data(name, disks, pool.lvm or LvmOptions(), where)
 
 
 def _check_modules(layouts: tuple[StorageLayout, ...], inventory: Inventory) -> None:
@@ -122,6 +133,7 @@ def _requested_arc_max(setup: DiskSetup) -> int | None:
 def _prepare(
     choice: DiskSelection,
     layouts: tuple[StorageLayout, ...],
+    tables: Tables,
     inventory: Inventory,
     rename_old: bool,
     installation: str,
@@ -139,9 +151,8 @@ def _prepare(
     yield from renamed
     yield from (_wipe(disk) for disk in disks)
     mark = make_install_attempt_marker(disks, installation)
-    for layout in layouts:
-        for device, partitions in layout.partitions.items():
-            yield PartitionDisk(device=device, partitions=partitions, mark=mark)
+    for device, partitions in tables.items():
+        yield PartitionDisk(device=device, partitions=partitions, mark=mark)
     yield from (_make_esp(disk, layouts[0]) for disk in choice.system)
     yield from create
 
@@ -173,10 +184,9 @@ def _wipe(disk: Disk) -> WipeDisk:
 def _planned_disks(
     choice: DiskSelection,
     system: StorageLayout,
-    layouts: tuple[StorageLayout, ...],
+    tables: Tables,
     inventory: Inventory,
 ) -> tuple[PlannedDisk, ...]:
-    tables = {device: table for layout in layouts for device, table in layout.partitions.items()}
     return tuple(
         PlannedDisk(
             path=disk.path,

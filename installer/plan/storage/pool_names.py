@@ -31,7 +31,9 @@ RESERVED_ROOT_DIRS = re.compile(
 RESERVED_ZFS_PREFIXES = ("mirror", "raidz", "draid", "spare", "log")
 
 
-def check_pool_name(name: str, layout: Literal["lvm-thin", "zfs", "btrfs"], where: str) -> None:
+def check_pool_name(
+    name: str, layout: Literal["lvm-thin", "zfs", "btrfs", "ceph"], where: str
+) -> None:
     """Raises SlipwayError for a name that this kind of pool cannot have."""
     if name in (lvm.VOLUME_GROUP, zfs.ROOT_POOL, LIBVIRT_POOL):
         raise SlipwayError(f"{name} is the name of the node's own pool", where=where)

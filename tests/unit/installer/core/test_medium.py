@@ -10,11 +10,9 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from installer.core.medium import (
-    INITRD,
     KERNEL,
     NODE_IMAGE,
     PATHS_ON_MEDIUM,
-    TEMPLATE_IMAGE,
     ZFS_IMAGE,
     MediumManifest,
     read_medium_manifest,
@@ -68,7 +66,7 @@ def from_network(medium: MediumManifest, port: int) -> MediumManifest:
     command_line = medium.folder / "cmdline"
     tree = f"http://127.0.0.1:{port}/netboot"
     command_line.write_text(f"boot=live slipway.medium={tree}/ slipway.medium-sha256=00\n")
-    for name in (KERNEL, INITRD, ZFS_IMAGE, TEMPLATE_IMAGE):
+    for name in PATHS_ON_MEDIUM.keys() - {NODE_IMAGE}:
         medium.path(name).unlink()
     return read_medium_manifest(medium.folder / "medium.json", command_line)
 

@@ -4,11 +4,17 @@ from __future__ import annotations
 
 import json
 
+import pytest
+
 from agent.core import process
+from agent.node import ceph
 from agent.node.disk import install_marker
 
 
-def test_the_mark_goes_and_nothing_else(tmp_path, monkeypatch):
+@pytest.mark.parametrize(
+    ("kind", "name"), [(None, "system"), (ceph.PARTITION_TYPE, ceph.PARTITION_NAME)]
+)
+def test_the_mark_goes_and_nothing_else(tmp_path, monkeypatch, kind, name):
     image = tmp_path / "disk"
     image.write_bytes(b"")
     process.run(["truncate", "--size=64M", image])
@@ -19,6 +25,7 @@ def test_the_mark_goes_and_nothing_else(tmp_path, monkeypatch):
         {"partlabel": "esp", "partn": 1, "pkname": "sda"},
         {"partlabel": "slipway-unfinished-0123456789-1", "partn": 2, "pkname": "sda"},
     ]
+    parts = [part | {"parttype": kind} for part in parts]
 
     def run(argv):
         if argv[0] == "lsblk":
@@ -30,4 +37,4 @@ def test_the_mark_goes_and_nothing_else(tmp_path, monkeypatch):
     monkeypatch.setattr(install_marker, "run", run)
     install_marker.clear_markers()
     found = json.loads(process.run(["sfdisk", "--json", image]).stdout)["partitiontable"]
-    assert [part["name"] for part in found["partitions"]] == ["esp", "system"]
+    assert [part["name"] for part in found["partitions"]] == ["esp", name]
