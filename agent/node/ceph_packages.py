@@ -104,6 +104,6 @@ def _download(folder: Path, options: Sequence[str], *packages: str) -> Sequence[
 
 
 def _summarize(error: CommandFailed) -> str:
-    """Return apt's first warning or error, which names the cause of the others."""
+    """Return apt's first error or failed download, which names the cause of the others."""
     lines = error.output.strip().splitlines() or [f"apt-get exited with status {error.status}"]
-    return next((line[3:] for line in lines if line.startswith(("E: ", "W: "))), lines[-1])
+    return next((x[3:] for x in lines if x.startswith(("E: ", "W: Failed to fetch"))), lines[-1])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 from agent.core.process import run
@@ -43,3 +44,13 @@ def test_a_configuration_file_that_was_changed_stays(tmp_path: Path) -> None:
     run([*install, *options, "--install", package(tmp_path, "2")])
     assert (root / "etc/daemon.conf").read_text() == "set by Slipway\n"
     assert (root / "etc/daemon.conf.dpkg-dist").read_text() == "version = 2\n"
+
+
+def test_unattended_updates_skip_all_of_ceph() -> None:
+    """Its daemons load plugins and libraries that must have their own version."""
+    key = "Unattended-Upgrade::Package-Blacklist"
+    dump = ["apt-config", "--config-file", SETTINGS, "dump", "--no-empty", "--format=%v%n", key]
+    skipped = re.compile("|".join(run(dump).stdout.split()))
+    ceph = "ceph-osd libcephfs2 librados2 librbd1 librgw2 libsqlite3-mod-ceph python3-rados"
+    assert all(map(skipped.match, ceph.split()))
+    assert not any(map(skipped.match, ("libsqlite3-0", "python3-requests")))
