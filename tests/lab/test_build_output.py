@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from tempfile import mkdtemp
 
@@ -23,8 +23,9 @@ pytestmark = pytest.mark.lab
 
 SLOW_STEPS = (
     *("packages", "zfs-modules", "zfs-packages", "live", "node", "zfs", "debian-template"),
-    "bill",
+    *("ceph-package", "ceph", "zfs-ceph", "bill"),
 )
+LAYERS = ("layers/zfs", "layers/ceph", "layers/zfs-ceph")
 
 
 @pytest.fixture
@@ -45,7 +46,50 @@ def test_the_installation_iso_lacks_only_the_repository(built_iso: Path, out: Pa
     small, full = map(why_big.measure_iso, (out / INSTALL_ISO_NAME, built_iso))
     assert full.pop("repository") > 100e6
     assert small == full and "layers/zfs.squashfs" in small
-    assert (out / INSTALL_ISO_NAME).stat().st_size <= 550e6
+    ceph, both = small["layers/ceph.squashfs"], small["layers/zfs-ceph.squashfs"]
+    assert 0 < ceph <= 65e6 and 0 < both <= 1e6
+    assert (out / INSTALL_ISO_NAME).stat().st_size - ceph <= 550e6
+
+
+def unpack(out: Path, root: Path, images: Sequence[str], *paths: str) -> Path:
+    """Unpack images on top of each other, as the installer does."""
+    for image in images:
+        file = out / f"netboot/{image}.squashfs"
+        run(["unsquashfs", "-quiet", "-no-progress", "-force", "-dest", root, file, *paths])
+    return root
+
+
+def list_packages(root: Path) -> set[str]:
+    return {x["Package"] for x in parse_paragraphs((root / "var/lib/dpkg/status").read_text())}
+
+
+def test_a_node_can_have_both_ceph_and_zfs(out: Path, scratch: Path) -> None:
+    images = ("live/10-node", "layers/ceph", "layers/zfs", "layers/zfs-ceph")
+    root = unpack(out, scratch / "both", images)
+    node, ceph, zfs = (
+        list_packages(unpack(out, scratch / Path(x).name, [x], "var/lib/dpkg/status"))
+        for x in images[:3]
+    )
+    assert list_packages(root) == ceph | zfs and "slipway-ceph" in ceph - node - zfs
+    assert run(["chroot", root, "dpkg", "--audit"]).stdout == ""
+    assert run(["chroot", root, "id", "--user", "ceph"]).stdout == "64045\n"
+    libraries = run(["chroot", root, "ldconfig", "--print-cache"]).stdout
+    assert "libcephfs.so" in libraries and "libzfs.so" in libraries
+    for program in ("ceph-mon", "ceph-mgr", "ceph-osd", "ceph-bluestore-tool", "rbd"):
+        assert "not found" not in run(["chroot", root, "ldd", f"/usr/bin/{program}"]).stdout
+    run(["chroot", root, "python3", "-c", "import ceph_argparse, cephfs, rados, rbd"])
+
+
+def test_the_ceph_layer_starts_no_service(out: Path, scratch: Path) -> None:
+    root = unpack(out, scratch / "root", ["layers/ceph"], "etc")
+    enabled = [path.name for path in root.glob("etc/systemd/system/*.wants/*")]
+    assert enabled and all(name.endswith(".target") for name in enabled)
+
+
+def test_the_release_can_upgrade_ceph(out: Path, scratch: Path) -> None:
+    root = unpack(out, scratch / "root", ["layers/zfs-ceph"], "var/lib/dpkg/status")
+    offered = {path.name.partition("_")[0] for path in rebuild.find_release(out).glob("pool/*")}
+    assert list_packages(root) <= offered
 
 
 def test_why_big_names_the_kernel(built_iso: Path, out: Path) -> None:
@@ -58,7 +102,7 @@ def test_the_bill_of_materials_is_valid_and_complete(out: Path) -> None:
     assert JsonStrictValidator(SchemaVersion.V1_6).validate_str(text) is None
     components = json.loads(text)["components"]
     listed = {(each["name"], each["version"]) for each in components}
-    for image in ("live/10-node", "live/20-installer", "layers/zfs"):
+    for image in ("live/10-node", "live/20-installer", *LAYERS):
         status = ["unsquashfs", "-cat", out / f"netboot/{image}.squashfs", "var/lib/dpkg/status"]
         installed = parse_paragraphs(run(status).stdout)
         assert {(each["Package"], each["Version"]) for each in installed} <= listed
@@ -67,7 +111,7 @@ def test_the_bill_of_materials_is_valid_and_complete(out: Path) -> None:
     assert any("CDDL" in name for x in licenses if "slipway-zfs-" in x for name in licenses[x])
 
 
-@pytest.mark.parametrize("image", ["live/20-installer", "layers/zfs"])
+@pytest.mark.parametrize("image", ["live/20-installer", *LAYERS])
 def test_a_layer_has_no_attributes_of_overlayfs(out: Path, image: str, scratch: Path) -> None:
     """They differ in every build, and the quick steps alone would not show that."""
     run(

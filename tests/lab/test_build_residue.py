@@ -80,4 +80,5 @@ def test_no_image_has_traces_of_the_build_host(built_iso: Path, folder: Path) ->
         found += [*search(root, "--fixed-strings", *texts), *find_host_name(root)]
     assert [os.path.relpath(path, top) for path in found] == []
     assert {"10-node.squashfs", "20-installer.squashfs", "zfs.squashfs", "initrd.img"} < searched
+    assert {"ceph.squashfs", "zfs-ceph.squashfs"} < searched
     assert any(name.endswith(".tar.zst") for name in searched)
