@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import fnmatch
 import os
+import re
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -71,7 +72,13 @@ def list_files(*trees: Path) -> set[str]:
 def describe(path: Path) -> object:
     if path.is_symlink():
         return path.readlink()
-    return (path.stat().st_mode, path.read_bytes()) if path.is_file() else None
+    if not path.is_file():
+        return None
+    contents = path.read_bytes()
+    if path.parts[-2:] == ("etc", "shadow"):
+        # The third field is the day on which an account was created, and the old node is older.
+        contents = re.sub(rb"(?m)^([^:]*:[^:]*:)\d+", rb"\1DAY", contents)
+    return path.stat().st_mode, contents
 
 
 def test_slipways_files_belong_to_its_package(built: Path) -> None:
