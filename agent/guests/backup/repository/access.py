@@ -12,7 +12,7 @@ from agent.core.files import write_atomically
 from agent.core.template import render
 from agent.guests.backup.folders import resolve_backup_target
 from agent.guests.backup.repository.model import Repository
-from agent.guests.backup.repository.restic import Restic
+from agent.guests.backup.repository.restic import SSH_OPTION, Restic
 from agent.guests.backup.repository.section import SECTION
 
 RUNTIME_DIR = Path("/run/slipway/repositories")
@@ -66,7 +66,7 @@ def make_options(*repositories: Repository) -> tuple[str, ...]:
     """Return the options with which one restic process connects to all these repositories."""
     options = [f"--option=s3.region={each.region}" for each in repositories if each.region]
     if servers := [each for each in repositories if each.kind == "sftp"]:
-        options.append(f"--option=sftp.args=-F {write_ssh_config(*servers)}")
+        options.append(f"{SSH_OPTION}-F {write_ssh_config(*servers)}")
     certificates = [each.ca_certificate for each in repositories if each.url.scheme == "https"]
     # With this option, restic no longer trusts the system's CAs.
     for text in certificates if any(certificates) else ():

@@ -25,6 +25,7 @@ CACHE_DIR = Path("/var/cache/slipway/restic")
 INCOMPLETE, NO_REPOSITORY, LOCKED, WRONG_PASSWORD = 3, 10, 11, 12
 # Longer than a prune should take, and than the 30 minutes after which a dead node's lock is stale.
 LOCK_WAIT_SECONDS = 6 * 3600
+SSH_OPTION = "--option=sftp.args="
 LOCK_RETRY = "--retry-lock=30s"
 # restic itself would retry a failing server for 15 minutes.
 QUERY_SECONDS, PROBE_SECONDS = 120, 10
@@ -141,8 +142,21 @@ class Restic:
             result = attempt(LOCK_RETRY)
         if result.status and result.status not in accept:
             output = describe_errors("\n".join(messages) or result.stderr or result.stdout)
+            # restic sometimes closes the pipe from ssh before it has read the reason.
+            if "unable to start the sftp session" in output and "subprocess ssh:" not in output:
+                output = self.explain_ssh_failure() or output
             raise ResticError(self.name, str(arguments[0]), result.status, output)
         return result
+
+    def explain_ssh_failure(self) -> str:
+        """Log in to the SFTP server as restic does, and return ssh's error; empty if it works."""
+        given = (x.removeprefix(SSH_OPTION) for x in self.options if x.startswith(SSH_OPTION))
+        url, options = self.settings.url, " ".join(given).split()
+        if self.settings.kind != "sftp":
+            return ""
+        login = ("-p", str(url.port or 22), "-l", url.username or "", "-s", url.hostname or "")
+        done = run(["ssh", *options, *login, "sftp"], check=False, timeout=QUERY_SECONDS)
+        return done.stderr.strip()[-ERROR_CHARACTERS:] if done.status else ""
 
     def query(self, *arguments: Argument) -> Any:
         """Return the JSON output of a command that only reads, even during the maintenance."""

@@ -107,6 +107,10 @@ def test_an_sftp_server_must_have_its_host_key(slipway, start, tmp_path):
     other = (tmp_path / "server8001/login.pub").read_text().strip()
     said = slipway.repository("set", "vault", "--host-key", other, status=1)
     assert "Host key verification failed" in said
+    settings = access.read_repository("vault")
+    assert access.connect("vault", settings).explain_ssh_failure() == ""
+    wrong = access.connect("vault", settings.model_copy(update={"host_key": other}))
+    assert "Host key verification failed" in wrong.explain_ssh_failure()
 
 
 def test_nothing_is_deleted_on_an_append_only_server(slipway, start):
