@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from agent.ceph import blocklist, query
-from agent.ceph.model import MONITOR_HOSTS, POOL
+from agent.ceph.model import CLUSTER, MONITOR_HOSTS, POOL
 from agent.ceph.servers import operations as servers
 from agent.ceph.servers.calls import call_server
 from agent.cluster.names import local_node_name
@@ -32,13 +32,15 @@ def admit_this_node() -> None:
     """Raises TransientError while Ceph is unavailable, and OperatorRequiredError."""
     with file_lock(LOCK):
         own, fenced = local_node_name(), blocklist.read_fenced()
-        if ADMITTED.exists() and json.loads(ADMITTED.read_text()) == fenced:
+        before = json.loads(ADMITTED.read_text()) if ADMITTED.exists() else None
+        if before == fenced or not CLUSTER.exists(Cib().texts()):
             return
         ADMITTED.unlink(missing_ok=True)
         is_idle = not has_open_images()
-        if own in fenced and is_idle:
+        # After a boot, Pacemaker learns of this node's own fencing up to half a minute later.
+        if is_idle and (before is None or own in fenced):
             # This node's clock may be behind those that recorded the fencing.
-            CEPH_ADMISSIONS[own].write(Cib(), max(int(time.time()), fenced.pop(own)))
+            CEPH_ADMISSIONS[own].write(Cib(), max(int(time.time()), fenced.pop(own, 0)))
         request = servers.BlocklistRequest(admit=own if is_idle else "")
         if own in call_server(servers.update_blocklist, request, query.read_members()):
             raise OperatorRequiredError(

@@ -17,7 +17,7 @@ from agent.ceph.client import Ceph
 from agent.ceph.model import Members
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.pacemaker.crm_mon import FencingEvent
+from agent.cluster.pacemaker.crm_mon import PacemakerView
 from agent.cluster.pacemaker.query import run_query
 from agent.cluster.store.registry import CEPH_ADMISSIONS
 from agent.core.errors import TransientError
@@ -28,28 +28,30 @@ EXPIRY_SECONDS = 10 * 365 * 86400.0
 log = logging.getLogger(__name__)
 
 
-def select_fenced(events: Iterable[FencingEvent], admitted: Mapping[str, int]) -> dict[str, int]:
+def select_fenced(view: PacemakerView, admitted: Mapping[str, int], now: float) -> dict[str, int]:
     """Return the time of each node's fencing, unless it has been admitted since. Pure."""
     times = sorted(
         (int(datetime.fromisoformat(event.completed).timestamp()), event.target)
-        for event in events
+        for event in view.fenced
         if event.status == "success" and event.completed and event.action != "on"
     )
-    return {node: time for time, node in times if time > admitted.get(node, 0)}
+    # An admission by a clock that was ahead must not hide the fencing of a node that is gone.
+    valid = {x: time for x, time in admitted.items() if time <= now or x in view.online}
+    return {node: time for time, node in times if time > valid.get(node, 0)}
 
 
-def parse_history(xml: str) -> tuple[FencingEvent, ...]:
-    """Parse crm_mon's XML. Raises TransientError if it could not read the history."""
+def parse_view(xml: str) -> PacemakerView:
+    """Parse crm_mon's XML. Raises TransientError if it could not read the fencing history."""
     history = ElementTree.fromstring(xml).find("fence_history")
     if history is not None and history.get("status", "0") != "0":
         raise TransientError("Pacemaker's fencing history cannot be read")
-    return crm_mon.parse_status(xml).fenced
+    return crm_mon.parse_status(xml)
 
 
 def read_fenced() -> dict[str, int]:
     """Return the nodes that must be blocked, with the time of their fencing."""
-    xml = run_query("crm_mon", "--one-shot", "--output-as=xml", "--fence-history=3")
-    return select_fenced(parse_history(xml), CEPH_ADMISSIONS.read_all(Cib().texts()))
+    view = parse_view(run_query("crm_mon", "--one-shot", "--output-as=xml", "--fence-history=3"))
+    return select_fenced(view, CEPH_ADMISSIONS.read_all(Cib().texts()), datetime.now().timestamp())
 
 
 def update_blocklist(ceph: Ceph, admit: str = "") -> tuple[str, ...]:

@@ -39,21 +39,15 @@ class Ceph:
     _rados: Any
 
     def ask(self, command: str, /, **arguments: object) -> Any:
-        """Send a command to the monitors, and return its JSON; None if it prints nothing."""
+        """Send a command, and return its JSON; None if it prints nothing."""
         return json.loads(self.read(command, format="json", **arguments).strip() or "null")
 
-    def ask_manager(self, command: str, /, **arguments: object) -> Any:
-        """Like `ask`, for the commands that need the statistics of the OSDs."""
-        found = self._send(self._rados.mgr_command, command, {"format": "json", **arguments})
-        return json.loads(found.strip() or "null")
-
     def read(self, command: str, /, **arguments: object) -> bytes:
-        """Send a command to the monitors, and return its plain output."""
-        return self._send(self._rados.mon_command, command, arguments)
-
-    @staticmethod
-    def _send(send: Any, command: str, arguments: dict[str, object]) -> bytes:
-        status, output, reason = send(json.dumps({"prefix": command, **arguments}), b"")
+        """Like `ask`, for a command with plain output."""
+        # The monitors forward the manager's commands. librados's own call for them can corrupt
+        # memory if a reply arrives after its timeout.
+        request = json.dumps({"prefix": command, **arguments})
+        status, output, reason = self._rados.mon_command(request, b"")
         if status == -errno.ETIMEDOUT:
             raise CephUnavailableError(f"Ceph did not respond to `{command}`", hint=STATUS_HINT)
         if status:
@@ -68,7 +62,10 @@ def connect(
     """Connect to the monitors. The timeout also applies to each command. Raises TransientError."""
     # The packages may have been installed since this process started.
     importlib.invalidate_caches()
-    rados = importlib.import_module("rados")
+    try:
+        rados = importlib.import_module("rados")
+    except ImportError:
+        raise CephUnavailableError("Ceph's packages are not installed on this node") from None
     settings = {
         "keyring": str(keyring or ADMIN_KEYRING),
         "client_mount_timeout": str(seconds),

@@ -7,7 +7,15 @@ from collections.abc import Callable, Sequence
 
 from agent.ceph import osds, plan, query
 from agent.ceph.client import Ceph
-from agent.ceph.model import CLUSTER, GUEST_STORAGE, POOL, CephCluster, Members, Osd
+from agent.ceph.model import (
+    CLUSTER,
+    EXTERNAL_MONITOR,
+    GUEST_STORAGE,
+    POOL,
+    CephCluster,
+    Members,
+    Osd,
+)
 from agent.cluster.pacemaker.cib import Cib
 from agent.configuration import change_section, read_section
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
@@ -80,9 +88,10 @@ def _place_monitors(ceph: Ceph, members: Members) -> list[str]:
     obsolete = plan.select_obsolete_monitors(wanted, monitors)
     for name in obsolete:
         log.info("removing the monitor %s", name)
-        ceph.ask("auth rm", entity=f"mgr.{name}")
         ceph.ask("mon rm", name=name)
     left = {each.name for each in monitors} - {*wanted, *obsolete}
+    if EXTERNAL_MONITOR not in {*wanted, *left}:
+        update_cluster(lambda _: {"external": ""})
     return [f"a successor of the monitor {name}" for name in sorted(left)]
 
 
@@ -140,7 +149,7 @@ def _configure_pool(ceph: Ceph, cluster: CephCluster) -> None:
 
 def check_storage_name() -> bool:
     """Return whether the storage exists. Raises SlipwayError if another one has its name."""
-    entries = select_by_name(read_section(STORAGES), STORAGE).values()
+    entries = list(select_by_name(read_section(STORAGES), STORAGE).values())
     if any(each.to_storage() != GUEST_STORAGE for each in entries):
         raise SlipwayError(
             f"Ceph's storage is named {STORAGE}, and another storage has that name",

@@ -26,3 +26,8 @@ def stop_daemon(kind: Kind, name: str) -> None:
 def give_to_ceph(*folders: Path) -> None:
     """Make the daemons' account the owner of these directories and their contents."""
     run(["chown", "--recursive", "ceph:ceph", *folders])
+
+
+def flush_directory(folder: Path) -> None:
+    """Flush only its file system. That of a container would wait for as long as Ceph is full."""
+    run(["sync", "--file-system", folder])

@@ -30,6 +30,8 @@ from agent.node.disk.model import Disk, PartitionEntry, WriteTable
 
 START_SECONDS = 600.0
 POLL_SECONDS = 3.0
+# With these problems, the running disks may lack some data.
+MISSING_DATA = {"PG_AVAILABILITY", "OBJECT_UNFOUND", "PG_DAMAGED", "MGR_DOWN", "UNREACHABLE"}
 
 
 @dataclass(frozen=True)
@@ -83,6 +85,11 @@ def check_new_disk(name: str, *, wipe: bool, replaces: str = "") -> NewDisk:
             hint = f"To keep its data, omit --wipe. Or first: slipway ceph remove-disk {osd.name}"
             raise _refuse(path, f"the disk is {osd.name} of this cluster", hint)
         return NewDisk(disk, diskseq, uuid)
+    if osd and osd.has_run and MISSING_DATA & {each.name for each in read_status().problems}:
+        hint = f"Start all other disks first, or use another new disk. {STATUS_HINT}"
+        raise _refuse(
+            path, f"some data is unavailable, and {osd.name} may have its last copy", hint
+        )
     if uuid in own - {replaces} and not wipe:
         return NewDisk(disk, diskseq, uuid)
     if disk.sectors * disk.sector_bytes < node_ceph.MIN_DISK_BYTES:
@@ -129,7 +136,8 @@ def _partition(new: NewDisk) -> str:
     alignment = node_ceph.MIB // disk.sector_bytes
     size = (disk.sectors // alignment - 2) * alignment
     entry = PartitionEntry(1, alignment, size, node_ceph.PARTITION_TYPE, node_ceph.PARTITION_NAME)
-    wipe_and_partition_disk(WriteTable(disk.path, (entry,), disk.partitions, disk.sector_bytes))
+    action = WriteTable(disk.path, (entry,), disk.partitions, disk.sector_bytes)
+    wipe_and_partition_disk(action, flush_all=False)
     return read_partition_uuid(disk.path)
 
 
@@ -160,10 +168,10 @@ def is_osd_name(name: str) -> bool:
 
 
 def find_disk(name: str, known: Iterable[Osd]) -> Osd:
-    """Find `osd.NUMBER`, or a device of this node. Raises SlipwayError."""
+    """Find `osd.NUMBER`, a UUID, or a device of this node. Raises SlipwayError."""
     uuid = "" if is_osd_name(name) else read_partition_uuid(disk_query.disk_path(name))
     for osd in known:
-        if name == osd.name or uuid == osd.uuid:
+        if name in (osd.name, osd.uuid) or uuid == osd.uuid:
             return osd
     raise SlipwayError(f"{name} is no disk of Ceph", hint=STATUS_HINT, code=ErrorCode.NOT_FOUND)
 

@@ -72,14 +72,15 @@ def translate_checks(
 
 
 def list_failed_disks(osds: Sequence[Osd]) -> Iterator[CephProblem]:
-    """Yield the disks that Ceph has stopped waiting for, and therefore no longer reports."""
+    """Yield the disks that Ceph has stopped using, and therefore no longer reports."""
     for each in osds:
-        if each.has_run and not (each.is_up or each.is_in or each.is_retiring):
+        if each.has_run and not (each.is_in or each.is_retiring):
+            replace = f"Start it, or run on its node: slipway disk replace {each.name} NEW"
             yield CephProblem(
                 name=f"OSD_OUT/{each.name}",
                 level="warning",
-                what=f"Ceph: {each.name} on {each.node} is down, and no longer holds data",
-                todo=f"Start it, or run on its node: slipway disk replace {each.name} NEW",
+                what=f"Ceph: {each.name} on {each.node} is out, and holds no data",
+                todo=f"To use it again, run: ceph osd in {each.id}" if each.is_up else replace,
             )
 
 

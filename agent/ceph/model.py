@@ -11,7 +11,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.storages.model import Rbd
 
-POOL = "slipway"
+POOL = "slipway-cluster"
 MONITOR_COUNT = 3
 # The name of the monitor on the quorum device's host. No node can have it.
 EXTERNAL_MONITOR = "quorum_device"
@@ -28,6 +28,7 @@ class CephCluster(LenientModel):
         founder: The node that generated the monitors' key.
         network: The network of Ceph's traffic; empty for Corosync's link 0.
         monitors: The address of each monitor, by node or EXTERNAL_MONITOR.
+        external: The address of EXTERNAL_MONITOR, until it has been removed from Ceph.
         is_formed: The monitors have had quorum, so a new one must copy their state.
         is_ready: The pool and the storage have been created.
         retiring: The UUIDs of the disks that are drained and then removed.
@@ -38,6 +39,7 @@ class CephCluster(LenientModel):
     founder: str
     network: str = ""
     monitors: dict[str, str]
+    external: str = ""
     copies: int
     is_formed: bool = False
     is_ready: bool = False

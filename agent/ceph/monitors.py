@@ -3,17 +3,23 @@
 from __future__ import annotations
 
 import logging
-import os
 import shutil
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from agent.ceph import client, keys
+from agent.ceph import client, keys, query
 from agent.ceph.client import Ceph
-from agent.ceph.daemons import AS_CEPH, DATA, give_to_ceph, start_daemon, stop_daemon
+from agent.ceph.daemons import (
+    AS_CEPH,
+    DATA,
+    flush_directory,
+    give_to_ceph,
+    start_daemon,
+    stop_daemon,
+)
 from agent.ceph.model import EXTERNAL_MONITOR, CephCluster
 from agent.ceph.node_files import format_monitor, render_config
-from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.template import render
@@ -21,6 +27,10 @@ from agent.node.ceph import plan_memory
 
 MANAGER_CAPS = ["mon", "allow profile mgr", "osd", "allow *", "mds", "allow *"]
 log = logging.getLogger(__name__)
+
+
+class PredecessorError(TransientError):
+    """Ceph still has a monitor with this node's name and another address."""
 
 
 def _store(name: str) -> Path:
@@ -46,21 +56,25 @@ def _create_store(cluster: CephCluster, name: str) -> None:
     shutil.rmtree(new, ignore_errors=True)
     with TemporaryDirectory(dir="/run") as scratch:
         monmap, keyring = Path(scratch, "monmap"), Path(scratch, "keyring")
-        _write_monitor_map(cluster, monmap)
+        _write_monitor_map(cluster, name, monmap)
         keyring.write_text(keys.read_monitor_key(cluster.fsid))
         new.mkdir(mode=0o750)
         give_to_ceph(Path(scratch), new)
         inputs = ("--monmap", monmap, "--keyring", keyring)
         run(["ceph-mon", "--mkfs", "--id", name, "--mon-data", new, *inputs, *AS_CEPH])
     (new / "slipway-fsid").write_text(cluster.fsid)
-    os.sync()
+    flush_directory(new)
     new.rename(_store(name))
 
 
-def _write_monitor_map(cluster: CephCluster, path: Path) -> None:
+def _write_monitor_map(cluster: CephCluster, own: str, path: Path) -> None:
     # Two monitors that started from an initial map again would form an empty cluster.
     if cluster.is_formed:
+        address = cluster.monitors[own]
         with client.connect(keys.MONITOR, keys.monitor_keyring_path(cluster.fsid)) as ceph:
+            known = {each.name: each.address for each in query.read_monitors(ceph)}
+            if known.get(own, address) != address:
+                raise PredecessorError("this node's previous monitor has not been removed yet")
             path.write_bytes(ceph.read("mon getmap"))
         return
     argv = ["monmaptool", "--create", "--fsid", cluster.fsid, "--set-min-mon-release", "reef"]

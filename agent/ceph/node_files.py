@@ -8,7 +8,6 @@ from pathlib import Path
 
 from agent.ceph import client, query
 from agent.ceph.model import (
-    EXTERNAL_MONITOR,
     GUEST_STORAGE,
     MONITOR_HOSTS,
     CephCluster,
@@ -29,7 +28,7 @@ MANAGED = "# Managed by Slipway."
 
 
 def render_config(cluster: CephCluster, name: str, address: str, memory: MemoryPlan) -> str:
-    """Return ceph.conf for a node or for EXTERNAL_MONITOR. Pure."""
+    """Return ceph.conf for a node or for the external monitor. Pure."""
     return render(
         "agent/ceph/ceph.conf",
         fsid=cluster.fsid,
@@ -69,7 +68,7 @@ def write_node_files(members: Members, cluster: CephCluster, node: CephNode) -> 
     """Write the files, and load the rules if they have changed. Raises SlipwayError or OSError."""
     check_config_is_managed()
     peers = [each.address for each in members.nodes.values()]
-    peers += [address for name, address in cluster.monitors.items() if name == EXTERNAL_MONITOR]
+    peers += [cluster.external] if cluster.external else []
     rules = render_rules(node.address, peers)
     if _read(RULES) != rules:
         run(["nft", "--file", "-"], input=rules)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import socket
 from collections.abc import Mapping
+from pathlib import Path
 
 from pydantic import Field, IPvAnyAddress, IPvAnyNetwork
 
@@ -13,6 +14,7 @@ from agent.ceph.model import EXTERNAL_MONITOR, STATUS_HINT, CephStatus, Members
 from agent.cluster.view import read_members as read_membership
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
+from agent.core.files import write_atomically
 from agent.core.model import Model
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.core.progress import report_note, report_output
@@ -64,6 +66,12 @@ class RemoveDiskRequest(ChangeRequest):
     """`osd.NUMBER`, or a device of the node that runs the operation."""
 
     disk: str = Field(min_length=1, max_length=MAX_DISK_NAME)
+
+
+class ScriptRequest(Request):
+    """The file to write."""
+
+    file: Path
 
 
 @operation("ceph.status", role=Role.VIEWER, changes=False)
@@ -165,11 +173,11 @@ def remove_disk(request: RemoveDiskRequest) -> Plan:
     return Plan(commands=(step,) if request.dry_run else ())
 
 
-# This must never become a task, because a task's result is stored and viewers can read it.
-@operation("ceph.monitor-script", role=Role.ROOT, changes=False)
-def render_monitor_script(_request: Request) -> str:
-    """Return the script for the quorum device's host. It is a secret."""
-    return monitors.render_external_script(query.read_members().require_cluster())
+@operation("ceph.monitor-script", role=Role.ROOT, changes=True)
+def write_monitor_script(request: ScriptRequest) -> None:
+    """Write the script for the quorum device's host. Only root can read it."""
+    script = monitors.render_external_script(query.read_members().require_cluster())
+    write_atomically(request.file, script, mode=0o700)
 
 
 @operation("ceph.sync", role=Role.ROOT, changes=True)

@@ -4,13 +4,19 @@ from __future__ import annotations
 
 import json
 import logging
-import os
 import shutil
 from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from agent.ceph.client import Ceph, CephRefusalError
-from agent.ceph.daemons import AS_CEPH, DATA, give_to_ceph, start_daemon, stop_daemon
+from agent.ceph.daemons import (
+    AS_CEPH,
+    DATA,
+    flush_directory,
+    give_to_ceph,
+    start_daemon,
+    stop_daemon,
+)
 from agent.ceph.model import Osd
 from agent.core.errors import OperatorRequiredError
 from agent.core.files import write_atomically
@@ -89,14 +95,14 @@ def _create_directory(ceph: Ceph, uuid: str, number: int, *, is_new: bool) -> No
     give_to_ceph(folder, device.resolve())
     if is_new:
         run(["ceph-osd", "--mkfs", "--id", str(number), "--osd-uuid", uuid, *AS_CEPH])
-    os.sync()
+    flush_directory(folder)
     write_atomically(folder / MARKER, uuid)
 
 
 def is_safe_to_destroy(ceph: Ceph, osd: Osd) -> bool:
     """Return whether all data has all of its copies on other disks."""
     try:
-        found = ceph.ask_manager("osd safe-to-destroy", ids=[str(osd.id)])
+        found = ceph.ask("osd safe-to-destroy", ids=[str(osd.id)])
     except CephRefusalError:
         return False
     # With JSON output, the command succeeds whatever its verdict is.
@@ -108,7 +114,7 @@ def purge_osd(ceph: Ceph, osd: Osd) -> None:
     log.info("removing %s", osd.name)
     ceph.ask("osd down", ids=[str(osd.id)])
     # The manager's own check would now demand that all other disks are healthy too.
-    ceph.ask_manager("osd purge", id=osd.id, force=True)
+    ceph.ask("osd purge", id=osd.id, force=True)
 
 
 def forget_disks(uuids: Collection[str]) -> None:

@@ -44,6 +44,7 @@ def plan_cluster(
         founder=founder,
         network=network,
         monitors=choose_monitors(external, ready, ready),
+        external=str(config.monitor or ""),
         copies=min(len(ready), FULL_COPIES),
     )
 
@@ -56,7 +57,12 @@ def choose_monitors(
     A monitor on a node that was reinstalled without Ceph, or on the quorum device's host, stays
     until a server can replace it.
     """
-    kept = {name: x for name, x in current.items() if name in nodes and nodes[name].is_server}
+    kept = {
+        name: nodes[name].address for name in current if name in nodes and nodes[name].is_server
+    }
+    if EXTERNAL_MONITOR in current and not kept.keys() <= set(online):
+        # The quorum depends on the external monitor now.
+        kept[EXTERNAL_MONITOR] = current[EXTERNAL_MONITOR]
     spare = sorted(
         (name for name, x in nodes.items() if x.is_server and name in online and name not in kept),
         key=lambda name: (-nodes[name].memory, name),
@@ -67,10 +73,11 @@ def choose_monitors(
     return dict(list(chosen.items())[:MONITOR_COUNT])
 
 
-def select_obsolete_monitors(wanted: Collection[str], monitors: Sequence[Monitor]) -> list[str]:
+def select_obsolete_monitors(wanted: Mapping[str, str], monitors: Sequence[Monitor]) -> list[str]:
     """Return the monitors to remove now. One that still votes waits for all of its successors."""
-    is_complete = set(wanted) <= {each.name for each in monitors if each.in_quorum}
-    return [x.name for x in monitors if x.name not in wanted and (is_complete or not x.in_quorum)]
+    is_complete = wanted.keys() <= {each.name for each in monitors if each.in_quorum}
+    obsolete = (each for each in monitors if wanted.get(each.name) != each.address)
+    return [each.name for each in obsolete if is_complete or not each.in_quorum]
 
 
 def count_hosts(osds: Collection[Osd]) -> int:

@@ -107,7 +107,7 @@ def read_osds_with_sizes(ceph: Ceph) -> list[Osd]:
     }
     with suppress(TransientError):
         if ceph.ask("mgr stat")["available"]:
-            for each in ceph.ask_manager("osd df")["nodes"]:
+            for each in ceph.ask("osd df")["nodes"]:
                 sizes = {"size_bytes": each["kb"] << 10, "used_bytes": each["kb_used"] << 10}
                 details.setdefault(each["id"], {}).update(sizes)
     return [each.model_copy(update=details.get(each.id)) for each in read_osds(ceph)]
@@ -116,4 +116,4 @@ def read_osds_with_sizes(ceph: Ceph) -> list[Osd]:
 def read_blocked_addresses(ceph: Ceph) -> set[str]:
     """Return the addresses on the blocklist. Ceph's own entries for single clients are omitted."""
     ranges: Mapping[str, str] = ceph.ask("osd dump")["range_blocklist"]
-    return {parse_host(each) for each in ranges}
+    return {parse_host(each.removeprefix("cidr:")) for each in ranges}

@@ -31,8 +31,8 @@ class CephReplacement:
         if self.osd is None:
             osds.forget_disks([self.uuid])
         disks.start_disk(disks.add_disk(self.new, {}))
-        if self.osd:
-            disks.remove_disk(self.osd.name)
+        if any(each.uuid == self.uuid for each in disks.read_known_disks()):
+            disks.remove_disk(self.uuid)
             # If the node has not set the disk up, it would wait for it forever.
             osds.forget_disks([self.uuid])
 

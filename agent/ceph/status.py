@@ -18,7 +18,7 @@ def read_server_status(members: Members, cluster: CephCluster) -> CephStatus:
             each.model_copy(update={"is_retiring": each.uuid in cluster.retiring})
             for each in query.read_osds_with_sizes(ceph)
         ]
-        pool = next((x["stats"] for x in ceph.ask("df")["pools"] if x["name"] == POOL), {})
+        pool = {each["name"]: each["stats"] for each in ceph.ask("df")["pools"]}.get(POOL, {})
         blocked = query.read_blocked_addresses(ceph)
     checks = health.translate_checks(found["health"]["checks"], osds, monitors, cluster.held)
     ratios = (found["pgmap"].get(f"{kind}_ratio", 0) for kind in ("degraded", "misplaced"))

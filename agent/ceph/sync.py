@@ -80,12 +80,13 @@ def _synchronize_member() -> list[str]:
     if not config.disks and not CLUSTER.exists(members.texts):
         NODES[members.own].delete_if_unchanged(Cib(), members.texts)
         return []
-    if config.disks:
-        # A rollback to a system from before Ceph was set up removes them.
-        ceph_packages.install()
     node = query.describe_own_node(members, config)
     if NODES[members.own].read(members.texts) != node:
         NODES[members.own].write(Cib(), node)
+    if config.disks and not node.is_server:
+        # A rollback to a system from before Ceph was set up removes the packages.
+        ceph_packages.install()
+        return ["the next run, after the installation of Ceph's packages"]
     _found_cluster(query.read_members(), config)
     members = query.read_members()
     if (cluster := members.cluster) is None:
@@ -111,18 +112,24 @@ def _found_cluster(members: Members, config: node_ceph.CephConfig) -> None:
 
 def _run_server(members: Members, cluster: CephCluster) -> list[str]:
     _fetch_monitor_key(members, cluster)
-    if members.own in cluster.monitors:
-        monitors.start_monitor(cluster, members.own)
+    has_monitor = cluster.monitors.get(members.own) == members.nodes[members.own].address
+    waiting = []
+    try:
+        if has_monitor:
+            monitors.start_monitor(cluster, members.own)
+    except monitors.PredecessorError as error:
+        # This node may be the coordinator that removes it.
+        waiting.append(error.message)
     keys.fetch_admin_key(cluster.fsid)
     update_cluster(lambda _: {"is_formed": True})
     admission.admit_this_node()
     with client.connect() as ceph:
-        if members.own in cluster.monitors:
+        if has_monitor:
             monitors.start_manager(ceph, members.own)
         elif members.own not in (each.name for each in query.read_monitors(ceph)):
             monitors.retire_monitor(members.own)
         failures: list[SlipwayError] = []
-        waiting = list(_run_osds(ceph, cluster, failures.append))
+        waiting += _run_osds(ceph, cluster, failures.append)
         if (members := query.read_members()).list_online_servers()[:1] == [members.own]:
             waiting += coordinate(ceph, members)
             _delete_former_members(members)

@@ -14,7 +14,6 @@ from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add
 from agent.core.cli_help import add_command
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
-from agent.core.files import write_atomically
 from agent.core.operation import Request
 from agent.node.ceph import GIB, STORAGE
 
@@ -118,7 +117,9 @@ def _add_disk_commands(actions: Subcommands) -> None:
 def _add_change_options(parser: argparse.ArgumentParser, *, wipe: bool) -> None:
     if wipe:
         parser.add_argument("--wipe", action="store_true", help="erase disks that contain data")
-    parser.add_argument("--dry-run", action="store_true", help="only show what would happen")
+    parser.add_argument(
+        "--dry-run", "--explain", action="store_true", help="only show what would happen"
+    )
     add_no_wait_option(parser)
 
 
@@ -167,7 +168,9 @@ def format_status(status: CephStatus) -> str:
     """Return the status as text."""
     if status.state == "absent":
         return "Ceph is not set up. See: slipway ceph init --help"
-    rows = {"health": status.health if status.state == "ready" else "not set up completely"}
+    rows: dict[str, str] = {
+        "health": status.health if status.state == "ready" else "not set up completely"
+    }
     if status.monitors:
         rows["data"] = (
             f"{_format_size(status.used_bytes)} used, {_format_size(status.available_bytes)} "
@@ -201,8 +204,8 @@ def _format_size(size: int) -> str:
 
 def write_monitor_script(options: argparse.Namespace) -> int:
     """Write the script for the quorum device's host."""
-    script = call_operation(options, operations.render_monitor_script, Request())
-    write_atomically(options.file, script, mode=0o700)
+    request = operations.ScriptRequest(file=options.file.absolute())
+    call_operation(options, operations.write_monitor_script, request)
     return 0
 
 

@@ -23,6 +23,7 @@ WEB = "web"
 ROLE_COMMANDS = {
     HYPERVISOR: ("backup", "container", "guest", "image", "network", "storage", "template", "vm"),
     CLUSTER: (
+        "ceph",
         "certificates",
         "cluster",
         "ha",

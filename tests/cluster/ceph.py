@@ -17,6 +17,7 @@ from agent.node import ceph as node_ceph
 from agent.storages.model import secret_id
 from image.tryout.wait import wait_until
 from tests.cluster.busy import UNITS
+from tests.cluster.guests import start_bridge
 from tests.cluster.laboratory import Laboratory, laboratory
 from tests.cluster.members import define, said, start_hosts
 from tests.cluster.node import Node
@@ -95,6 +96,7 @@ class Rack:
         node = self.install(number, ceph=ceph)
         node.boot()
         start_hosts([node])
+        start_bridge(node)
         node.run(["systemctl", "enable", "--now", *UNITS])
         return node
 
@@ -199,6 +201,7 @@ class Writer:
 
     rack: Rack
     name: str
+    lost_consoles: list[str] = field(default_factory=list)
 
     def start_on(self, node: Node) -> None:
         disk = writers.make_disk(self.rack.lab.folder / "writer.img")
@@ -212,10 +215,16 @@ class Writer:
 
     def list_numbers(self) -> list[int]:
         """Return the acknowledged writes, from the consoles on all nodes."""
-        path = writers.LOG.format(self.name).lstrip("/")
-        logs = (node.root / path for node in self.rack.lab.nodes.values())
-        texts = (log.read_text().rpartition("\n")[0] for log in logs if log.exists())
+        texts = (*self.lost_consoles, *map(self._read_console, [*self.rack.lab.nodes.values()]))
         return sorted(int(word, 16) for text in texts for word in text.split() if word not in "+-")
+
+    def keep_console(self, node: Node) -> None:
+        """Remember the writes on a node that is about to be destroyed."""
+        self.lost_consoles.append(self._read_console(node))
+
+    def _read_console(self, node: Node) -> str:
+        log = node.root / writers.LOG.format(self.name).lstrip("/")
+        return log.read_text().rpartition("\n")[0] if log.exists() else ""
 
     def check_writes(self) -> int:
         """Wait for further writes. A number that was lost, or written by two VMs, appears twice."""

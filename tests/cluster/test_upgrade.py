@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from xml.etree.ElementTree import fromstring
@@ -14,52 +12,28 @@ from agent.cluster.pacemaker.cib import extract_records, parse_nvpairs
 from agent.core.process import run
 from agent.guests.definitions.model import parse_claims
 from agent.upgrade.releases import REPOSITORY, read_medium_releases
-from image.core.site_keys import SiteKeys
-from image.core.version import compose_version, read_source_date
-from image.packaging import agent_deb, repository
-from image.packaging.metapackage import Metapackage, build_metapackage
+from image.packaging import agent_deb
 from image.tryout.wait import wait_until
 from tests.cluster import replicas
-from tests.cluster.busy import UNITS, all_are_home, busy_members
+from tests.cluster.busy import all_are_home, busy_members
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, laboratory
 from tests.cluster.members import Members, said, wait_for_ha, wait_for_owner
 from tests.cluster.node import Node
 from tests.cluster.released import released_layer
-from tests.cluster.tree import TOP, layers
+from tests.cluster.upgrades import (
+    FIXED,
+    UPGRADE_SECONDS,
+    publish_build,
+    start_agent,
+    wait_for_steps,
+)
 from tests.lab import writers
 
 # xdist starts the groups with most tests first. Alone, this long one would end the run on one core.
 pytestmark = [pytest.mark.lab, pytest.mark.xdist_group("tests.unit.test_operations_layer")]
 
 BACKUPS = "/srv/backups"
-AGENT = """[Service]
-ExecStart=
-ExecStart=/usr/bin/python3 -I /root/start_agent.py
-"""
-UPGRADE_SECONDS = 1500.0
-
-
-# Stands for a package of Debian that gets a security update.
-FIXED = "example-daemon"
-
-
-def publish_build(folder: Path, number: int) -> str:
-    """Add a release of this checkout to a repository, and return its packages' version.
-
-    Two builds differ as after a refresh: in Debian's date and in one package. The nodes have all of
-    Debian's others.
-    """
-    keys, made = SiteKeys(Path(os.environ["SLIPWAY_KEYS"])), folder / f"build{number}"
-    version = compose_version(read_source_date(TOP), number, keys.read_date())
-    agent_deb.build_node_debs(
-        TOP, TOP / "image/stacks/kvm-ha.toml", keys, made, version, layers()[1]
-    )
-    build_metapackage(Metapackage(FIXED, str(number), "has security updates"), ["libc6"], TOP, made)
-    debs = sorted(made.glob("*.deb"))
-    repository.build_release(repository.derive_release_name(debs), debs, keys, made, "trixie")
-    repository.publish_release(made, folder / REPOSITORY)
-    return version
 
 
 @pytest.fixture(scope="module", params=["0.2.0", pytest.param("0.1.0", marks=pytest.mark.matrix)])
@@ -82,24 +56,6 @@ def lab(old: str) -> Iterator[Laboratory]:
 def members(lab: Laboratory) -> Iterator[Members]:
     with busy_members(lab) as made:
         yield made
-
-
-def wait_for_steps(members: Members, wanted: list[str]) -> None:
-    """Nodes that restart meanwhile get their power back."""
-
-    def reached() -> bool | None:
-        for node in members:
-            if node.ended():
-                node.boot()
-        try:
-            nodes = said(members[1], "upgrade", "status")["nodes"]
-        except Exception:  # noqa: BLE001 - this one may be the node that restarts
-            return None
-        steps = [one["step"] for one in nodes.values()]
-        assert "failed" not in steps, nodes
-        return steps == wanted or None
-
-    wait_until(reached, UPGRADE_SECONDS, f"the steps {wanted}", where=members[1].name, interval=8)
 
 
 def read_versions(node: Node) -> list[str]:
@@ -127,14 +83,7 @@ def upgraded(members: Members, old: str, builds: Path) -> tuple[str, int, str]:
     # 0.1.0 has no upgrade command.
     debs += [agent_deb.agent_deb_path(builds / "build1")] if old == "0.1.0" else []
     for node in members:
-        place = node.root / "etc/systemd/system/slipway-agent.service.d/laboratory.conf"
-        place.parent.mkdir()
-        place.write_text(AGENT)
-        shutil.copy(Path(__file__).with_name("start_agent.py"), node.root / "root")
-        for deb in debs:
-            shutil.copy(deb, node.root / "root")
-            node.run(["dpkg", "--install", f"/root/{deb.name}"])
-        node.run(["systemctl", "enable", "--now", "slipway-agent.service", *UNITS])
+        start_agent(node, debs)
     run(["cp", "--recursive", builds / REPOSITORY, second.root / "srv"])
     # A namespace has neither kernel nor boot loader, so it cannot be rolled back.
     place = ("--from", f"/srv/{REPOSITORY}")

@@ -22,6 +22,10 @@ DESTROYING = re.compile(
 SAFE = {"destructive_command", "plan_create_with_undo"}
 # Where else something is destroyed, and what proves that it is the right thing.
 PROVEN = {
+    "agent/ceph/blocklist.py": "`rm` removes an entry of the blocklist",
+    "agent/ceph/disks.py": "reads the table; `_partition` proves the disk before it is erased",
+    "agent/ceph/monitors.py": "an unfinished store, and the retired one before the last",
+    "agent/ceph/osds.py": "an OSD's directory, which can be created again from its disk",
     "agent/cluster/trust/state_dir.py": "the folder is Slipway's own, and not in use",
     "agent/core/command_plan.py": "`delete_tree_argv` is the words alone",
     "agent/dispatch/ssh_sessions.py": "the script of a session deletes itself",

@@ -63,7 +63,7 @@ def explain_unsafe_stop(request: StopRequest) -> str:
         running = [x for x in query.read_osds(ceph) if x.node in request.nodes and x.is_up]
         try:
             if running:
-                ceph.ask_manager("osd ok-to-stop", ids=[str(each.id) for each in running])
+                ceph.ask("osd ok-to-stop", ids=[str(each.id) for each in running])
         except client.CephRefusalError as error:
             return f"some data in Ceph would have too few copies ({error.reason.strip()})"
     return ""

@@ -52,16 +52,22 @@ def execute(action: Action) -> None:
             replace_member(group, member, partition)
 
 
-def wipe_and_partition_disk(action: WriteTable) -> None:
+def wipe_and_partition_disk(action: WriteTable, *, flush_all: bool = True) -> None:
     """Wipe the disk and its partitions, and write the new partition table. The ends of the new
     partitions are wiped too, so that no stale signature becomes active in them.
+
+    With `flush_all`, sfdisk flushes every file system, and so waits for any that is blocked.
     """
     for device in (*action.old, action.disk):
         zero_ends(device, 0, read_device_size(device))
     for slot in action.slots:
         zero_ends(action.disk, slot.start * action.sector_bytes, slot.size * action.sector_bytes)
     options = ["--quiet", "--wipe", "always", "--wipe-partitions", "always"]
+    options += [] if flush_all else ["--no-tell-kernel"]
     run(["sfdisk", *options, action.disk], input=render_sfdisk_script(action.slots))
+    if not flush_all:
+        # This fails if udev is rereading the table at the same moment.
+        run(["partx", "--update", action.disk], check=False)
     numbers = [slot.number for slot in action.slots]
     wait_for_devices([partition_device(action.disk, number) for number in numbers])
 

@@ -43,6 +43,7 @@ def silent(line: str) -> str:
 APPARMOR = """echo 'profile x { include <local/abstractions/libvirt-qemu> }' |
 apparmor_parser --skip-kernel-load --skip-cache"""
 APT = "apt-config dump"
+CEPH = each('ceph-conf --conf "$file" --name osd.0 --show-config-value fsid | grep ^8b6c')
 CHRONY = "chronyd -p"
 CHRONY_SOURCES = each('chronyd -p -f "$file"')
 COMPLETION = 'shellcheck --shell=bash "$@"'
@@ -112,6 +113,11 @@ READ = {
     "agent/adoption/node.toml": Read(trees.adopted, TOML, "etc/slipway/*"),
     "agent/adoption/sshd.conf": Read(trees.adopted, SSHD, "etc/ssh/sshd_config.d/*"),
     "agent/backup/ssh_config": Read(trees.storage_servers, SFTP_LOGIN),
+    "agent/ceph/ceph.conf": Read(trees.ceph, CEPH, "*/ceph.conf"),
+    "agent/ceph/ceph.nft": Read(trees.ceph, NFT, "*/ceph.nft"),
+    "agent/ceph/disks.rules": Read(trees.ceph, UDEV, "*/disks.rules"),
+    "agent/ceph/external-monitor.sh": Read(trees.ceph, SHELL, "*/monitor.sh"),
+    "agent/etc/slipway/ceph.toml": Read(trees.ceph, TOML, "*/ceph.toml"),
     "agent/container/config": Read(trees.containers, LXC),
     "agent/container/etc/network/*": Read(trees.containers, IFUPDOWN, "etc/network/*"),
     "agent/container/etc/systemd/network/*": Read(
@@ -184,7 +190,8 @@ READ = {
     "package/usr/bin/slipway": Read(trees.package, PYTHON),
     "package/usr/lib/modprobe.d/*": Read(trees.package, MODPROBE),
     "package/usr/lib/ocf/*": Read(trees.package, SHELL, "usr/lib/ocf/resource.d/*/*"),
-    "package/usr/lib/slipway/*": Read(trees.package, SHELL),
+    "package/usr/lib/slipway/[!c]*": Read(trees.package, SHELL),
+    "package/usr/lib/slipway/ceph-mgr/*": Read(trees.package, PYTHON),
     "package/usr/lib/systemd/system-preset/*": Read(trees.package, PRESET),
     "package/usr/lib/systemd/system/*.d/*": Read(trees.package, SYSTEMD_ADDED),
     "package/usr/lib/systemd/system/slipway-*": Read(trees.package, SYSTEMD),
@@ -203,6 +210,7 @@ READ = {
 # Why no program of the tools tree can tell whether it understands them.
 UNREAD = {
     "administrator/DEBIAN/con*": "dpkg-deb makes the package of it in another test",
+    "agent/ceph/alert.xml": "cibadmin reads it in tests/unit/agent/ceph",
     "agent/container/etc/[hmr]*": "names and addresses: what is none is skipped in silence",
     "agent/etc/corosync/*": "tests/cluster/test_forming.py compares it with what pcs writes",
     "agent/etc/dma/*": "dma reads them in another test",

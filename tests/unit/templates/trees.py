@@ -13,6 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from agent import __version__
+from agent.ceph import node_files
+from agent.ceph.model import CephCluster
 from agent.cluster import kit, kit_tables
 from agent.cluster.clock import peers
 from agent.cluster.forming import member_files
@@ -30,6 +32,7 @@ from agent.guests.definitions.replication_records import ReplicationJob
 from agent.guests.networks.model import GuestNetwork
 from agent.guests.networks.plan import render_dhcp_configuration, render_rules
 from agent.guests.replication import plan as replication
+from agent.node import ceph as node_ceph
 from agent.node.boot.fallback_menu import render_fallback_menu
 from agent.node.boot.layout import esp_files
 from agent.node.config import FIRST_BOOT
@@ -283,6 +286,24 @@ def storage_servers(folder: Path) -> Iterator[Path]:
     yield put(folder, {name: render(name, **each) for name, each in values.items()})
 
 
+def ceph(folder: Path) -> Iterator[Path]:
+    """Ceph's files on a large node with IPv4, and on a small one with IPv6."""
+    fsid, files = "8b6c7a52-6f0e-4f0b-9d0b-3a1de2b5c001", {}
+    for gib, one, two in ((64, "192.0.2.1", "192.0.2.9"), (4, "2001:db8::1", "2001:db8::9")):
+        cluster = CephCluster(fsid=fsid, founder="a", monitors={"a": one, "b": two}, copies=2)
+        text = node_files.render_config(cluster, "a", one, node_ceph.plan_memory(gib << 30, 1))
+        script = {"name": "b", "fsid": fsid, "config": text, "keyring": "[mon.]\n"}
+        settings = node_ceph.CephConfig(disks=[fsid], monitor=two)
+        files |= {
+            f"{gib}/ceph.conf": text,
+            f"{gib}/ceph.nft": node_files.render_rules(one, [two]),
+            f"{gib}/ceph.toml": node_ceph.render_config(settings),
+            f"{gib}/disks.rules": render("agent/ceph/disks.rules", disks=[fsid]),
+            f"{gib}/monitor.sh": render("agent/ceph/external-monitor.sh", **script),
+        }
+    yield put(folder, files)
+
+
 def administrator(folder: Path) -> Iterator[Path]:
     """What the package for administrators has of its own."""
     render_tree("administrator", folder, version=__version__, maintainer=MAINTAINER)
@@ -293,7 +314,7 @@ def package(folder: Path) -> Iterator[Path]:
     """The Debian package, and units that it adds to which the tools tree does not have."""
     render_package_files(folder)
     service, socket = "[Service]\nExecStart=/bin/true\n", "[Socket]\nListenStream=/run/socket\n"
-    names = ("corosync-qdevice", "libvirtd", "libvirtd-tls", "pcsd", "pcsd-ruby")
+    names = ("corosync-qdevice", "libvirtd", "libvirtd-tls", "pcsd", "pcsd-ruby", "ceph-mgr@")
     units = {f"{name}.service": service for name in names}
     put(folder / "usr/lib/systemd/system", {**units, "libvirtd-tls.socket": socket})
     yield folder

@@ -1,0 +1,86 @@
+"""`./build.sh bench storage`: writes to the storages `cluster` and `local`, and Ceph's RAM.
+
+Three nodes in namespaces share this host's CPUs and disk. `qemu-img bench` writes to a raw volume
+through QEMU's block layer, as a VM with the cache mode `none` does.
+"""
+
+from __future__ import annotations
+
+import re
+import statistics
+from dataclasses import dataclass
+
+from agent.ceph.model import POOL
+from agent.core.cli_table import format_table
+from tests.cluster import ceph
+from tests.cluster.guests import IMAGES
+from tests.cluster.node import Node
+
+ROUNDS = 3
+KIB, MIB = 1 << 10, 1 << 20
+VOLUME_MIB = 256
+TARGETS = {"local": f"{IMAGES}/bench", "cluster": f"rbd:{POOL}/bench"}
+
+
+@dataclass(frozen=True)
+class Load:
+    """A pattern of writes. `unit` names one write per second."""
+
+    title: str
+    size: int
+    count: int
+    options: tuple[str, ...]
+    unit: str
+
+
+LOADS = (
+    Load("1 MiB sequential", MIB, VOLUME_MIB, ("-d", "8", "--flush-interval=256"), "MiB/s"),
+    Load("4 KiB synchronous", 4 * KIB, 1000, ("-d", "1", "--flush-interval=1"), "writes/s"),
+)
+
+
+def measure(node: Node, target: str, load: Load) -> float:
+    """Return the writes per second, after checking that the data has arrived."""
+    sizes = ("-s", str(load.size), "-c", str(load.count))
+    pattern = str(load.size // KIB % 251)
+    argv = ["qemu-img", "bench", "-w", "-f", "raw", "-t", "none", f"--pattern={pattern}"]
+    said = node.run([*argv, *sizes, *load.options, target]).stdout
+    check = f"read -P {pattern} {load.size * (load.count - 1)} {load.size}"
+    node.run(["qemu-io", "-r", "-f", "raw", "-c", check, target])
+    return load.count / float(re.findall(r"completed in ([\d.]+) seconds", said)[0])
+
+
+def read_memory(node: Node, daemon: str) -> str:
+    """Return a daemon's proportional set size in MiB."""
+    pid = node.run(["pgrep", "--exact", daemon]).stdout.strip()
+    rollup = node.run(["cat", f"/proc/{pid}/smaps_rollup"]).stdout
+    return str(int(re.findall(r"^Pss:\s+(\d+)", rollup, re.MULTILINE)[0]) // KIB)
+
+
+def report(nodes: list[Node]) -> None:
+    """Measure on the first node. The storages take turns, and each figure is a median."""
+    first, rows = nodes[0], []
+    for storage in TARGETS:
+        first.run(["virsh", "vol-create-as", storage, "bench", f"{VOLUME_MIB}M", "--format=raw"])
+    for load in LOADS:
+        rounds = [[measure(first, x, load) for x in TARGETS.values()] for _ in range(ROUNDS)]
+        local, cluster = (statistics.median(each) for each in zip(*rounds, strict=True))
+        figures = (f"{each:.0f} {load.unit}" for each in (local, cluster))
+        rows.append((load.title, *figures, f"{cluster / local:.2f}"))
+    print(format_table(("writes", *TARGETS, "cluster / local"), rows), end="\n\n")
+    daemons = ("ceph-mon", "ceph-mgr", "ceph-osd")
+    memory = [(node.name, *(read_memory(node, each) for each in daemons)) for node in nodes]
+    print(format_table(("MiB of RAM", *daemons), memory))
+
+
+def main() -> None:
+    with ceph.open_rack("bstore") as rack:
+        print("forming a cluster of three nodes", flush=True)
+        nodes = ceph.form(rack, (1, 2, 3), ha=False)
+        ceph.wait_until_healthy(nodes[0], 3)
+        ceph.wait_for_storage(nodes[0])
+        report(nodes)
+
+
+if __name__ == "__main__":
+    main()
