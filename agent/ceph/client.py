@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from agent.ceph.model import STATUS_HINT
-from agent.core.errors import TransientError
+from agent.core.errors import SlipwayError, TransientError
 
 CONFIG = Path("/etc/ceph/ceph.conf")
 ADMIN, ADMIN_KEYRING = "client.admin", Path("/etc/ceph/ceph.client.admin.keyring")
@@ -24,7 +24,7 @@ class CephUnavailableError(TransientError):
     """The monitors have no quorum, or the manager does not respond."""
 
 
-class CephRefusalError(TransientError):
+class CephRefusalError(SlipwayError):
     """Ceph has rejected a command. `reason` is its explanation."""
 
     def __init__(self, command: str, reason: str) -> None:

@@ -197,13 +197,17 @@ def remove_disk(name: str, *, dry_run: bool = False) -> Osd:
 
 
 def _wait_until_removed(osd: Osd) -> None:
-    reported = [0]
+    reported = set[str]()
 
     def is_retiring() -> bool:
-        percent = math.ceil(read_status().recovering_percent)
-        if percent != reported[-1]:
-            reported.append(percent)
-            report_note(f"{percent} % of the copies remain to be moved")
+        status = read_status()
+        notes = [each.what for each in status.problems if each.name.startswith("NODE/")]
+        if percent := math.ceil(status.recovering_percent):
+            notes.append(f"{percent} % of the copies remain to be moved")
+        for note in notes:
+            if note not in reported:
+                reported.add(note)
+                report_note(note)
         return osd.uuid in query.read_members().require_cluster().retiring
 
     poll_until(operator.not_, is_retiring, math.inf, POLL_SECONDS)

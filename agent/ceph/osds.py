@@ -113,8 +113,8 @@ def purge_osd(ceph: Ceph, osd: Osd) -> None:
     """Remove a stopped OSD from Ceph, after `is_safe_to_destroy`. Its disk is not erased."""
     log.info("removing %s", osd.name)
     ceph.ask("osd down", ids=[str(osd.id)])
-    # The manager's own check would now demand that all other disks are healthy too.
-    ceph.ask("osd purge", id=osd.id, force=True)
+    # `osd purge` is the manager's check, followed by this command of the monitors.
+    ceph.ask("osd purge-actual", id=osd.id, yes_i_really_mean_it=True)
 
 
 def forget_disks(uuids: Collection[str]) -> None:

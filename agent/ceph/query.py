@@ -14,7 +14,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.network.links import read_local_addresses
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.cluster.pacemaker.cib import Cib
-from agent.core.errors import OperatorRequiredError, TransientError
+from agent.core.errors import OperatorRequiredError, SlipwayError
 from agent.node import ceph as node_ceph
 from agent.node import ceph_packages
 
@@ -105,7 +105,7 @@ def read_osds_with_sizes(ceph: Ceph) -> list[Osd]:
     details: dict[int, dict[str, Any]] = {
         each["id"]: {"device": each.get("devices", "")} for each in ceph.ask("osd metadata")
     }
-    with suppress(TransientError):
+    with suppress(SlipwayError):
         if ceph.ask("mgr stat")["available"]:
             for each in ceph.ask("osd df")["nodes"]:
                 sizes = {"size_bytes": each["kb"] << 10, "used_bytes": each["kb_used"] << 10}

@@ -53,7 +53,7 @@ Before=basic.target
 DefaultDependencies=no
 [Service]
 Type=oneshot
-ExecStart=/usr/local/bin/udevadm wait
+ExecStart=/usr/sbin/udevadm wait
 """
 HOSTS = "".join(f"<host name='{name}'/>" for name in MONITOR_HOSTS)
 # The VM ignores errors, so it is paused before it can report a write that has failed.
@@ -82,8 +82,8 @@ class Rack:
         node = self.lab.blank(number)
         self.lab.lower = lower
         for name, text in (("udevadm", UDEVADM), ("lsblk", LSBLK)):
-            (node.root / "usr/local/bin" / name).write_text(text)
-            (node.root / "usr/local/bin" / name).chmod(0o755)
+            (node.root / "usr/sbin" / name).write_text(text)
+            (node.root / "usr/sbin" / name).chmod(0o755)
         units = node.root / "etc/systemd/system"
         (units / "disks.service").write_text(DISKS_UNIT)
         (units / "sysinit.target.wants").mkdir(exist_ok=True)
@@ -108,7 +108,7 @@ class Rack:
         own.append(run(["losetup", "--find", "--show", "--partscan", image]).stdout.strip())
         self.stack.callback(run, ["losetup", "--detach", own[-1]])
         self._list_disks(node)
-        node.run(["/usr/local/bin/udevadm", "wait"])
+        node.run(["/usr/sbin/udevadm", "wait"])
         return own[-1]
 
     def plug_installed_disk(self, node: Node, **settings: str) -> None:
@@ -116,7 +116,7 @@ class Rack:
         device = self.plug_disk(node)
         table = f"label: gpt\ntype={node_ceph.PARTITION_TYPE}, name={node_ceph.PARTITION_NAME}\n"
         run(["sfdisk", "--quiet", device], input=table)
-        node.run(["/usr/local/bin/udevadm", "wait"])
+        node.run(["/usr/sbin/udevadm", "wait"])
         uuid = run(["sfdisk", "--part-uuid", device, "1"]).stdout.strip()
         config = node_ceph.CephConfig(disks=[uuid], **settings)
         (node.root / node_ceph.PATH.relative_to("/")).write_text(node_ceph.render_config(config))
