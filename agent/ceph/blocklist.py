@@ -63,6 +63,7 @@ def update_blocklist(ceph: Ceph, admit: str = "") -> tuple[str, ...]:
     for node in missing:
         log.info("blocking %s, which was fenced", node)
         _change(ceph, "add", members.list_addresses(node))
+        _replace_manager(ceph, node)
         if ids := [str(x.id) for x in query.read_osds(ceph) if x.node == node and x.is_up]:
             # Without `definitely_dead`, Ceph waits until a surviving OSD's read lease has expired.
             ceph.ask("osd down", ids=ids)
@@ -80,6 +81,13 @@ def _unblock(ceph: Ceph, members: Members, nodes: Collection[str]) -> None:
         if addresses := blocked.intersection(members.list_addresses(node)):
             log.info("admitting %s", node)
             _change(ceph, "rm", addresses)
+            _replace_manager(ceph, node)
+
+
+def _replace_manager(ceph: Ceph, node: str) -> None:
+    """A manager that was active while it was blocked has failed modules until it restarts."""
+    if ceph.ask("mgr stat").get("active_name") == node:
+        ceph.ask("mgr fail", who=node)
 
 
 def _change(ceph: Ceph, action: str, addresses: Iterable[str]) -> None:

@@ -225,7 +225,8 @@ def test_snapshots_backups_linked_clones_and_migration(rack, writer):
         first.run(["qemu-io", "-f", "raw", "-c", command, f"rbd:{POOL}/{image}"])
 
     def image_of(name):
-        return next(x for x in first.run(["rbd", "ls", POOL]).stdout.split() if name in x)
+        images = first.run(["rbd", "ls", POOL]).stdout.split()
+        return next(x for x in images if name in x and not x.endswith("-state"))
 
     vm("create", "base", "--disk=64M", "--storage=cluster", "--memory=128M", *PLAIN_VM)
     io(image_of("base"), "write -P 1 1M 64k")
