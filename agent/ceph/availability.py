@@ -1,30 +1,27 @@
-"""What any member can ask about Ceph, whether or not it is a server."""
+"""What any member can ask about Ceph, whether or not it is a server.
+
+Only the members of a cluster with Ceph have the file RULES, so the checks cost the others nothing.
+"""
 
 from __future__ import annotations
 
 from agent.ceph import query, status
-from agent.ceph.model import CLUSTER, NODES, STATUS_HINT, CephStatus
+from agent.ceph.model import STATUS_HINT, CephStatus
+from agent.ceph.node_files import RULES
 from agent.ceph.servers import operations as servers
 from agent.ceph.servers.calls import call_server
 from agent.cluster import local_daemons
-from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 
 
-def is_set_up() -> bool:
-    """Return whether this node's cluster has Ceph, or disks for it. Raises SlipwayError."""
-    if not local_daemons.is_cluster_configured():
-        return False
-    texts = Cib().texts()
-    return CLUSTER.exists(texts) or bool(NODES.list_keys(texts))
-
-
 def read_status() -> CephStatus:
     """Return the status. Raises SlipwayError only if Pacemaker does not respond."""
-    if not is_set_up():
+    if not local_daemons.is_cluster_configured():
         return CephStatus()
     members, found = query.read_members(), CephStatus()
+    if not members.cluster and not members.nodes:
+        return found
     if cluster := members.cluster:
         try:
             found = call_server(servers.read_status, Request(), members)
@@ -35,7 +32,7 @@ def read_status() -> CephStatus:
 
 def explain_unsafe_stop(node: str) -> str:
     """Return why guests would lose access to their data if the node stopped now, or ""."""
-    if not is_set_up():
+    if not RULES.exists():
         return ""
     members = query.read_members()
     cluster, published = members.cluster, members.nodes.get(node)
@@ -60,7 +57,7 @@ def check_node_may_stop(node: str) -> None:
 
 def check_node_may_be_removed(node: str) -> None:
     """Raise SlipwayError if a running member still has disks in Ceph, or must not stop."""
-    if not is_set_up():
+    if not RULES.exists():
         return
     members = query.read_members()
     if node not in members.online or not members.cluster:
@@ -76,7 +73,7 @@ def check_node_may_be_removed(node: str) -> None:
 
 def check_addresses_may_change(node: str, addresses: tuple[str, ...]) -> None:
     """Raise SlipwayError if a server would lose the address that its daemons listen on."""
-    if not is_set_up():
+    if not RULES.exists():
         return
     members = query.read_members()
     published = members.nodes.get(node)

@@ -149,7 +149,8 @@ def _configure_pool(ceph: Ceph, cluster: CephCluster) -> None:
 
 def check_storage_name() -> bool:
     """Return whether the storage exists. Raises SlipwayError if another one has its name."""
-    entries = list(select_by_name(read_section(STORAGES), STORAGE).values())
+    configured = read_section(STORAGES)
+    entries = select_by_name(configured, STORAGE).values()
     if any(each.to_storage() != GUEST_STORAGE for each in entries):
         raise SlipwayError(
             f"Ceph's storage is named {STORAGE}, and another storage has that name",

@@ -20,6 +20,7 @@ from tests.cluster.busy import UNITS
 from tests.cluster.guests import start_bridge
 from tests.cluster.laboratory import Laboratory, laboratory
 from tests.cluster.members import define, said, start_hosts
+from tests.cluster.network import LINKS
 from tests.cluster.node import Node
 from tests.lab import writers
 from tests.lab.background import repeated
@@ -137,6 +138,13 @@ class Rack:
     def restore_power(self, node: Node) -> None:
         self.lab.switch.cut(node.number, connected=True)
         node.boot()
+
+    def destroy(self, node: Node) -> None:
+        """Only its disks for Ceph remain. Dead sockets would keep its NICs for minutes."""
+        for link in range(LINKS):
+            run(["ip", "-n", node.namespace, "link", "delete", f"eth{link}"])
+        del self.lab.nodes[node.number]
+        node.remove()
 
     def _list_disks(self, node: Node) -> None:
         names = (Path(each).name for each in self.disks.get(node.number, ()))
