@@ -76,8 +76,13 @@ def connect(
     try:
         connection = rados.Rados(name=name, conffile=str(CONFIG), conf=settings)
         connection.connect()
+    except rados.TimedOut:
+        raise CephUnavailableError(UNREACHABLE, hint=STATUS_HINT) from None
     except rados.Error as error:
-        raise CephUnavailableError(f"{UNREACHABLE}: {error}", hint=STATUS_HINT) from None
+        # A node that has just been installed gets its files and keys a little later.
+        raise CephUnavailableError(
+            f"this node cannot use Ceph: {error}", hint=STATUS_HINT
+        ) from None
     try:
         yield Ceph(connection)
     finally:

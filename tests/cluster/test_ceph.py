@@ -179,7 +179,10 @@ def test_a_node_whose_watchdog_fails_cannot_write(rack, writer):
     writer.check_writes()
     assert "I/O error" in host.run(["virsh", "domstate", "--reason", writer.name]).stdout
     # Unlike the old client, which lost its lock, a new one is kept out only by the node's address.
-    assert host.run(["timeout", "--foreground", "-sKILL", "20", "rbd", "info", f"{POOL}/{writer.name}"], check=False).status
+    assert host.run(
+        ["timeout", "--foreground", "-sKILL", "20", "rbd", "info", f"{POOL}/{writer.name}"],
+        check=False,
+    ).status
     rack.cut_power(host)
     rack.restore_power(host)
     recover(rack, writer)
@@ -283,7 +286,9 @@ def test_a_full_pool(rack, writer):
     def fill(name, seconds):
         first.run(["rbd", "create", "--size=2G", f"{POOL}/{name}"])
         write = ["rbd", "bench", "--io-type=write", "--io-size=1M", "--io-total=300M"]
-        first.run(["timeout", "--foreground", "-sKILL", seconds, *write, f"{POOL}/{name}"], check=False)
+        first.run(
+            ["timeout", "--foreground", "-sKILL", seconds, *write, f"{POOL}/{name}"], check=False
+        )
 
     set_limits(used + 0.03, used + 0.08, used + 0.09)
     fill("early", "120")

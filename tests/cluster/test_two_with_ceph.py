@@ -60,7 +60,16 @@ def test_two_nodes_lose_no_write(rack, tmp_path):
     # The second node's copy is outdated, and must not be served.
     rack.cut_power(first)
     rack.restore_power(second)
-    read = ["timeout", "--foreground", "--signal=KILL", "45", "rbd", "export", f"{POOL}/writer", "/root/stale"]
+    read = [
+        "timeout",
+        "--foreground",
+        "--signal=KILL",
+        "45",
+        "rbd",
+        "export",
+        f"{POOL}/writer",
+        "/root/stale",
+    ]
     second.run(["ceph", "--connect-timeout=120", "status"])
     assert second.run(read, check=False).status == 128 + 9
     rack.restore_power(first)
