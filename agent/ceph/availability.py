@@ -6,22 +6,29 @@ Only the members of a cluster with Ceph have the file RULES, so the checks cost 
 from __future__ import annotations
 
 from agent.ceph import query, status
-from agent.ceph.model import STATUS_HINT, CephStatus
+from agent.ceph.model import CLUSTER, NODES, STATUS_HINT, CephStatus
 from agent.ceph.node_files import RULES
 from agent.ceph.servers import operations as servers
 from agent.ceph.servers.calls import call_server
 from agent.cluster import local_daemons
+from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 
 
+def is_set_up() -> bool:
+    """Return whether this node's cluster has Ceph, or disks for it. Raises SlipwayError."""
+    if not local_daemons.is_cluster_configured():
+        return False
+    texts = Cib().texts()
+    return CLUSTER.exists(texts) or bool(NODES.list_keys(texts))
+
+
 def read_status() -> CephStatus:
     """Return the status. Raises SlipwayError only if Pacemaker does not respond."""
-    if not local_daemons.is_cluster_configured():
+    if not is_set_up():
         return CephStatus()
     members, found = query.read_members(), CephStatus()
-    if not members.cluster and not members.nodes:
-        return found
     if cluster := members.cluster:
         try:
             found = call_server(servers.read_status, Request(), members)

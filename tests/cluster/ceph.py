@@ -98,6 +98,7 @@ class Rack:
         node.boot()
         start_hosts([node])
         start_bridge(node)
+        node.run(["mknod", "/dev/net/tun", "c", "10", "200"])
         node.run(["systemctl", "enable", "--now", *UNITS])
         return node
 

@@ -376,6 +376,9 @@ def test_a_member_without_ceph_uses_the_pool(rack, writer):
 
 def test_a_fourth_node_takes_over_from_one_that_is_gone(rack, writer):
     first, fourth = rack[1], join(rack, 4)
+    ceph.wait_for_storage(fourth)
+    remote = ["slipway", "storage", "list", "--node=node4"]
+    wait_until(lambda: not first.run(remote, check=False).status or None, 300, "node4", where="")
     first.run(["slipway", "ceph", "add-disk", rack.plug_disk(fourth), "--node=node4"], timeout=900)
     recover(rack, writer, 4)
     usage = json.loads(first.run(["ceph", "osd", "df", "-f", "json"]).stdout)["nodes"]
