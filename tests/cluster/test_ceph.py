@@ -315,14 +315,14 @@ def test_a_full_pool(rack, writer):
 
 
 def test_a_rolling_upgrade(rack, writer, tmp_path):
-    members = (rack[1], rack[2], rack[3])
+    members = _, second, _ = tuple(rack.lab.nodes.values())
     version = upgrades.publish_build(tmp_path, 1)
     for node in members:
         upgrades.start_agent(node)
-    shutil.copytree(tmp_path / "repository", rack[2].root / "srv/repository")
+    shutil.copytree(tmp_path / "repository", second.root / "srv/repository")
     lives = {node.life for node in members}
     with writer.timing() as pause:
-        rack[2].run(["slipway", "upgrade", "start", "--from=/srv/repository", "--accept=space"])
+        second.run(["slipway", "upgrade", "start", "--from=/srv/repository", "--accept=space"])
         upgrades.wait_for_steps(members, ["done"] * 3)
     record(test="ceph", upgrade=True, seconds_without_write=pause[0])
     shown = ["dpkg-query", "--show", "--showformat=${Version}", "slipway"]
