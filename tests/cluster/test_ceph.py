@@ -316,7 +316,7 @@ def test_a_full_pool(rack, writer):
 
 def test_a_rolling_upgrade(rack, writer, tmp_path):
     members = _, second, _ = tuple(rack.lab.nodes.values())
-    version = upgrades.publish_build(tmp_path, 1)
+    version = upgrades.publish_build(tmp_path, int(time.time()))
     for node in members:
         upgrades.start_agent(node)
     shutil.copytree(tmp_path / "repository", second.root / "srv/repository")

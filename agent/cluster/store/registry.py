@@ -100,7 +100,9 @@ KIT_GRANTS = _declare_family("grant-", TEXT)
 # The number of key rotations. Each removal of a member causes one.
 KEY_ROTATION = _declare("rotation", NUMBER, Watcher.CERTIFICATES, Watcher.GUESTS, Watcher.CEPH)
 # Some member does not have Corosync's new key yet.
-COROSYNC_KEY_PENDING = _declare("rotation-corosync", FLAG, Watcher.CERTIFICATES, Watcher.GUESTS, Watcher.CEPH)
+COROSYNC_KEY_PENDING = _declare(
+    "rotation-corosync", FLAG, Watcher.CERTIFICATES, Watcher.GUESTS, Watcher.CEPH
+)
 # parting-NODE: from the node's request to leave until its removal.
 LEAVE_REQUESTS = _declare_family("parting-", FLAG, Watcher.CERTIFICATES)
 # The holder and expiry of the lock, during a change of the membership.

@@ -58,12 +58,12 @@ def test_nodes_outside_the_founders_network_do_not_count():
 @pytest.mark.parametrize(
     ("current", "memory", "online", "wanted"),
     [
-        ("abc", {"a": 4, "b": 4, "c": 4, "d": 64}, "abd", "abc"),
+        ("abc", {"a": 4, "b": 4, "c": 4, "d": 64}, "dab", "abc"),
         ("abc", {"a": 4, "b": 4, "d": 4, "e": 8}, "abde", "abe"),
-        ("abc", {"a": 4, "b": 4, "d": 4, "e": 8}, "abd", "abd"),
-        ("abc", {"a": 4, "b": 4, "d": 0}, "abd", "ab"),
+        ("abc", {"a": 4, "b": 4, "d": 4, "e": 8}, "dab", "dab"),
+        ("abc", {"a": 4, "b": 4, "d": 0}, "dab", "ab"),
         ("abc", {"a": 4, "b": 4, "c": 0}, "abc", "abc"),
-        ("abc", {"a": 4, "b": 4, "c": 0, "d": 4}, "abcd", "abd"),
+        ("abc", {"a": 4, "b": 4, "c": 0, "d": 4}, "abcd", "dab"),
         (("a", "b", EXTERNAL_MONITOR), {"a": 4, "b": 4, "c": 0}, "abc", None),
         (("a", "b", EXTERNAL_MONITOR), {"a": 4, "b": 4, "c": 4}, "abc", "abc"),
         (("a", "b", EXTERNAL_MONITOR), {"a": 4, "b": 4, "c": 4}, "ac", None),
@@ -75,7 +75,7 @@ def test_a_monitor_moves_only_if_its_node_cannot_run_it(current, memory, online,
 
 
 def test_a_voting_monitor_is_removed_only_after_its_successor_has_joined():
-    wanted = list_addresses(*"abd")
+    wanted = list_addresses(*"dab")
     assert plan.select_obsolete_monitors(wanted, make_monitors("abc")) == []
     assert plan.select_obsolete_monitors(wanted, make_monitors("abcd")) == ["c"]
     assert plan.select_obsolete_monitors(wanted, make_monitors("ab", "c")) == ["c"]

@@ -8,6 +8,7 @@ from tests.places import TOP
 # The modules that parse XML, with the documents that they read. None of them is a domain.
 XML_READERS = {
     "Pacemaker's configuration and status": {
+        "ceph/blocklist.py",
         "cluster/floating_ip.py",
         "guests/backup/local_guests.py",
         "guests/ha/query.py",
