@@ -71,8 +71,7 @@ def update_blocklist(ceph: Ceph, admit: str = "") -> tuple[str, ...]:
         # One of them may have been admitted through another server meanwhile.
         fenced = read_fenced()
     _unblock(ceph, members, {*missing, admit} - fenced.keys())
-    blocked = query.read_blocked_addresses(ceph)
-    return tuple(x for x in members.links if blocked.intersection(members.list_addresses(x)))
+    return members.select_blocked(query.read_blocked_addresses(ceph))
 
 
 def _unblock(ceph: Ceph, members: Members, nodes: Collection[str]) -> None:

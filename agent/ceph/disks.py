@@ -114,8 +114,7 @@ def read_known_disks() -> tuple[Osd, ...]:
 
 def add_disk(new: NewDisk, settings: dict[str, object]) -> str:
     """Partition the disk, add it and `settings` to the node's file, and return its UUID."""
-    if not ceph_packages.is_installed():
-        ceph_packages.install()
+    ceph_packages.install()
     with sync.lock_node(), uninterruptible():
         report_output(new.describe())
         old = read_partition_uuid(new.disk.path)

@@ -23,7 +23,7 @@ REMEDIES = {
     "MGR_DOWN": "On a node with a monitor, see: journalctl --unit 'ceph-mgr@*'",
     "MON_CLOCK_SKEW": "Check the time synchronization on the monitors' hosts: chronyc tracking",
     "PG_AVAILABILITY": f"Guests wait for this data. {START}",
-    "PG_DEGRADED": f"{START} Ceph then restores the copies by itself.",
+    "PG_DEGRADED": f"{START} Ceph then restores the copies automatically.",
     "PG_DAMAGED": "Check the disks' SMART status, and run `ceph pg repair` for the groups that "
     "`ceph health detail` lists.",
     "RECENT_CRASH": "List the crashes with `ceph crash ls-new`, and acknowledge them with "

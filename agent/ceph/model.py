@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from dataclasses import dataclass, field
 from typing import Literal
 
@@ -105,6 +105,10 @@ class Members:
         """Return all addresses from which a member may connect to Ceph."""
         published = NODES[node].read(self.texts)
         return sorted({*self.links.get(node, ()), *([published.address] if published else [])})
+
+    def select_blocked(self, addresses: Set[str]) -> tuple[str, ...]:
+        """Return the members that have one of the blocklist's addresses."""
+        return tuple(x for x in self.links if not addresses.isdisjoint(self.list_addresses(x)))
 
 
 class Osd(LenientModel):

@@ -28,7 +28,7 @@ def read_server_status(members: Members, cluster: CephCluster) -> CephStatus:
         recovering_percent=round(min(sum(ratios), 1) * 100, 1),
         monitors=tuple(monitors),
         disks=tuple(osds),
-        blocked=tuple(x for x in members.links if blocked.intersection(members.list_addresses(x))),
+        blocked=members.select_blocked(blocked),
         problems=(*checks, *health.list_failed_disks(osds)),
     )
 
