@@ -39,6 +39,7 @@ COMMANDS = {
     "image": "agent.commands.image",
     "boot": "agent.commands.boot",
     "disk": "agent.commands.disk",
+    "encryption": "agent.commands.encryption",
     "ovs": "agent.commands.ovs",
     "storage": "agent.commands.storage",
     "ceph": "agent.commands.ceph",

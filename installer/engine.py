@@ -172,7 +172,7 @@ class Engine:
         """Do all the work that precedes the first action. Raises SlipwayError."""
         self.begun = None
         target.unmount_target(TARGET_DIR)
-        if needs_dhcp_leases(answer):
+        if needs_dhcp_leases(answer) or _needs_tang(answer):
             self.report.message("waiting for DHCP")
             wait_for_network()
         elif needs_link_states(answer):
@@ -256,3 +256,7 @@ def needs_link_states(answer: Answer) -> bool:
 def needs_dhcp_leases(answer: Answer) -> bool:
     """Return whether the plan depends on a DHCP lease."""
     return answer.network.source != "from-answer" or not isinstance(answer.global_.fqdn, str)
+
+
+def _needs_tang(answer: Answer) -> bool:
+    return bool(answer.disk_setup.encryption and answer.disk_setup.encryption.tang)

@@ -23,6 +23,9 @@ from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.template import render
 from agent.node import ceph as node_ceph
+from agent.node.disk.query import find_signatures
+from agent.node.encryption import containers, keyring
+from agent.node.encryption.names import format_mapping_path, format_pool_label
 
 PARTITIONS = Path("/dev/disk/by-partuuid")
 UDEV_RULES = Path("/etc/udev/rules.d/90-slipway-ceph.rules")
@@ -36,6 +39,11 @@ def list_local_osds() -> dict[str, int]:
     """Return the numbers of the OSDs that this node has set up, by UUID."""
     markers = (DATA / "osd").glob(f"ceph-*/{MARKER}")
     return {each.read_text(): int(each.parent.name.removeprefix("ceph-")) for each in markers}
+
+
+def locate_data(uuid: str) -> Path:
+    """Return the device with an OSD's data: its partition, or the container on that."""
+    return Path(format_mapping_path(uuid)) if keyring.is_encrypted() else PARTITIONS / uuid
 
 
 def grant_access(uuids: Collection[str]) -> None:
@@ -55,33 +63,55 @@ def read_label(device: Path) -> Mapping[str, str]:
 
 def start_osd(ceph: Ceph, uuid: str, known: Osd | None) -> None:
     """Start a disk's OSD. A disk with data is used as it is. Raises SlipwayError or OSError."""
-    device = PARTITIONS / uuid
+    partition, device = PARTITIONS / uuid, locate_data(uuid)
     if known and list_local_osds().get(uuid) == known.id:
         # Ceph reports a disk that is missing or has failed.
         if device.exists():
             start_daemon("osd", str(known.id))
         return
-    if not device.exists():
+    if not partition.exists():
         raise OperatorRequiredError(
             f"the disk with the partition {uuid} is missing",
             hint="Connect it, or run: slipway disk replace missing NEW",
         )
+    if keyring.is_encrypted():
+        _encrypt_partition(uuid, has_run=bool(known and known.has_run))
     label = read_label(device)
     # An empty OSD with the old number would claim to have the old one's data.
     if (known is None) if label else (known and known.has_run):
         reason = "belongs to no OSD of this cluster" if label else "has lost its label"
-        raise OperatorRequiredError(
-            f"the partition {device.resolve()} {reason}",
-            hint="To erase its disk, run: slipway disk replace DISK DISK --wipe",
-        )
+        raise _refuse_partition(uuid, reason)
     number = known.id if known else ceph.ask("osd new", uuid=uuid)["osdid"]
     _create_directory(ceph, uuid, number, is_new=not label)
     start_daemon("osd", str(number))
 
 
+def _refuse_partition(uuid: str, reason: str) -> OperatorRequiredError:
+    return OperatorRequiredError(
+        f"the partition {(PARTITIONS / uuid).resolve()} {reason}",
+        hint="To erase its disk, run: slipway disk replace DISK DISK --wipe",
+    )
+
+
+def _encrypt_partition(uuid: str, *, has_run: bool) -> None:
+    """Create the container of a new partition. It has the partition's UUID."""
+    partition = (PARTITIONS / uuid).resolve()
+    with keyring.lock_keyring() as keys:
+        if locate_data(uuid).exists():
+            return
+        if not has_run and not find_signatures([str(partition)]):
+            sector_bytes = int(run(["blockdev", "--getss", partition]).stdout)
+            label = format_pool_label(keys.label, f"osd-{uuid[:8]}")
+            containers.add_container(str(partition), uuid, label, sector_bytes, keys)
+            return
+    containers.open_node_containers()
+    if not locate_data(uuid).exists():
+        raise _refuse_partition(uuid, "is not encrypted with this node's key")
+
+
 def _create_directory(ceph: Ceph, uuid: str, number: int, *, is_new: bool) -> None:
     log.info("%s osd.%d", "creating" if is_new else "taking over", number)
-    device, folder = PARTITIONS / uuid, DATA / "osd" / f"ceph-{number}"
+    device, folder = locate_data(uuid), DATA / "osd" / f"ceph-{number}"
     # Ceph reuses numbers. The directory holds no data, but an old one would stop mkfs.
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
@@ -90,8 +120,8 @@ def _create_directory(ceph: Ceph, uuid: str, number: int, *, is_new: bool) -> No
         run(["ceph-bluestore-tool", "prime-osd-dir", *places, "--no-mon-config"])
         (folder / "block").unlink(missing_ok=True)
     (folder / "block").symlink_to(device)
-    keyring = ceph.read("auth get-or-create", entity=f"osd.{number}", caps=OSD_CAPS)
-    write_atomically(folder / "keyring", keyring, mode=0o600)
+    key = ceph.read("auth get-or-create", entity=f"osd.{number}", caps=OSD_CAPS)
+    write_atomically(folder / "keyring", key, mode=0o600)
     give_to_ceph(folder, device.resolve())
     if is_new:
         run(["ceph-osd", "--mkfs", "--id", str(number), "--osd-uuid", uuid, *AS_CEPH])

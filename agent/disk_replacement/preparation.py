@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets
 from dataclasses import replace
+from uuid import uuid4
 
 from agent.ceph.disks import is_ceph_disk
 from agent.core.errors import ErrorCode, SlipwayError
@@ -12,13 +13,17 @@ from agent.node import config
 from agent.node.boot.esp import find_esp
 from agent.node.disk import query as disk_query
 from agent.node.disk.arrays import list_arrays
+from agent.node.disk.block_stack import canonical_name
 from agent.node.disk.model import Action, Disk, DiskArray
 from agent.node.disk.plan import (
     check_new_disk,
+    encrypt_replacement,
     find_member,
     plan_replace,
     select_partition_source_disk,
 )
+from agent.node.encryption.containers import Container, list_containers
+from agent.node.encryption.keyring import is_encrypted
 
 
 def prepare_replacement_plan(
@@ -41,7 +46,19 @@ def prepare_replacement_plan(
     check_unused_by_guests(new_disk.path)
     esps = config.load().boot.esps
     old_esp = disk_query.read_disk(member.disk).esp if member.disk else _lost(esps)
-    return plan_replace(place, new_disk, slots, esps, old_esp, esp_uuid or generate_esp_uuid())
+    actions = plan_replace(place, new_disk, slots, esps, old_esp, esp_uuid or generate_esp_uuid())
+    if not is_encrypted():
+        return actions
+    return encrypt_replacement(
+        actions, _find_containers(group), str(uuid4()), new_disk.sector_bytes
+    )
+
+
+def _find_containers(group: DiskArray) -> dict[str, Container]:
+    """Return the container below each member that has one, by the member's path."""
+    opened = {canonical_name(each.mapping): each for each in list_containers() if each.mapping}
+    paths = (member.path for member in group.members if member.disk)
+    return {x: opened[canonical_name(x)] for x in paths if canonical_name(x) in opened}
 
 
 def _with_users(disk: Disk, sets: tuple[DiskArray, ...]) -> Disk:

@@ -16,6 +16,7 @@ from agent.core.files import write_atomically
 from agent.health import (
     certificates,
     clock,
+    encryption,
     fail_counts,
     io_stats,
     memory,
@@ -62,6 +63,7 @@ HEALTH_CHECKS: Mapping[str, HealthCheck] = {
     "hot": HealthCheck(sensors.read_overheated_sensors),
     "beyond": HealthCheck(sensors.read_bmc_faults, TEN_MINUTES),
     "restarts": HealthCheck(fail_counts.read_fail_counts),
+    "unlocking": HealthCheck(encryption.read_unlock_problems),
 }
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from agent.core.model import LenientModel
+from agent.node.encryption.model import UnlockProblem
 
 DAY = 86400.0
 FIVE_MINUTES = 300.0
@@ -268,6 +269,7 @@ class HealthReport(LenientModel):
         hot: Readings of hwmon sensors above their critical temperature.
         beyond: Readings of BMC sensors that report a fault.
         restarts: Failures by Pacemaker resource.
+        unlocking: What could keep an encrypted node from unlocking its disks.
         failed: The error of each check that failed.
     """
 
@@ -287,5 +289,6 @@ class HealthReport(LenientModel):
     hot: dict[str, str] = {}
     beyond: dict[str, str] = {}
     restarts: dict[str, DailyCounter] = {}
+    unlocking: tuple[UnlockProblem, ...] = ()
     delivery: NotificationDeliveryHealth = NotificationDeliveryHealth()
     failed: dict[str, str] = {}

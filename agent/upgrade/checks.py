@@ -9,11 +9,14 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.guests.maintenance.model import DrainPlan, MaintenanceRecord
 from agent.health.model import HealthReport
+from agent.node.encryption.model import EncryptionStatus
 from agent.overview.model import Overview
 from agent.overview.problems import get_section_value
 from agent.upgrade.releases import KEY_HINT, NodeVersionAndKey, UpgradeDryRunResult
 
-CheckName = Literal["members", "guests", "processor", "memory", "disks", "space", "zfs", "release"]
+CheckName = Literal[
+    "members", "guests", "processor", "memory", "disks", "space", "zfs", "unlock", "release"
+]
 CHECK_NAMES: tuple[CheckName, ...] = get_args(CheckName)
 # Alerts with these names block an upgrade, because data has lost redundancy.
 BLOCKING_ALERTS = ("pool/", "replica/", "ceph/OSD_DOWN", "ceph/MON_DOWN", "ceph/UNREACHABLE")
@@ -92,6 +95,17 @@ def check_pool_and_replica_health(found: Overview) -> Iterator[FailedCheck]:
     for each in found.problems:
         if each.level != "info" and any(word in each.name for word in BLOCKING_ALERTS):
             yield FailedCheck(name="disks", what=each.what, todo=each.todo, node=each.node)
+
+
+def check_unlocking(own: str, status: EncryptionStatus) -> Iterator[FailedCheck]:
+    """Check that the node can unlock its disks after the reboot, without a person."""
+    if status.unlock == "passphrase":
+        what = f"{own} needs its passphrase within five minutes of each reboot"
+        todo = "open its console, and use --accept unlock"
+        yield FailedCheck(name="unlock", what=what, todo=todo, node=own)
+    for each in status.problems:
+        if each.blocking:
+            yield FailedCheck(name="unlock", what=f"{own}: {each.what}", todo=each.todo, node=own)
 
 
 def check_release(own: str, release: UpgradeDryRunResult, *, repeat: bool) -> Iterator[FailedCheck]:

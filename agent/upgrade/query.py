@@ -21,6 +21,7 @@ from agent.guests.migration import cpu_model
 from agent.health.model import HealthReport
 from agent.node import config, secure_boot
 from agent.node.boot.esp import find_esp, mount_esp
+from agent.node.encryption.status import check_encryption
 from agent.overview.client import OverviewPoller, fetch
 from agent.overview.model import Overview
 from agent.overview.problems import get_section_value
@@ -110,6 +111,7 @@ def run_node_checks(own: str) -> Iterator[FailedCheck]:
     yield from _check_snapshot(own)
     yield from _check_esps(own)
     yield from _check_modules(own)
+    yield from checks.check_unlocking(own, check_encryption())
 
 
 def _check_snapshot(own: str) -> Iterator[FailedCheck]:

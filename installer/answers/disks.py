@@ -1,7 +1,7 @@
 """The [disk-setup] table: which disks the node is installed on, and their layout.
 
 `disk-list`, `filter`, `filter-match` and the option tables come from the Proxmox format. `select`,
-`data` and `lvm.raid` are extensions.
+`data`, `encryption` and `lvm.raid` are extensions.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 from agent.core.field_types import Name, invalid_value_error
 from agent.node.ceph import STORAGE as CEPH_STORAGE
 from installer.answers.addresses import HostAddress, RouteDestination
+from installer.answers.encryption import Encryption
 from installer.answers.table import (
     AnswerTable,
     Gibibytes,
@@ -352,6 +353,7 @@ class DiskSetup(DiskLayout):
         description="Root file system; ext4 and xfs are created on LVM"
     )
     data: tuple[DataPool, ...] = Field((), description="Additional storage pools for guests")
+    encryption: Encryption | None = Field(None, description="[Disk encryption](encryption.md)")
 
     @property
     def ceph(self) -> DataPool | None:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from pydantic import SecretStr
 
 from installer.core.medium import NODE_IMAGE, MediumManifest
 from installer.execute import accounts, ceph, files, target
+from installer.execute.encryption import EncryptionExecutor
 from installer.execute.storage import EXECUTORS as STORAGE
 from installer.execute.storage.disk_identity import verify_planned_disks
 from installer.plan.formatting import format_action
@@ -22,14 +23,17 @@ from installer.plan.model import (
     InstallBootLoader,
     PlanAction,
     RunInTarget,
+    SealKeys,
     SetPassword,
     Unmount,
     UnpackImage,
     WriteCephConfig,
     WriteFiles,
     WriteFirstBootProgram,
+    WriteKeys,
     WriteSecret,
 )
+from installer.plan.storage_actions import CreateContainer
 from installer.report.events import EventReporter, ProgressCallback
 from installer.report.webhook_payload import NodeIdentity
 
@@ -54,6 +58,7 @@ class PlanExecutor:
     root: Path = TARGET_DIR
     first_boot: bytes = b""
     reached: Callable[[int], None] = lambda _number: None
+    encryption: EncryptionExecutor = field(default_factory=EncryptionExecutor)
 
     def execute(self, begin: int = 0) -> NodeIdentity:
         """Run the actions from index `begin` on, and return the node's identity.
@@ -72,10 +77,17 @@ class PlanExecutor:
                 self._do(action, progress)
             if isinstance(action, CopyKernel):
                 self.report.message("image unpacked")
-        return node
+        return replace(node, sealed_recovery_key=self.encryption.sealed_recovery_key)
 
     def _do(self, action: PlanAction, progress: ProgressCallback) -> None:
         match action:
+            case SealKeys():
+                self.encryption.seal(action, self.secrets)
+            case CreateContainer():
+                verify_planned_disks(self.plan.disks)
+                self.encryption.create_container(action)
+            case WriteKeys():
+                self.encryption.write_keys(self.root)
             case UnpackImage():
                 target.unpack_image(self.medium, action.image, self.root, progress)
             case CopyKernel():

@@ -10,12 +10,14 @@ from installer.plan.model import InstallationPlan, PlanAction, PlannedDisk
 # in event paths, which other programs read, so they must not be reworded.
 ACTION_TITLES = {
     "try-storage": "load the modules {modules}, and try the new storage on small files",
+    "seal-keys": "generate the encryption keys, and verify that they can be unsealed",
     "wipe-disk": "clear every signature on {device}",
     "partition-disk": "write the partition table of {device}",
     "name-partition": "mark the installation on {device} as finished",
     "retire-volume-group": "rename the old volume group {uuid} to {new_name}",
     "retire-zpool": "rename the old ZFS pool {guid} to {new_name}",
     "create-raid": "create the array {device} ({level}) over {members}",
+    "create-container": "encrypt {device}",
     "create-volume-group": "create the volume group {name} on {devices}",
     "create-logical-volume": "create the logical volume {group}/{name}, {size_kib} KiB",
     "create-thin-pool": "create the thin pool {group}/{name}, {size_kib} KiB",
@@ -30,6 +32,7 @@ ACTION_TITLES = {
     "unpack-image": "unpack {image}",
     "copy-kernel": "put kernel and initrd into /boot",
     "write-files": "write the node's configuration",
+    "write-keys": "store the encryption keys on the encrypted root",
     "write-ceph-config": "give {disks} to the cluster's Ceph",
     "write-first-boot": "put the first-boot program from {source} at {path}",
     "write-secret": "leave the {secret} for the first boot in {path}",

@@ -11,9 +11,10 @@ from typing import Annotated, Final, Literal
 from pydantic import Field, IPvAnyAddress, IPvAnyNetwork
 
 from agent.core.model import Model
+from agent.node.encryption.policy import UnlockPolicy
 from agent.node.storage import Directory, LvmThin, Zfs
 from installer.inventory.model import DiskSignature
-from installer.plan.storage_actions import Partition, StorageAction
+from installer.plan.storage_actions import CreateContainer, Partition, StorageAction
 
 SCHEMA_VERSION: Final = 1
 
@@ -37,6 +38,28 @@ class PlannedDisk(Model):
     use: Literal["system", "data", "untouched"]
     reason: str
     partitions: tuple[Partition, ...] = ()
+
+
+class SealKeys(Model):
+    """Generate the disks' keys, and seal and unseal them with the real TPM and Tang servers.
+
+    Attributes:
+        label: The label of the root's containers.
+        certificate: The certificate for which the recovery key is encrypted, or "".
+        secret: The name of the secret that is the recovery key; "" for a random one.
+    """
+
+    kind: Literal["seal-keys"] = "seal-keys"
+    label: str
+    policy: UnlockPolicy
+    certificate: str
+    secret: str
+
+
+class WriteKeys(Model):
+    """Store the disks' keys on the encrypted root."""
+
+    kind: Literal["write-keys"] = "write-keys"
 
 
 class UnpackImage(Model):
@@ -152,6 +175,9 @@ class Unmount(Model):
 
 PlanAction = Annotated[
     StorageAction
+    | SealKeys
+    | CreateContainer
+    | WriteKeys
     | UnpackImage
     | CopyKernel
     | WriteFiles
@@ -200,6 +226,7 @@ class StoragePlan(Model):
         guests: The default storage for guests.
         data_pools: The additional storage for guests, by pool name.
         zfs_arc_max_bytes: The value of zfs_arc_max; 0 uses the ZFS default.
+        encryption_label: The label of the root's LUKS containers; empty without encryption.
     """
 
     disks: tuple[PlannedDisk, ...]
@@ -213,6 +240,7 @@ class StoragePlan(Model):
     zfs_arc_max_bytes: int
     summary: str
     warnings: tuple[str, ...] = ()
+    encryption_label: str = ""
 
 
 class InstallationPlan(Model):

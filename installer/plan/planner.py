@@ -24,6 +24,13 @@ from installer.plan.cluster import (
 )
 from installer.plan.configuration import check_sections, plan_configuration_file, serialize_sections
 from installer.plan.consoles import inherit_console_parameters
+from installer.plan.encryption import (
+    check_encryption,
+    collect_encryption_secrets,
+    plan_key_file,
+    plan_sealing,
+    plan_unlock_parameters,
+)
 from installer.plan.files import plan_hardware_independent_files, plan_node_files
 from installer.plan.install_marker import derive_installation_id, plan_marker_removal
 from installer.plan.kit import summarize_kit
@@ -82,6 +89,7 @@ def make_plan(answer: Answer, inventory: Inventory) -> InstallationPlan:
     network = plan_network(answer.network, answer.global_.fqdn, inventory)
     cluster = plan_cluster(answer.cluster, network)
     parameters = (*storage.kernel_root, "ro", *_module_options(storage))
+    parameters += plan_unlock_parameters(answer, network)
     parameters += inherit_console_parameters(inventory, answer.system.kernel_parameters)
     parameters += answer.system.kernel_parameters
     files = plan_node_files(answer, network, storage, cluster, parameters)
@@ -100,11 +108,13 @@ def make_plan(answer: Answer, inventory: Inventory) -> InstallationPlan:
         disks=storage.disks,
         actions=(
             plan_storage_preflight(storage.prepare),
+            *plan_sealing(answer, storage),
             *storage.prepare,
             *(UnpackImage(image=image) for image in _list_images(storage)),
             CopyKernel(),
             *_accounts(answer),
             WriteFiles(),
+            *plan_key_file(answer),
             *plan_ceph_config(answer, storage),
             *_first_boot(answer),
             *_secret_files(answer),
@@ -177,6 +187,7 @@ def collect_secrets(answer: Answer) -> Mapping[str, SecretStr]:
         "root": root,
         **build_cluster_secrets(answer.cluster),
         **collect_storage_secrets(answer.storage),
+        **collect_encryption_secrets(answer),
     }
     secrets |= {
         **serialize_webhook_settings(answer.webhook),
@@ -223,6 +234,7 @@ def check_answer(answer: Answer) -> None:
     check_storages(answer.storage, pools)
     check_sections(answer, pools)
     check_cluster(answer)
+    check_encryption(answer)
     for file in plan_hardware_independent_files(answer):
         check_agent_can_parse(file.path, file.content)
     secrets = collect_secrets(answer)

@@ -79,6 +79,16 @@ class CreateRaid(Model):
     members: tuple[str, ...]
 
 
+class CreateContainer(Model):
+    """Create a LUKS2 container with the node's keys, and open it as /dev/mapper/luks-UUID."""
+
+    kind: Literal["create-container"] = "create-container"
+    device: str
+    uuid: str
+    label: str
+    sector_bytes: int
+
+
 class CreateVolumeGroup(Model):
     """Make the devices LVM physical volumes and join them to one volume group."""
 

@@ -34,10 +34,12 @@ class NodeIdentity:
 
     Attributes:
         ssh_host_keys: The public host keys by type, such as "ed25519".
+        sealed_recovery_key: The recovery key, encrypted for the administrator's certificate.
     """
 
     machine_id: str
     ssh_host_keys: Mapping[str, str]
+    sealed_recovery_key: str = ""
 
 
 @dataclass(frozen=True)
@@ -95,6 +97,7 @@ def build_node_payload(
         "network-interfaces": [_interface(nic, network) for nic in inventory.interfaces],
         "ssh-public-host-keys": {name: node.ssh_host_keys.get(name, "") for name in SSH_KEY_TYPES},
         "reboot-mode": plan.reboot,
+        **({"sealed-recovery-key": node.sealed_recovery_key} if node.sealed_recovery_key else {}),
     }
 
 

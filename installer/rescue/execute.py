@@ -14,6 +14,7 @@ from agent.node import config
 from agent.node.boot.esp import add_uefi_boot_entry, find_esp, update_esp
 from agent.node.boot.kernels import list_bootable_kernels
 from installer.execute.accounts import set_password
+from installer.rescue.encryption import lock_containers
 from installer.rescue.plan import (
     ActivateVolumes,
     AssembleArrays,
@@ -31,7 +32,7 @@ MOUNT_POINT = Path("/rescue")
 EFI_FIRMWARE_DIR = Path("/sys/firmware/efi")
 MD_START_READ_ONLY_PATH = Path("/sys/module/md_mod/parameters/start_ro")
 ZFS_HOST_ID_PATH = Path("/sys/module/spl/parameters/spl_hostid")
-LSBLK_COLUMNS = "PATH,TYPE,FSTYPE,MOUNTPOINTS"
+LSBLK_COLUMNS = "PATH,TYPE,FSTYPE,LABEL,MOUNTPOINTS"
 
 
 def execute_action(action: RescueAction, place: Path = MOUNT_POINT) -> None:
@@ -125,6 +126,7 @@ def unmount_and_deactivate_storage() -> None:
     for pool in pools:
         run(["zpool", "export", pool])
     run(["vgchange", "--activate", "n"], check=False)
+    lock_containers()
     run(["mdadm", "--stop", "--scan"], check=False)
 
 

@@ -130,6 +130,15 @@ def plan_storage_activation(inventory: Inventory) -> Iterator[RescueAction]:
         yield ImportPool(name=name, device=device)
 
 
+def plan_unlocked_activation(lsblk: Sequence[Mapping[str, Any]]) -> Iterator[RescueAction]:
+    """Like `plan_storage_activation`, for what is inside the open LUKS containers."""
+    opened = [row for row in lsblk if row["type"] == "crypt"]
+    if any(row["fstype"] == "LVM2_member" for row in opened):
+        yield ActivateVolumes()
+    pools = {row["label"]: row["path"] for row in opened if row["fstype"] == "zfs_member"}
+    yield from (ImportPool(name=name, device=pools[name]) for name in sorted(x for x in pools if x))
+
+
 def find_root_candidates(
     lsblk: Sequence[Mapping[str, Any]], datasets: Sequence[tuple[str, str]], altroot: str
 ) -> Iterator[RootCandidate]:

@@ -100,6 +100,20 @@ def _masked(value: Any, path: tuple[str | int, ...]) -> Any:
     return mask_credentials(value) if isinstance(value, str) else value
 
 
+def restore_secrets(value: Any, old: Any) -> Any:
+    """Return a table that a front end has sent back, with the secrets that it received masked."""
+    if isinstance(value, dict) and isinstance(old, dict):
+        return {
+            key: (
+                old.get(key)
+                if inner == SECRET_PLACEHOLDER
+                else restore_secrets(inner, old.get(key))
+            )
+            for key, inner in value.items()
+        }
+    return value
+
+
 def draft_from_answer(answer: Answer) -> Document:
     """Convert an answer to a draft. The draft contains the secrets in clear text."""
     document: Document = _plain(answer.model_dump(by_alias=True, exclude_unset=True))

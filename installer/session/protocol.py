@@ -141,6 +141,7 @@ class RescueCommand(Model):
 
     Attributes:
         system: The system's index in the state's `systems`.
+        password: The new root password; with "find", a recovery key for encrypted disks.
     """
 
     command: Literal["rescue"] = "rescue"
@@ -259,6 +260,7 @@ class SessionState(Model):
         plan_problem: Why a valid draft cannot be planned.
         busy: Describes a running rescue operation.
         found: The search for installed systems has finished.
+        locked: The encrypted devices that the search could not unlock.
     """
 
     version: int = 0
@@ -280,6 +282,7 @@ class SessionState(Model):
     busy: str = ""
     systems: tuple[InstalledSystem, ...] = ()
     found: bool = False
+    locked: tuple[str, ...] = ()
 
 
 def encode_command(number: int, command: Command) -> bytes:

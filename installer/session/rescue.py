@@ -7,12 +7,14 @@ from typing import Any
 from agent.core.errors import SlipwayError
 from installer.answers.system import check_password
 from installer.rescue import execute
+from installer.rescue.encryption import unlock_containers
 from installer.rescue.plan import (
     InstalledSystem,
     RootCandidate,
     find_root_candidates,
     plan_mount,
     plan_storage_activation,
+    plan_unlocked_activation,
 )
 from installer.session.protocol import RescueCommand
 from installer.session.shared_state import SharedState
@@ -24,7 +26,7 @@ def execute_rescue_command(session: SharedState, command: RescueCommand) -> dict
         raise SlipwayError("rescue mode is not available at this stage")
     match command.action:
         case "find":
-            return _find(session)
+            return _find(session, command.password.get_secret_value())
         case "mount":
             return _mount(session, command.system)
         case "boot-loader":
@@ -36,11 +38,14 @@ def execute_rescue_command(session: SharedState, command: RescueCommand) -> dict
     return {}
 
 
-def _find(session: SharedState) -> dict[str, Any]:
+def _find(session: SharedState, recovery_key: str) -> dict[str, Any]:
     session.update(stage="rescue", busy="scanning for installed systems ...", found=False)
     try:
         execute.unmount_system()
         for action in plan_storage_activation(session.probe()):
+            execute.execute_action(action)
+        session.update(locked=unlock_containers(recovery_key))
+        for action in plan_unlocked_activation(execute.list_block_devices()):
             execute.execute_action(action)
         mount_point = str(execute.MOUNT_POINT)
         found = list(
@@ -98,4 +103,4 @@ def _set_password(session: SharedState, password: str) -> dict[str, Any]:
 def unmount_rescued_system(session: SharedState) -> None:
     """Unmount the installed system and deactivate its storage. Raises SlipwayError."""
     execute.unmount_and_deactivate_storage()
-    session.update(systems=(), found=False)
+    session.update(systems=(), found=False, locked=())

@@ -17,6 +17,8 @@ from installer.session.draft import (
     Document,
     add_default_console_parameter,
     mask_draft_secrets,
+    restore_secrets,
+    value_at,
     with_value,
 )
 from installer.session.host import LiveHost
@@ -93,7 +95,8 @@ class SharedState:
             over = self._versions.get(command.path, 0) > command.version > 0
             by = self._front_ends.get(client, ("", ""))[0]
             self._versions[command.path] = version
-            self.draft = with_value(self.draft, command.path, command.value)
+            value = restore_secrets(command.value, value_at(self.draft, command.path))
+            self.draft = with_value(self.draft, command.path, value)
             if serial := self._find_serial_console(client):
                 self.draft = add_default_console_parameter(self.draft, serial)
             self.update(

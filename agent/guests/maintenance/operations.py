@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 from typing import Literal
 
 from agent.access.scopes import ListScope, Visibility
@@ -15,7 +16,9 @@ from agent.cluster.store.registry import DRAIN_RULES
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import Request, operation
+from agent.core.progress import warn
 from agent.core.wait import poll_until
+from agent.disk_encryption.operations import read_encryption_status
 from agent.dispatch import router
 from agent.guests import shutdown
 from agent.guests.definitions.unavailable_nodes import parse_leaving_nodes
@@ -121,6 +124,7 @@ def turn_maintenance_on(request: DrainRequest) -> None:
     node, shared = _check_member(request.node), Cib()
     check_drain_plan(request.plan or router.call(read_drain_table, DrainPlanRequest(node=node)))
     check_node_may_stop(node)
+    _warn_unless_unlockable(node)
     drain.enter_maintenance(node, shared, stay=request.stay)
     drain.start_maintenance_if_needed(local_node_name(), shared.texts())
     state = poll_until(
@@ -144,6 +148,14 @@ def turn_maintenance_on(request: DrainRequest) -> None:
             f"{node} is still draining after the timeout",
             hint=f"Draining continues. To end it, run: slipway maintenance off {node}",
         )
+
+
+def _warn_unless_unlockable(node: str) -> None:
+    """The maintenance may serve to repair the TPM, so this does not prevent it."""
+    # A member of 0.2.0 lacks the operation, and is never encrypted.
+    with suppress(SlipwayError):
+        for problem in router.call(read_encryption_status, Request(), node).problems:
+            warn(f"{node}: {problem.what}")
 
 
 @operation("maintenance.off", role=Role.ADMINISTRATOR, changes=True)

@@ -34,6 +34,7 @@ from agent.node.boot.layout import (
 )
 from agent.node.boot.partition import BIOS_BOOT_TYPE
 from agent.node.boot.sbat import is_downgrade
+from agent.node.encryption.names import SEALED_RECOVERY_KEY
 
 log = logging.getLogger(__name__)
 
@@ -86,6 +87,15 @@ def mount_esp(esp: Esp) -> Iterator[Path]:
             yield Path(folder)
         finally:
             run(["umount", folder])
+
+
+def list_esp_files(
+    kernels: Sequence[str], parameters: Sequence[str], uuid: str, root: Path
+) -> list[EspFile]:
+    """Return `esp_files`, and the sealed recovery key if the node in `root` has one."""
+    source = SEALED_RECOVERY_KEY.relative_to("/")
+    sealed = [EspFile(source.name, source=str(source))] if (root / source).exists() else []
+    return [*sealed, *esp_files(kernels, parameters, uuid)]
 
 
 def plan_esp_changes(
@@ -163,7 +173,8 @@ def update_esp(
     another installation may have overwritten it.
     """
     with mount_esp(esp) as folder:
-        actions = plan_esp_changes(esp_files(kernels, parameters, esp.uuid), folder, root)
+        wanted = list_esp_files(kernels, parameters, esp.uuid, root)
+        actions = plan_esp_changes(wanted, folder, root)
         apply_esp_changes(actions, folder, root)
         changes = len(actions)
         if (boot_sector and esp.bios) or not boot_sector_is_current(esp, folder, root):

@@ -8,8 +8,12 @@ from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from agent.core.process import run
+from agent.node.encryption.names import ROOT_PARAMETER, read_parameter
 
 ZFS_MODULE = re.compile(r"/zfs\.ko(\.\w+)?$", re.MULTILINE)
+UNLOCK_FILES = tuple(
+    re.compile(pattern, re.MULTILINE) for pattern in (r"/unlock-root$", r"/dm-crypt\.ko(\.\w+)?$")
+)
 
 
 def installed_kernels(root: Path) -> list[str]:
@@ -41,6 +45,12 @@ def list_bootable_kernels(root: Path, parameters: Sequence[str]) -> list[str]:
             where=str(root / "boot"),
             hint="apt install --reinstall linux-image-amd64, or run: update-initramfs -u -k all",
         )
+    if not (kernels := select_unlocking(root, kernels, parameters)):
+        raise SlipwayError(
+            "no kernel has an initrd that can unlock the encrypted disks; nothing was changed",
+            where=str(root / "boot"),
+            hint="apt install --reinstall slipway, then run: update-initramfs -u -k all",
+        )
     if not any(parameter.startswith("root=ZFS=") for parameter in parameters):
         # A node with any ZFS pool has the ZFS host ID among its kernel parameters.
         pools = any(parameter.startswith("spl.spl_hostid=") for parameter in parameters)
@@ -54,6 +64,14 @@ def list_bootable_kernels(root: Path, parameters: Sequence[str]) -> list[str]:
             hint="apt install --reinstall slipway-zfs, then run: update-initramfs -u -k all",
         )
     return startable
+
+
+def select_unlocking(root: Path, kernels: Sequence[str], parameters: Sequence[str]) -> list[str]:
+    """Return the kernels whose initrd can unlock the root; all of them if it is not encrypted."""
+    if not read_parameter(parameters, ROOT_PARAMETER):
+        return list(kernels)
+    listings = {each: _list_files(_initrd(root, each)) for each in kernels}
+    return [each for each in kernels if all(x.search(listings[each]) for x in UNLOCK_FILES)]
 
 
 def select_with_zfs(root: Path, kernels: Sequence[str]) -> list[str]:
@@ -71,4 +89,8 @@ def _initrd(root: Path, version: str) -> Path:
 
 
 def _has_zfs(initrd: Path) -> bool:
-    return ZFS_MODULE.search(run(["lsinitramfs", initrd]).stdout) is not None
+    return ZFS_MODULE.search(_list_files(initrd)) is not None
+
+
+def _list_files(initrd: Path) -> str:
+    return run(["lsinitramfs", initrd]).stdout

@@ -14,12 +14,12 @@ from agent.node.boot.esp import (
     Esp,
     boot_sector_is_current,
     find_esp,
+    list_esp_files,
     mount_esp,
     plan_esp_changes,
     update_esp,
 )
-from agent.node.boot.kernels import installed_kernels, list_bootable_kernels
-from agent.node.boot.layout import esp_files
+from agent.node.boot.kernels import installed_kernels, list_bootable_kernels, select_unlocking
 
 ROOT = Path("/")
 UP_TO_DATE = "up to date"
@@ -61,14 +61,18 @@ def read_boot_status(_request: Request) -> BootStatus:
 def _kernels(node: config.NodeConfig) -> list[str]:
     """Return the kernels for the boot menu, and report those that are omitted."""
     kernels = list_bootable_kernels(ROOT, node.boot.kernel_parameters)
-    for version in sorted(set(installed_kernels(ROOT)).difference(kernels)):
-        report_output(f"slipway boot: Linux {version} is left out: its initrd has no ZFS")
+    omitted = sorted(set(installed_kernels(ROOT)).difference(kernels))
+    unlocking = select_unlocking(ROOT, omitted, node.boot.kernel_parameters)
+    for version in omitted:
+        reason = "has no ZFS" if version in unlocking else "cannot unlock the disks"
+        report_output(f"slipway boot: Linux {version} is left out: its initrd {reason}")
     return kernels
 
 
 def _state(esp: Esp, kernels: list[str], parameters: tuple[str, ...]) -> str:
     with mount_esp(esp) as folder:
-        actions = plan_esp_changes(esp_files(kernels, parameters, esp.uuid), folder, ROOT)
+        wanted = list_esp_files(kernels, parameters, esp.uuid, ROOT)
+        actions = plan_esp_changes(wanted, folder, ROOT)
         boot_sector = boot_sector_is_current(esp, folder, ROOT)
     if actions:
         return f"{len(actions)} files behind; run: slipway boot sync"

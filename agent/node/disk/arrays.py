@@ -43,13 +43,20 @@ def describe_degraded(sets: tuple[DiskArray, ...]) -> tuple[str, ...]:
 
 
 def map_partitions_to_disks() -> ParentDisks:
-    """Map each partition to its whole disk, and each disk to itself."""
+    """Map each partition, and each open container on one, to its disk; and each disk to itself."""
     columns = ["--json", "--list", "--paths", "--output", "NAME,PKNAME,TYPE"]
     rows = json.loads(run(["lsblk", *columns]).stdout)["blockdevices"]
-    return {
+    disks = {
         row["name"]: row["pkname"] if row["type"] == "part" else row["name"]
         for row in rows
         if row["type"] in ("part", "disk")
+    }
+    # A container has a name in /dev/mapper, which links to its kernel name.
+    return disks | {
+        name: disks[row["pkname"]]
+        for row in rows
+        if row["type"] == "crypt" and row["pkname"] in disks
+        for name in (row["name"], str(Path(row["name"]).resolve()))
     }
 
 

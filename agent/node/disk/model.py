@@ -140,4 +140,36 @@ class ReplaceMember:
         return f"{self.partition} takes its place in {self.set.name}"
 
 
-Action = WriteTable | MakeEsp | SaveEspUuids | MakeBootable | ReplaceMember
+@dataclass(frozen=True)
+class EncryptPartition:
+    """An action that creates a container with the node's keys on a partition, and opens it."""
+
+    partition: str
+    uuid: str
+    label: str
+    sector_bytes: int
+
+    def __str__(self) -> str:
+        return f"encrypt {self.partition}"
+
+
+@dataclass(frozen=True)
+class EraseContainer:
+    """An action that closes a replaced member's container, and erases its header and keys."""
+
+    partition: str
+    uuid: str
+
+    def __str__(self) -> str:
+        return f"erase the encryption keys on {self.partition}"
+
+
+Action = (
+    WriteTable
+    | MakeEsp
+    | SaveEspUuids
+    | MakeBootable
+    | EncryptPartition
+    | ReplaceMember
+    | EraseContainer
+)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from agent.core.errors import SlipwayError
 from agent.node.boot.partition import ESP_TYPE, partition_device
@@ -12,6 +13,8 @@ from agent.node.disk.model import (
     ArrayMember,
     Disk,
     DiskArray,
+    EncryptPartition,
+    EraseContainer,
     MakeBootable,
     MakeEsp,
     PartitionEntry,
@@ -19,6 +22,8 @@ from agent.node.disk.model import (
     SaveEspUuids,
     WriteTable,
 )
+from agent.node.encryption.containers import Container
+from agent.node.encryption.names import format_mapping_path
 
 # The backup GPT follows the last partition: a header and 32 sectors (fewer with 4096 bytes).
 BACKUP_SECTORS = 33
@@ -151,6 +156,26 @@ def plan_replace(
         WriteTable(new.path, tuple(slots), new.partitions, new.sector_bytes),
         *_make_bootable(new, slots, esps, old_esp, new_esp),
         ReplaceMember(*place, partition_device(new.path, slots[-1].number)),
+    )
+
+
+def encrypt_replacement(
+    actions: Sequence[Action], containers: Mapping[str, Container], uuid: str, sector_bytes: int
+) -> tuple[Action, ...]:
+    """Put a container below the new member if the others have one, as in ZFS and btrfs.
+
+    `containers` are those of the array's members, by the members' paths. An md array has its
+    container on top, so its replacement does not change.
+    """
+    *preparation, last = actions
+    if not containers or not isinstance(last, ReplaceMember):
+        return tuple(actions)
+    label, old = next(iter(containers.values())).label, containers.get(last.member.path)
+    return (
+        *preparation,
+        EncryptPartition(last.partition, uuid, label, sector_bytes),
+        replace(last, partition=format_mapping_path(uuid)),
+        *([EraseContainer(old.device, old.uuid)] if old else []),
     )
 
 

@@ -11,8 +11,9 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.node.boot.partition import ESP_TYPE
 from agent.node.disk.model import Disk, PartitionEntry
+from agent.node.encryption.names import LABEL_PREFIX
 
-COLUMNS = "NAME,TYPE,SIZE,LOG-SEC,PARTTYPE,UUID,MOUNTPOINTS"
+COLUMNS = "NAME,TYPE,SIZE,LOG-SEC,PARTTYPE,UUID,LABEL,MOUNTPOINTS"
 
 
 def disk_path(name: str) -> str:
@@ -76,9 +77,14 @@ def _users(node: dict[str, Any]) -> Iterator[str]:
     """Yield the mount points of the device, and the devices on it that are not partitions."""
     yield from (place for place in node["mountpoints"] if place)
     for child in node.get("children", ()):
-        if child["type"] != "part":
+        if child["type"] != "part" and not _is_opened_by_node(node, child):
             yield child["name"]
         yield from _users(child)
+
+
+def _is_opened_by_node(partition: dict[str, Any], child: dict[str, Any]) -> bool:
+    """The node opens each of its containers, also one that no pool uses any more."""
+    return child["type"] == "crypt" and (partition.get("label") or "").startswith(LABEL_PREFIX)
 
 
 def read_partition_table(disk: str) -> tuple[PartitionEntry, ...]:

@@ -248,6 +248,11 @@ def _evaluate_updates(health: HealthReport) -> Findings:
         yield "restart", "info", what, "systemctl reboot"
 
 
+def _evaluate_unlocking(health: HealthReport) -> Findings:
+    for each in health.unlocking:
+        yield f"unlock/{each.name}", "danger" if each.blocking else "warning", each.what, each.todo
+
+
 def _evaluate_failures(health: HealthReport) -> Findings:
     for name, why in health.failed.items():
         yield f"health/{name}", "warning", why, "journalctl -b -u slipway-watch"
@@ -266,6 +271,7 @@ EVALUATORS = (
     _evaluate_clock,
     _evaluate_ends,
     _evaluate_updates,
+    _evaluate_unlocking,
     find_notification_problems,
     _evaluate_failures,
 )

@@ -83,6 +83,7 @@ class NetworkPlan(Model):
         ovs: The Open vSwitch settings, if a bridge is of that kind.
         dhcp4_links: The interfaces that use DHCP and on which the installer got an IPv4 lease.
         ntp_servers: The NTP servers of a lease that becomes static.
+        unlock_parameters: The kernel parameters for the management network in the initrd.
     """
 
     fqdn: str
@@ -95,5 +96,6 @@ class NetworkPlan(Model):
     dhcp4_links: tuple[str, ...] = ()
     pins: tuple[PinnedNicName, ...] = ()
     ntp_servers: tuple[str, ...] = ()
+    unlock_parameters: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
     summary: str

@@ -48,6 +48,7 @@ from installer.plan.network.nic_selection import (
 from installer.plan.network.ovs import check_ovs_links, plan_ovs
 from installer.plan.network.profiles import make_profiles
 from installer.plan.network.topology import NetworkTopology, build_topology
+from installer.plan.network.unlock import plan_unlock_network
 from installer.plan.network.warnings import collect_lease_warnings, collect_link_warnings
 
 
@@ -91,6 +92,7 @@ def plan_network(
             topology, fqdn, {key: build_ip_configs(link) for key, link in by_link.items()}
         ),
         ovs=ovs,
+        unlock_parameters=tuple(plan_unlock_network(topology, name, management)),
         dhcp4_links=tuple(
             key
             for key, link in by_link.items()

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
 from agent.core.errors import SlipwayError
+from agent.node.encryption.names import LABEL_PREFIX, LUKS
 from installer.inventory.model import Disk, Inventory
 from installer.plan.model import PlanAction
 from installer.plan.storage_actions import (
@@ -46,6 +47,11 @@ def find_existing_storage(inventory: Inventory) -> tuple[ExistingStorage, ...]:
         for content in disk.contents:
             if content.kind in MEMBER_KINDS and content.uuid:
                 key = (MEMBER_KINDS[content.kind], content.uuid)
+                names[key] = content.label
+                members.setdefault(key, set()).add(disk.path)
+            elif content.kind == LUKS and content.label.startswith(LABEL_PREFIX):
+                # The containers of one pool share their label.
+                key = ("encrypted storage", content.label)
                 names[key] = content.label
                 members.setdefault(key, set()).add(disk.path)
             elif content.kind in ANONYMOUS_KINDS:
@@ -154,6 +160,6 @@ def _plain_name(old: ExistingStorage) -> str:
 
 def _disks_with(devices: Collection[str], disks: Collection[Disk]) -> Iterator[str]:
     for disk in disks:
-        holders = (f"/dev/{holder}" for holder in disk.holders)
+        holders = (f"{folder}/{x}" for x in disk.holders for folder in ("/dev", "/dev/mapper"))
         if not {disk.path, *disk.partitions, *holders}.isdisjoint(devices):
             yield disk.path

@@ -55,9 +55,15 @@ ROOT_FSTAB_OPTIONS = {"ext4": ("errors=remount-ro", 1), "xfs": ("defaults", 0)}
 
 
 def plan_lvm(
-    disks: Sequence[Disk], filesystem: RootFilesystem, options: LvmOptions, memory_mib: int
+    disks: Sequence[Disk],
+    filesystem: RootFilesystem,
+    options: LvmOptions,
+    memory_mib: int,
+    header_kib: int = 0,
 ) -> StorageLayout:
     """Plan the system volumes on one disk, or on an md mirror.
+
+    `header_kib` is the space that encryption takes from the volume group.
 
     Raises:
         SlipwayError: The disks or the root volume are too small, or the disks cannot be mirrored.
@@ -65,7 +71,7 @@ def plan_lvm(
     partition_type = _partition_type(options, disks, "disk-setup.lvm")
     limit = disk_limit_kib(options.hdsize, disks)
     partitions = {disk.path: plan_system_partitions(disk, partition_type, limit) for disk in disks}
-    space_kib = min(calculate_space_after_esp_kib(disk, limit) for disk in disks)
+    space_kib = min(calculate_space_after_esp_kib(disk, limit) for disk in disks) - header_kib
     if options.raid:
         space_kib -= RAID_OVERHEAD_KIB
     sizes = calculate_lvm_sizes(space_kib, memory_mib, options)
@@ -85,7 +91,7 @@ def plan_lvm(
 
 
 def plan_lvm_data(
-    name: str, disks: Sequence[Disk], options: LvmOptions, where: str
+    name: str, disks: Sequence[Disk], options: LvmOptions, where: str, header_kib: int = 0
 ) -> StorageLayout:
     """Plan a thin pool in a separate volume group called `name`.
 
@@ -96,6 +102,7 @@ def plan_lvm_data(
     limit = disk_limit_kib(options.hdsize, disks)
     partitions = {disk.path: plan_data_partitions(disk, partition_type, limit) for disk in disks}
     space_kib = min(partition_size_kib(disk, partitions[disk.path][0]) for disk in disks)
+    space_kib -= header_kib
     if options.raid:
         space_kib -= RAID_OVERHEAD_KIB
     # One extent is reserved for the physical volume's header and for rounding.

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 
 from agent.core.errors import SlipwayError
 from agent.node.boot.partition import esp_options
+from agent.node.encryption.names import HEADER_KIB, format_pool_label
 from agent.node.secure_boot import CERTIFICATE
 from agent.node.storage import Zfs
 from installer.answers.disks import DataPool, DiskSetup, LvmOptions
@@ -16,6 +17,7 @@ from installer.plan.model import PlanAction, PlannedDisk, StoragePlan
 from installer.plan.storage import lvm, zfs
 from installer.plan.storage.btrfs import plan_btrfs, plan_btrfs_data
 from installer.plan.storage.ceph import plan_ceph_partitions, summarize_ceph
+from installer.plan.storage.encryption import derive_root_label, encrypt_layout, encrypt_root_layout
 from installer.plan.storage.existing_storage import (
     check_no_active_bcache,
     find_existing_storage,
@@ -52,14 +54,24 @@ def plan_storage(
         SlipwayError: The disks cannot be selected, or the layout does not fit on them.
     """
     choice = select_disks(setup, wipe, inventory, installation)
-    system = _plan_system(setup, choice.system, inventory.memory_mib)
+    header_kib = HEADER_KIB if setup.encryption else 0
+    system = _plan_system(setup, choice.system, inventory.memory_mib, header_kib)
     local = {pool.pool_name: pool for pool in setup.data if pool.layout != "ceph"}
-    pools = {name: _plan_pool(pool, choice.data[name]) for name, pool in local.items()}
+    pools = {name: _plan_pool(pool, choice.data[name], header_kib) for name, pool in local.items()}
+    label = derive_root_label(_list_disks(choice)) if setup.encryption else ""
+    if label:
+        system = encrypt_root_layout(system, choice.system, label, setup)
+        pools = {
+            name: encrypt_layout(layout, choice.data[name], format_pool_label(label, name))
+            for name, layout in pools.items()
+        }
     layouts = (system, *pools.values())
     ceph_disks = choice.data[setup.ceph.pool_name] if setup.ceph else ()
     tables = {device: table for layout in layouts for device, table in layout.partitions.items()}
     tables |= plan_ceph_partitions(ceph_disks, inventory.memory_mib)
     summaries = (*(x.summary for x in layouts), *summarize_ceph(ceph_disks, inventory.memory_mib))
+    if setup.encryption:
+        summaries += (f"All disks are encrypted, and unlocked by {setup.encryption.describe()}",)
     _check_modules(layouts, inventory)
     esps = tuple(_esp(disk, system) for disk in choice.system)
     return StoragePlan(
@@ -74,7 +86,12 @@ def plan_storage(
         zfs_arc_max_bytes=calculate_arc_max_bytes(inventory.memory_mib, _requested_arc_max(setup)),
         summary="\n".join(summaries),
         warnings=tuple(_collect_warnings(setup, choice, system, pools)),
+        encryption_label=label,
     )
+
+
+def _list_disks(choice: DiskSelection) -> list[Disk]:
+    return [*choice.system, *(disk for pool in choice.data.values() for disk in pool)]
 
 
 def _collect_warnings(
@@ -87,16 +104,18 @@ def _collect_warnings(
             yield from collect_layout_warnings(pool, choice.data[name], pools[name], where)
 
 
-def _plan_system(setup: DiskSetup, disks: tuple[Disk, ...], memory_mib: int) -> StorageLayout:
+def _plan_system(
+    setup: DiskSetup, disks: tuple[Disk, ...], memory_mib: int, header_kib: int
+) -> StorageLayout:
     if setup.zfs:
         return zfs.plan_zfs(disks, setup.zfs)
     if setup.btrfs:
         return plan_btrfs(disks, setup.btrfs)
     filesystem: lvm.RootFilesystem = "xfs" if setup.filesystem == "xfs" else "ext4"
-    return lvm.plan_lvm(disks, filesystem, setup.lvm or LvmOptions(), memory_mib)
+    return lvm.plan_lvm(disks, filesystem, setup.lvm or LvmOptions(), memory_mib, header_kib)
 
 
-def _plan_pool(pool: DataPool, disks: tuple[Disk, ...]) -> StorageLayout:
+def _plan_pool(pool: DataPool, disks: tuple[Disk, ...], header_kib: int) -> StorageLayout:
     name = pool.pool_name
     where = f"disk-setup.data.{name}"
     check_pool_name(name, pool.layout, where)
@@ -104,7 +123,7 @@ def _plan_pool(pool: DataPool, disks: tuple[Disk, ...]) -> StorageLayout:
         return zfs.plan_zfs_data(name, disks, pool.zfs, where)
     if pool.btrfs:
         return plan_btrfs_data(name, disks, pool.btrfs, where)
-    return lvm.plan_lvm_data(name, disks, pool.lvm or LvmOptions(), where)
+    return lvm.plan_lvm_data(name, disks, pool.lvm or LvmOptions(), where, header_kib)
 
 
 def _check_modules(layouts: tuple[StorageLayout, ...], inventory: Inventory) -> None:
@@ -139,7 +158,7 @@ def _prepare(
     installation: str,
 ) -> Iterator[PlanAction]:
     """Yield the actions up to mounting the target. Renames come first, because they may fail."""
-    disks = [*choice.system, *(disk for pool in choice.data.values() for disk in pool)]
+    disks = _list_disks(choice)
     paths = {disk.path for disk in disks}
     create = [action for layout in layouts for action in layout.create]
     sets = find_existing_storage(inventory)

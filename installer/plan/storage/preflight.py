@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from installer.plan.model import PlanAction
 from installer.plan.storage_actions import (
+    CreateContainer,
     CreateRaid,
     CreateThinPool,
     CreateZpool,
@@ -34,6 +35,8 @@ def _modules(actions: Iterable[PlanAction]) -> Iterator[str]:
                 yield "zfs"
             case CreateRaid():
                 yield action.level
+            case CreateContainer():
+                yield "dm-crypt"
             case CreateThinPool():
                 yield "dm-thin-pool"
 

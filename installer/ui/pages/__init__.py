@@ -8,6 +8,7 @@ from dataclasses import replace
 from installer.ui.page import GoToPage, Page
 from installer.ui.pages.cluster import cluster_page
 from installer.ui.pages.disks import disks_page
+from installer.ui.pages.encryption import encryption_page
 from installer.ui.pages.export import build_save_answer_file_page, build_send_log_page, qr_page
 from installer.ui.pages.hardware import hardware_page
 from installer.ui.pages.installing import installing_page
@@ -60,6 +61,9 @@ def build_current_page(view: PageContext) -> Page:
         return MENU_PAGES[view.page](view)
     if view.state.stage in STAGE_PAGES:
         return STAGE_PAGES[view.state.stage](view)
+    if view.page == "encryption":
+        # This optional page is a detour from the disk page, and has no number.
+        return replace(encryption_page(view), back=(GoToPage("disks"),), next=(GoToPage("disks"),))
     name = view.page if view.page in SETTINGS_PAGES else "hardware"
     return _settings_page(name, view)
 

@@ -15,8 +15,10 @@ from installer.session.defaults import usable_disks
 from installer.ui.disk_diagram import draw_disks
 from installer.ui.i18n import _
 from installer.ui.page import (
+    Button,
     Effects,
     Field,
+    GoToPage,
     MultiChoice,
     Option,
     Page,
@@ -24,6 +26,7 @@ from installer.ui.page import (
     SingleChoice,
     TextField,
 )
+from installer.ui.pages.encryption import TABLE, explain_incomplete_encryption, mode_names
 from installer.ui.storage_choices import LAYOUTS, StorageChoices, from_table, to_table
 from installer.ui.view import PageContext
 
@@ -97,6 +100,9 @@ def _fields(
         yield _disk_field(view.inventory, choices, view, change)
     for name in choices.option_names:
         yield _option_field(name, choices, view, change)
+    mode = mode_names().get(view.text_at(*TABLE, "unlock"), "?")
+    label = _("Change encryption (now: {mode})").format(mode=mode)
+    yield Button("encryption", label, (GoToPage("encryption"),))
     lines = draw_disks(view.state.disks, view.width - 6, ascii=view.ascii)
     yield PreformattedText("drawing", tuple(lines) + tuple(_unusable(view.inventory)))
 
@@ -186,4 +192,8 @@ def _blocked(view: PageContext, choices: StorageChoices) -> str:
     wanted = LAYOUTS[choices.layout].disks
     if len(choices.disks) < wanted:
         return _("select {wanted} or more disks").format(wanted=wanted)
-    return view.state.disks_problem or view.problem("disk-setup")
+    return (
+        view.state.disks_problem
+        or explain_incomplete_encryption(view)
+        or view.problem("disk-setup")
+    )

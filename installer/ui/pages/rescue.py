@@ -41,7 +41,10 @@ def _lines(view: PageContext) -> Iterator[str]:
         yield reply.error
     elif reply and reply.result.get("said"):
         yield str(reply.result["said"])
-    if view.state.found and not view.state.systems:
+    if view.state.locked:
+        devices = ", ".join(view.state.locked)
+        yield _("These encrypted devices are locked: {devices}").format(devices=devices)
+    elif view.state.found and not view.state.systems:
         yield _("No installed system was found.")
 
 
@@ -51,6 +54,8 @@ def _fields(view: PageContext) -> Iterator[Field]:
         yield from _mounted(view, mounted)
     else:
         yield Button("find", _("Scan for installed systems"), (RescueCommand(action="find"),))
+        if view.state.locked:
+            yield from _unlock_fields(view)
         for number, system in enumerate(view.state.systems):
             label = _("Mount {name} on {device} ({storage})").format(
                 name=system.name, device=system.device, storage=system.storage
@@ -60,6 +65,20 @@ def _fields(view: PageContext) -> Iterator[Field]:
         "choose", _("Leave rescue mode and install"), (ReturnToSettings(), GoToPage("hardware"))
     )
     yield Button("reboot", _("Reboot"), (RebootOrPowerOff(mode="reboot"),))
+
+
+def _unlock_fields(view: PageContext) -> Iterator[Field]:
+    typed = view.memory.get("unlock-key", "")
+    yield TextField(
+        "unlock-key",
+        _("Recovery key"),
+        typed,
+        lambda text: (SetFrontEndOnlyValue("unlock-key", text),),
+        secret=True,
+        normal=str,
+    )
+    command = RescueCommand.model_validate({"action": "find", "password": typed})
+    yield Button("unlock", _("Unlock and scan"), (command, SetFrontEndOnlyValue("unlock-key", "")))
 
 
 def _mounted(view: PageContext, system: InstalledSystem) -> Iterator[Field]:

@@ -10,7 +10,7 @@ from agent.core.process import run
 from agent.core.template import TEMPLATES
 
 UNITS = TEMPLATES / "live/etc/systemd/system"
-LINKS = TEMPLATES / "initramfs-live/etc/initramfs-tools/scripts/slipway-links"
+LINKS = TEMPLATES / "initramfs/etc/initramfs-tools/scripts/slipway-links"
 STATIC = "192.0.2.9::192.0.2.1:255.255.255.0::bond0.30:none"
 STACK = "vlan=bond0.30:bond0 bond=bond0:eno1,eno2:lacp_rate=fast,mode=802.3ad"
 # The test host may have no bonding or VLAN driver, so a folder stands for sysfs.

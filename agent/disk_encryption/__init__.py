@@ -1,0 +1,1 @@
+"""Check the disk encryption of this node, and change its keys."""

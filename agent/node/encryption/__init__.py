@@ -1,0 +1,1 @@
+"""Disk encryption: LUKS2 containers whose key is sealed by Clevis."""

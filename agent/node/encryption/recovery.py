@@ -1,0 +1,75 @@
+"""The recovery key: its format, and its copy that is encrypted for a certificate."""
+
+from __future__ import annotations
+
+import re
+import secrets
+from typing import Annotated
+
+from pydantic import AfterValidator, SecretStr
+
+from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
+from agent.core.field_types import invalid_value_error
+from agent.core.process import run
+from agent.node.encryption.key_files import expose_as_file
+
+# These letters are on the same keys in most keyboard layouts. 32 of them hold 128 bits.
+LETTERS = "cbdefghijklnrtuv"
+GROUPS, GROUP_LENGTH = 8, 4
+MIN_LENGTH, MAX_LENGTH = 12, 256
+KEY_RULE = f"{MIN_LENGTH} to {MAX_LENGTH} printable ASCII characters, without spaces at the ends"
+MAX_CERTIFICATE_LENGTH = 16384
+CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----")
+
+
+def generate_recovery_key() -> str:
+    """Return a random key in eight groups of four letters."""
+    groups = ("".join(secrets.choice(LETTERS) for _ in range(GROUP_LENGTH)) for _ in range(GROUPS))
+    return "-".join(groups)
+
+
+def is_generated(key: str) -> bool:
+    """Return whether the key has the format of `generate_recovery_key`."""
+    return bool(re.fullmatch("-".join([f"[{LETTERS}]{{{GROUP_LENGTH}}}"] * GROUPS), key))
+
+
+def is_valid_recovery_key(text: str) -> bool:
+    """Return whether the text is long enough, and can be typed at the boot prompt."""
+    is_typable = text.isascii() and text.isprintable() and text == text.strip()
+    return is_typable and MIN_LENGTH <= len(text) <= MAX_LENGTH
+
+
+def check_recovery_key(text: str) -> None:
+    """Raise SlipwayError unless the text is a valid recovery key."""
+    if not is_valid_recovery_key(text):
+        raise SlipwayError(f"a recovery key must have {KEY_RULE}", code=ErrorCode.INVALID)
+
+
+def _check_key(key: SecretStr) -> SecretStr:
+    if not is_valid_recovery_key(key.get_secret_value()):
+        raise invalid_value_error(KEY_RULE)
+    return key
+
+
+def _normalize_certificate(text: str) -> str:
+    if len(text) > MAX_CERTIFICATE_LENGTH or not CERTIFICATE.fullmatch(text.strip()):
+        raise invalid_value_error("one certificate in PEM format, without its private key")
+    return "".join(f"{line.strip()}\n" for line in text.splitlines() if line.strip())
+
+
+RecoveryKey = Annotated[SecretStr, AfterValidator(_check_key)]
+RecoveryCertificate = Annotated[str, AfterValidator(_normalize_certificate)]
+
+
+def encrypt_recovery_key(key: str, certificate: str) -> str:
+    """Return the key as CMS data in PEM format. Raises SlipwayError."""
+    encrypt = ["openssl", "cms", "-encrypt", "-binary", "-aes-256-gcm", "-outform", "PEM"]
+    try:
+        with expose_as_file(certificate) as path:
+            return run([*encrypt, path], input=f"{key}\n").stdout
+    except CommandFailed as error:
+        raise SlipwayError(
+            "the recovery key cannot be encrypted for the certificate",
+            hint=f"It needs an RSA or EC key. OpenSSL reports: {error.output.splitlines()[0]}",
+            code=ErrorCode.INVALID,
+        ) from None
