@@ -153,7 +153,7 @@ def rotate(options: argparse.Namespace) -> int:
         key = generate_recovery_key()
         request = operations.RotateRequest(recovery_key=key, certificate=certificate)
         print(f"New recovery key: {key}")
-        print("Store it outside the cluster. Keep the old one until this command succeeds.")
+        print("Store it outside the cluster. Keep both keys until a rotation has succeeded.")
         sys.stdout.flush()
     status = call_operation(options, operations.rotate, request)
     _print_status(status)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from pathlib import Path
 
 from pydantic import ValidationError
 
@@ -11,13 +12,18 @@ from agent.core.caller import Role
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request, Secret, operation
+from agent.core.process import run
 from agent.core.progress import report_output
+from agent.node import config
 from agent.node.boot.operations import sync_esps
-from agent.node.encryption import containers, keyring, rotation, status
+from agent.node.disk.arrays import list_zfs_pools
+from agent.node.encryption import containers, keyring, network, rotation, status
 from agent.node.encryption.keyring import Keyring
 from agent.node.encryption.model import EncryptionStatus
 from agent.node.encryption.policy import TangServer, UnlockMode, UnlockPolicy, check_tang_is_outside
 from agent.node.encryption.recovery import RecoveryCertificate, check_recovery_key
+
+ZFS_MODULE = Path("/sys/module/zfs")
 
 
 class RebindRequest(Request):
@@ -47,10 +53,17 @@ def read_encryption_status(_request: Request) -> EncryptionStatus:
 @operation("encryption.open", role=Role.ADMINISTRATOR, changes=True)
 def open_containers(_request: Request) -> None:
     """Open the node's containers that are still locked."""
-    if failures := containers.open_node_containers():
+    opened, failures = containers.open_node_containers()
+    for pool in list_zfs_pools({}) if opened and ZFS_MODULE.exists() else ():
+        for member in pool.members:
+            # ZFS takes a returning partition back by itself, but not a device-mapper device.
+            if member.path in opened and not member.good:
+                run(["zpool", "online", pool.name, member.key])
+    if failures:
         raise SlipwayError(
             "; ".join(f"{device} stays locked: {why}" for device, why in failures.items()),
-            hint="If the disk has been replaced, remove it, or erase it with wipefs --all.",
+            hint="A disk that was unplugged while in use needs a reboot. Remove a disk that has "
+            "been replaced.",
         )
 
 
@@ -84,7 +97,14 @@ def _choose_policy(old: UnlockPolicy, request: RebindRequest) -> UnlockPolicy:
     if policy.tang:
         cluster = read_corosync_conf()
         members = {each for node in (cluster.nodes if cluster else ()) for each in node.addresses}
-        check_tang_is_outside(policy, members | status.read_own_addresses()[1], "--tang")
+        check_tang_is_outside(policy, members | network.read_own_addresses()[1], "--tang")
+    for server in policy.tang:
+        if not network.is_reachable_at_boot(config.load(config.PATH), server):
+            raise SlipwayError(
+                f"the node could not reach the Tang server {server.url} at boot",
+                hint=network.ROUTE_HINT,
+                code=ErrorCode.INVALID,
+            )
     return policy
 
 

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from ipaddress import ip_interface
 
 from pydantic import SecretStr
 
 from agent.core.errors import SlipwayError
-from agent.node.encryption.names import DHCP, IP_PARAMETER, read_parameter
-from agent.node.encryption.policy import TangServer, check_tang_is_outside
+from agent.node.encryption.network import ROUTE_HINT, has_route
+from agent.node.encryption.policy import check_tang_is_outside
 from installer.answers.schema import Answer
 from installer.plan.join import decode_join_token
 from installer.plan.kit import decode_kit
@@ -39,25 +38,14 @@ def plan_unlock_parameters(answer: Answer, network: NetworkPlan) -> tuple[str, .
     if encryption is None:
         return ()
     check_encryption(answer, network.addresses)
-    addresses = read_parameter(network.unlock_parameters, IP_PARAMETER)
     for server in encryption.tang:
-        if not any(_has_route(address, server) for address in addresses):
+        if not has_route(network.unlock_parameters, server):
             raise SlipwayError(
                 f"{network.management_interface} has no route to the Tang server {server.url}",
                 where=WHERE,
-                hint="At boot, the node has only its management addresses and their gateway.",
+                hint=ROUTE_HINT,
             )
     return network.unlock_parameters
-
-
-def _has_route(parameter: str, server: TangServer) -> bool:
-    if parameter == DHCP:
-        return True
-    address, _, gateway = parameter.partition(",")
-    own = ip_interface(address)
-    return server.address in own.network or (
-        bool(gateway) and own.version == server.address.version
-    )
 
 
 def plan_sealing(answer: Answer, storage: StoragePlan) -> Iterator[SealKeys]:

@@ -16,6 +16,7 @@ from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.template import render
 from agent.node.boot.layout import quote_for_grub
+from agent.node.encryption.names import ROOT_PARAMETER, WAIT_PARAMETER, read_parameter
 
 OLD_SYSTEM_DIRECTORY = Path("old")
 OLD_MENU, CHOICE_FILE = Path("grub/old.cfg"), Path("grub/trial.env")
@@ -42,6 +43,9 @@ def add_fallback_entry(
 
 def render_fallback_menu(kernel: str, parameters: Sequence[str], own: Sequence[str]) -> str:
     """Render the GRUB menu of the old system."""
+    if read_parameter(own, ROOT_PARAMETER):
+        # A reboot for want of a Tang server would count as a failed attempt to roll back.
+        parameters, own = (*parameters, WAIT_PARAMETER), (*own, WAIT_PARAMETER)
     of_copy, of_root = (" ".join(map(quote_for_grub, words)) for words in (parameters, own))
     return render("boot/old.cfg", kernel=kernel, parameters=of_copy, own=of_root)
 

@@ -59,18 +59,19 @@ def list_node_containers(keys: Keyring) -> list[Container]:
     return [each for each in list_containers() if each.label.startswith(keys.label)]
 
 
-def open_node_containers() -> dict[str, str]:
-    """Open all of the node's containers. Return why some stay locked, by device."""
-    failures = {}
+def open_node_containers() -> tuple[list[str], dict[str, str]]:
+    """Open the node's containers. Return the new mappings, and by device why others stay locked."""
+    opened, failures = [], {}
     with lock_keyring() as keys:
         for container in list_node_containers(keys):
             try:
                 if not container.mapping:
                     _open(container.device, container.uuid, keys)
+                    opened.append(format_mapping_path(container.uuid))
             except SlipwayError as error:
                 is_tool = isinstance(error, CommandFailed)
                 failures[container.device] = (is_tool and error.hint) or error.message
-    return failures
+    return opened, failures
 
 
 def add_container(device: str, uuid: str, label: str, sector_bytes: int, keys: Keyring) -> None:

@@ -81,6 +81,11 @@ def remove_other_keys(device: str, keys: Keyring, kept: Iterable[str]) -> None:
         _cryptsetup("luksKillSlot", device, slot, key=keys.node_keys[0])
 
 
+def list_slots(device: str) -> list[str]:
+    """Return the numbers of the key slots that are in use."""
+    return list(_read_header(device)["keyslots"])
+
+
 def find_slot(device: str, key: str, only: str = "") -> str:
     """Return the number of the slot that the key opens, or "". `only` is the one slot to try."""
     chosen = [f"--key-slot={only}"] if only else []

@@ -15,12 +15,19 @@ class UnlockProblem(LenientModel):
 
 
 class ContainerStatus(LenientModel):
-    """A container. `is_current` is false if it has missed a change of the keys."""
+    """A container.
+
+    Attributes:
+        is_current: It has the current node key and token.
+        other_keys: The number of its key slots beyond the node's two; -1 if one is missing.
+    """
 
     device: str
     label: str
     is_open: bool
+    is_root: bool
     is_current: bool
+    other_keys: int
 
 
 class EncryptionStatus(LenientModel):

@@ -18,6 +18,8 @@ ROOT_PARAMETER = "slipway.luks"
 # The path to the Tang servers: MAC addresses, bond options, VLAN IDs and IP addresses.
 NICS_PARAMETER, BOND_PARAMETER = "slipway.nics", "slipway.bond"
 VLAN_PARAMETER, IP_PARAMETER = "slipway.vlan", "slipway.ip"
+# The initrd waits without a limit, even with panic=.
+WAIT_PARAMETER = "slipway.wait"
 DHCP = "dhcp"
 
 

@@ -2,26 +2,25 @@
 
 from __future__ import annotations
 
-import json
 import time
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 
 from agent.core.errors import CommandFailed
 from agent.core.files import write_atomically
-from agent.core.process import run
 from agent.node import config
-from agent.node.encryption import clevis, keyring, luks
+from agent.node.encryption import clevis, keyring, luks, network
 from agent.node.encryption.containers import Container, list_node_containers
 from agent.node.encryption.keyring import Keyring
 from agent.node.encryption.model import ContainerStatus, EncryptionStatus, UnlockProblem
-from agent.node.encryption.names import DHCP, IP_PARAMETER, NICS_PARAMETER, read_parameter
-from agent.node.encryption.policy import TPM, UnlockPolicy
+from agent.node.encryption.policy import TPM, UnlockPolicy, name_tang_server
 
 # The result of the last check, which the health checks read.
 RESULT = Path("/run/slipway/encryption.json")
 # The initrd writes here what has unlocked the root.
 BOOT_NOTE = Path("/run/slipway-unlocked")
+# A container has one key slot for the node key, and one for the recovery key.
+OWN_SLOTS = 2
 REBIND = "slipway encryption rebind"
 NETWORK_HINT = "correct kernel_parameters in /etc/slipway/node.toml, then run: slipway boot sync"
 
@@ -30,18 +29,24 @@ def check_encryption() -> EncryptionStatus:
     """Unseal the key as the initrd would, and record the result. Raises SlipwayError or OSError."""
     if not keyring.is_encrypted():
         return EncryptionStatus()
+    node = config.load(config.PATH)
     with keyring.lock_keyring() as keys:
-        containers = tuple(_read_container(each, keys) for each in list_node_containers(keys))
+        factors = clevis.probe_factors(keys.jwe) if keys.jwe else {}
+        for server in keys.policy.tang:
+            if not network.is_reachable_at_boot(node, server):
+                factors[name_tang_server(server.url)] = "the node has no route to it at boot"
         status = EncryptionStatus(
             time=time.time(),
             unlock=keys.policy.unlock,
-            factors=clevis.probe_factors(keys.jwe) if keys.jwe else {},
-            containers=containers,
+            factors=factors,
+            containers=tuple(_read_container(each, keys) for each in list_node_containers(keys)),
             unlocked_by=BOOT_NOTE.read_text().strip() if BOOT_NOTE.exists() else "",
             sealed_recovery_key=keys.sealed_recovery_key,
         )
-        parameters = config.load(config.PATH).boot.kernel_parameters
-        stale = find_stale_network(parameters, *read_own_addresses()) if keys.policy.tang else ""
+        stale = ""
+        if keys.policy.tang:
+            own = network.read_own_addresses()
+            stale = network.find_stale_network(node.boot.kernel_parameters, *own)
         problems = tuple(evaluate_status(status, keys.policy, stale))
         status = status.model_copy(update={"problems": problems})
         write_atomically(RESULT, status.model_dump_json())
@@ -61,34 +66,17 @@ def _read_container(container: Container, keys: Keyring) -> ContainerStatus:
         jwe, slot = luks.read_token(container.device)
         key = keys.node_keys[0]
         is_current = jwe == keys.jwe and bool(luks.find_slot(container.device, key, slot))
+        other_keys = len(luks.list_slots(container.device)) - OWN_SLOTS
     except CommandFailed:
-        is_current = False
+        is_current, other_keys = False, 0
     return ContainerStatus(
         device=container.device,
         label=container.label,
         is_open=bool(container.mapping),
+        is_root=container.label == keys.label,
         is_current=is_current,
+        other_keys=other_keys,
     )
-
-
-def read_own_addresses() -> tuple[set[str], set[str]]:
-    """Return the MAC addresses and the IP addresses of this host. Raises CommandFailed."""
-    links = json.loads(run(["ip", "-json", "address", "show"]).stdout)
-    macs = {link.get("permaddr", link.get("address", "")) for link in links}
-    return macs, {each["local"] for link in links for each in link["addr_info"]}
-
-
-def find_stale_network(
-    parameters: Sequence[str], macs: Collection[str], addresses: Collection[str]
-) -> str:
-    """Return how the initrd's network settings differ from the running node's, or ""."""
-    nics = ",".join(read_parameter(parameters, NICS_PARAMETER))
-    if not any(mac in macs for mac in nics.split(",") if mac):
-        return f"the node has no NIC with a MAC address of {NICS_PARAMETER}={nics}"
-    for value in read_parameter(parameters, IP_PARAMETER):
-        if value != DHCP and value.partition("/")[0] not in addresses:
-            return f"the node no longer has the address of {IP_PARAMETER}={value}"
-    return ""
 
 
 def evaluate_status(
@@ -98,6 +86,8 @@ def evaluate_status(
     working = {name for name, error in status.factors.items() if not error}
     has_tpm, has_tang = TPM in working, bool(working - {TPM}) and not stale_network
     is_met = all((has_tpm, has_tang)) if policy.unlock == "tpm2-and-tang" else has_tpm or has_tang
+    # An interrupted rebind may have left only tokens for the former TPM or servers on the disks.
+    is_met = is_met and any(each.is_root and each.is_current for each in status.containers)
     for name, error in status.factors.items():
         if error:
             todo = REBIND if name == TPM else f"start it; if its keys have changed: {REBIND} --tang"
@@ -122,4 +112,8 @@ def evaluate_status(
             yield UnlockProblem(name=name, what=what, todo="slipway encryption open")
         elif not container.is_current:
             what = f"the encrypted disk {container.device} lacks the current keys"
+            yield UnlockProblem(name=name, what=what, todo=REBIND)
+        elif container.other_keys:
+            state = "other keys than the node's" if container.other_keys > 0 else "no recovery key"
+            what = f"the encrypted disk {container.device} has {state}"
             yield UnlockProblem(name=name, what=what, todo=REBIND)

@@ -152,6 +152,7 @@ READ = {
     "initramfs/etc/initramfs-tools/conf.d/*": Read(trees.image, SETTINGS),
     "initramfs/usr/share/initramfs-tools/hooks/*": Read(trees.image, SHELL),
     "initramfs*/etc/initramfs-tools/scripts/*/*": Read(trees.image, SHELL),
+    "initramfs/usr/share/initramfs-tools/conf-hooks.d/*": Read(trees.image, SHELL),
     "initramfs/usr/lib/slipway/unlock-root": Read(trees.image, SHELL),
     "initramfs*/etc/initramfs-tools/*s/slipway-links": Read(trees.image, SHELL),
     "initramfs-live/etc/initramfs-tools/hooks/slipway-build-host": Read(trees.image, SHELL),

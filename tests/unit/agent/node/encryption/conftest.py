@@ -15,7 +15,7 @@ from agent import __main__
 from agent.core.process import export_variable, run
 from agent.disk_encryption import operations
 from agent.node import config
-from agent.node.encryption import containers, keyring, luks, status
+from agent.node.encryption import containers, keyring, luks, network, status
 from agent.node.encryption.containers import Container
 from agent.node.encryption.policy import UnlockPolicy
 from tests.unlock_servers import Tang, Tpm
@@ -25,8 +25,9 @@ RECOVERY_KEY = "correct horse & $(battery)"
 CHEAP_ARGON2 = ("--pbkdf=argon2id", "--pbkdf-memory=64", "--pbkdf-force-iterations=4")
 MAC = "52:54:00:00:00:01"
 NODE_TOML = f"""fqdn = "node1.example.org"
+management_interface = "lo"
 storage = {{ kind = "directory", path = "/guests" }}
-boot = {{ esps = [], kernel_parameters = ["slipway.nics={MAC}", "slipway.ip=192.0.2.9/24"] }}
+boot = {{ esps = [], kernel_parameters = ["slipway.nics={MAC}", "slipway.ip=127.0.0.9/8"] }}
 """
 
 
@@ -125,7 +126,7 @@ def node(tmp_path, monkeypatch, capsys, caplog):
     config.PATH.parent.mkdir()
     config.PATH.write_text(NODE_TOML)
     monkeypatch.setattr(containers, "list_containers", lambda: list(made.present))
-    monkeypatch.setattr(status, "read_own_addresses", lambda: ({MAC}, {"192.0.2.9"}))
+    monkeypatch.setattr(network, "read_own_addresses", lambda: ({MAC}, {"127.0.0.9"}))
     monkeypatch.setattr(operations, "sync_esps", lambda _request: None)
     monkeypatch.setattr(operations, "read_corosync_conf", lambda: None)
     monkeypatch.setattr(luks, "CHOSEN_KEY_OPTIONS", CHEAP_ARGON2)

@@ -13,6 +13,7 @@ from agent.core.process import run
 from agent.disk_encryption import operations
 from agent.health import encryption as health
 from agent.health.model import DAY, HealthReport
+from agent.node import config
 from agent.node.encryption import keyring, luks, status
 from agent.node.encryption.luks import CHOSEN_KEY_OPTIONS
 from agent.overview.problems.health import evaluate_health
@@ -72,7 +73,15 @@ def test_the_mode_changes_and_tangs_keys_are_rotated(node, tpm, tangs, monkeypat
     assert "cluster's own nodes" in node.slipway(*both, exits=1)
     # The test's servers are on the loopback address.
     monkeypatch.setattr(operations, "check_tang_is_outside", lambda *_: None)
+    settings = config.PATH.read_text()
+    elsewhere = settings.replace('"lo"', '"vmbr0"')
+    config.PATH.write_text(elsewhere)
+    assert "could not reach" in node.slipway(*both, exits=1)
+    config.PATH.write_text(settings)
     node.slipway(*both)
+    config.PATH.write_text(elsewhere)
+    assert list_problems(node)[-1] == "boot"
+    config.PATH.write_text(settings)
     exported = run(["cryptsetup", "token", "export", "--token-id=0", node.devices[0]]).stdout
     assert node.unlocks() == BOTH and '"network":true' in exported
 
@@ -150,7 +159,7 @@ def test_an_interrupted_rotation_locks_nobody_out(node, tpm, monkeypatch):
         with monkeypatch.context() as patched, pytest.raises(SlipwayError, match="interrupted"):
             patched.setattr(luks, "run", run_until_interrupted)
             operations.rotate(request)
-        assert node.unlocks() == BOTH
+        assert node.unlocks() == BOTH and status.check_encryption().problems
         assert BOTH in (node.accepts(RECOVERY_KEY), node.accepts("the next recovery key"))
     assert operations.rotate(request).problems == ()
     assert node.accepts(RECOVERY_KEY) == NEITHER

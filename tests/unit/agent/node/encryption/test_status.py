@@ -6,13 +6,15 @@ from dataclasses import replace
 
 import pytest
 
+from agent.node.boot.fallback_menu import render_fallback_menu
 from agent.node.disk.model import EncryptPartition, EraseContainer, ReplaceMember
 from agent.node.disk.plan import encrypt_replacement
 from agent.node.disk.query import parse_disk
 from agent.node.encryption.containers import Container, parse_containers
-from agent.node.encryption.model import EncryptionStatus
+from agent.node.encryption.model import ContainerStatus, EncryptionStatus
+from agent.node.encryption.network import find_stale_network
 from agent.node.encryption.policy import TPM, UnlockPolicy
-from agent.node.encryption.status import evaluate_status, find_stale_network
+from agent.node.encryption.status import evaluate_status
 from tests.unit.agent.node.disk.test_plan import GONE, ROOT, A
 
 TANG = {"url": "http://192.0.2.5", "thumbprint": "t" * 43}
@@ -61,9 +63,11 @@ def test_an_idle_container_of_the_node_does_not_use_its_disk(label, users):
 def test_only_an_unmet_policy_blocks_the_boot(mode, tpm, stale, unlocked_by, names):
     policy = UnlockPolicy.model_validate({"unlock": mode, "tang": [TANG]})
     factors = {TPM: tpm, "the Tang server http://192.0.2.5": ""}
-    found = evaluate_status(
-        EncryptionStatus(factors=factors, unlocked_by=unlocked_by), policy, stale
+    root = ContainerStatus(
+        device="/dev/sda3", label="l", is_open=True, is_root=True, is_current=True, other_keys=0
     )
+    status = EncryptionStatus(factors=factors, unlocked_by=unlocked_by, containers=(root,))
+    found = evaluate_status(status, policy, stale)
     assert [(x.name, x.blocking) for x in found] == [(name, name == "boot") for name in names]
 
 
@@ -86,3 +90,9 @@ def test_a_replacement_is_encrypted_like_its_peers_and_the_old_disk_loses_its_ke
         "/dev/sda3", "a"
     )
     assert encrypt_replacement([working], {}, "new", 4096) == (working,)
+
+
+def test_a_rollback_waits_for_tang_without_a_limit():
+    own = ["root=x", "slipway.luks=l,1,1"]
+    assert render_fallback_menu("6.1", own, own).count("slipway.wait") == 2
+    assert "slipway.wait" not in render_fallback_menu("6.1", own[:1], own[:1])
