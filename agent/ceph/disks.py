@@ -17,6 +17,7 @@ from agent.ceph.coordination import update_cluster
 from agent.ceph.model import STATUS_HINT, CephCluster, Osd
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
+from agent.core.host import read_ram_bytes
 from agent.core.process import run
 from agent.core.progress import report_note, report_output
 from agent.core.wait import poll_until
@@ -77,7 +78,7 @@ def check_new_disk(name: str, *, wipe: bool, replaces: str = "") -> NewDisk:
     check_unused_by_guests(path)
     node_files.check_config_is_managed()
     uuid, own = read_partition_uuid(path), set(map(str, node_ceph.load().disks))
-    if reason := node_ceph.check_memory(query.read_memory(), len(own - {uuid, replaces}) + 1):
+    if reason := node_ceph.check_memory(read_ram_bytes(), len(own - {uuid, replaces}) + 1):
         raise _refuse(path, reason)
     osd = next((x for x in read_known_disks() if x.uuid == uuid), None) if uuid else None
     if osd and (osd.is_up or uuid != replaces):

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from itertools import cycle
 from pathlib import Path
 
-from agent.ceph import client, query
+from agent.ceph import client
 from agent.ceph.model import (
     GUEST_STORAGE,
     MONITOR_HOSTS,
@@ -18,6 +18,7 @@ from agent.cluster.network import hosts
 from agent.core import ports
 from agent.core.errors import OperatorRequiredError
 from agent.core.files import write_atomically
+from agent.core.host import read_ram_bytes
 from agent.core.process import run
 from agent.core.template import render
 from agent.node.ceph import MemoryPlan, plan_memory
@@ -74,7 +75,7 @@ def write_node_files(members: Members, cluster: CephCluster, node: CephNode) -> 
         run(["nft", "--file", "-"], input=rules)
         write_atomically(RULES, rules)
     _write_hosts(format_monitor_hosts(cluster))
-    memory = plan_memory(query.read_memory(), len(node.disks))
+    memory = plan_memory(read_ram_bytes(), len(node.disks))
     text = render_config(cluster, members.own, node.address, memory)
     if _read(client.CONFIG) != text:
         write_atomically(client.CONFIG, text)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping
 from contextlib import suppress
 from ipaddress import ip_network
@@ -15,6 +14,7 @@ from agent.cluster.network.links import read_local_addresses
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import OperatorRequiredError, SlipwayError
+from agent.core.host import read_ram_bytes
 from agent.node import ceph as node_ceph
 from agent.node import ceph_packages
 
@@ -26,11 +26,6 @@ def read_members() -> Members:
     }
     view = crm_mon.parse_status(crm_mon.read_status_xml())
     return Members(local_node_name(), links, frozenset(view.online), Cib().texts())
-
-
-def read_memory() -> int:
-    """Return this node's RAM in bytes."""
-    return os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
 
 
 def find_own_address(members: Members, network: str) -> str:
@@ -52,7 +47,7 @@ def find_own_address(members: Members, network: str) -> str:
 
 def describe_own_node(members: Members, config: node_ceph.CephConfig) -> CephNode:
     """Return what this node publishes. Raises OperatorRequiredError."""
-    cluster, memory = members.cluster, read_memory()
+    cluster, memory = members.cluster, read_ram_bytes()
     address = find_own_address(members, cluster.network if cluster else str(config.network or ""))
     if not ceph_packages.is_installed():
         return CephNode(address=address)

@@ -24,6 +24,7 @@ from agent.cluster.store.registry import CEPH_ADMISSIONS, CEPH_ERRORS
 from agent.core.caller import acting_as
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.lock import file_lock
+from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run
 from agent.dispatch import router
 from agent.dispatch.member_calls import THIS_MEMBER
@@ -66,8 +67,7 @@ def _publishing_errors(work: Callable[[], list[str]]) -> list[str]:
     except TransientError as error:
         return [error.message]
     except (SlipwayError, OSError) as error:
-        parts = (error.message, error.hint) if isinstance(error, SlipwayError) else (str(error),)
-        text = " ".join(". ".join(filter(None, parts)).split())[:ERROR_CHARACTERS]
+        text = str(describe_error_with_remedy(error))[:ERROR_CHARACTERS]
         if CEPH_ERRORS[own].read(Cib().texts()) != text:
             CEPH_ERRORS[own].write(Cib(), text)
         raise

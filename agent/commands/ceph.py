@@ -12,10 +12,11 @@ from agent.ceph.model import CephStatus, Osd
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
+from agent.core.cli_progress import format_bytes
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.node.ceph import GIB, STORAGE
+from agent.node.ceph import STORAGE
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -173,7 +174,7 @@ def format_status(status: CephStatus) -> str:
     }
     if status.monitors:
         rows["data"] = (
-            f"{_format_size(status.used_bytes)} used, {_format_size(status.available_bytes)} "
+            f"{format_bytes(status.used_bytes)} used, {format_bytes(status.available_bytes)} "
             f"available, {status.copies} copies"
         )
         monitors = (f"{x.name}{'' if x.in_quorum else ' (down)'}" for x in status.monitors)
@@ -181,7 +182,7 @@ def format_status(status: CephStatus) -> str:
     if status.recovering_percent:
         rows["recovery"] = f"{status.recovering_percent} % of the copies are missing or moving"
     rows["network"] = status.network or "Corosync's link 0"
-    rows["RAM"] = ", ".join(f"{k} {_format_size(x)}" for k, x in status.reserved_bytes.items())
+    rows["RAM"] = ", ".join(f"{k} {format_bytes(x)}" for k, x in status.reserved_bytes.items())
     rows["blocked"] = ", ".join(status.blocked)
     parts = ["\n".join(f"{name + ':':10}{value}" for name, value in rows.items() if value)]
     if status.disks:
@@ -194,12 +195,8 @@ def format_status(status: CephStatus) -> str:
 def _format_disk(osd: Osd) -> tuple[str, ...]:
     state = "up" if osd.is_up else "down"
     state += ", draining" if osd.is_retiring else "" if osd.is_in else ", out"
-    sizes = (_format_size(x) if osd.size_bytes else "-" for x in (osd.used_bytes, osd.size_bytes))
+    sizes = (format_bytes(x) if osd.size_bytes else "-" for x in (osd.used_bytes, osd.size_bytes))
     return osd.name, osd.node or "-", osd.device or "-", state, *sizes
-
-
-def _format_size(size: int) -> str:
-    return f"{size / GIB:.1f} GiB"
 
 
 def write_monitor_script(options: argparse.Namespace) -> int:

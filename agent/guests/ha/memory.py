@@ -7,7 +7,6 @@ guest that does not fit, so every capacity includes a reserve that no node's gue
 
 from __future__ import annotations
 
-import os
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from xml.etree.ElementTree import Element, SubElement
@@ -21,6 +20,7 @@ from agent.cluster.pacemaker.guard import (
     write_cib_with_quorum_check,
 )
 from agent.core.errors import SlipwayError
+from agent.core.host import read_ram_bytes
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.vm import Vm
 from agent.guests.containers.lxc import parse_settings
@@ -43,7 +43,7 @@ def reconcile_memory(own: str) -> None:
     for key in list_ha_markers():
         with suppress(SlipwayError, OSError, ValueError):
             guests[key] = _read_memory(key)
-    ram = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    ram = read_ram_bytes()
     if (change := plan_memory_update(cib, own, ram, guests)) is not None:
         write_cib_with_quorum_check(lambda: modify_cib(*change))
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
 from agent.core.caller import Role
+from agent.core.host import read_ram_bytes
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.guests import query
@@ -35,7 +35,7 @@ class NodeRoom(LenientModel):
 def measure_room(request: GuestNeeds) -> NodeRoom:
     """Return this node's room for a new guest."""
     active = read_storage_states()
-    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    memory = read_ram_bytes()
     return NodeRoom(
         is_suitable=all(active.get(name) for name in request.storages)
         and set(request.bridges) <= set(list_bridges())

@@ -11,7 +11,9 @@ from agent.node.config import NodeConfig
 from agent.node.encryption.names import DHCP, IP_PARAMETER, NICS_PARAMETER, read_parameter
 from agent.node.encryption.policy import TangServer
 
-ROUTE_HINT = "At boot, the node has only its management addresses and their gateway."
+ROUTE_HINT = (
+    "At boot, the node has its management addresses and default gateways, and no static routes."
+)
 
 
 def has_route(parameters: Sequence[str], server: TangServer) -> bool:

@@ -25,8 +25,12 @@ Pin = tuple[str, dict[str, object]]
 
 def _check_url(url: str) -> str:
     if not re.fullmatch(r"http://[\w.:\[\]]+[\w./~-]*", url, re.ASCII) or not _has_address(url):
-        raise invalid_value_error('a URL with an IP address, like "http://192.0.2.5:7500"')
-    return url.rstrip("/")
+        raise invalid_value_error(
+            'a URL with http (not https) and an IP address, like "http://192.0.2.5:7500" or '
+            '"http://[2001:db8::5]:7500"'
+        )
+    # Clevis appends this path itself.
+    return url.rstrip("/").removesuffix("/adv")
 
 
 def _has_address(url: str) -> bool:

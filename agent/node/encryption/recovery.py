@@ -8,7 +8,7 @@ from typing import Annotated
 
 from pydantic import AfterValidator, SecretStr
 
-from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import invalid_value_error
 from agent.core.process import run
 from agent.node.encryption.key_files import expose_as_file
@@ -52,9 +52,26 @@ def _check_key(key: SecretStr) -> SecretStr:
 
 
 def _normalize_certificate(text: str) -> str:
-    if len(text) > MAX_CERTIFICATE_LENGTH or not CERTIFICATE.fullmatch(text.strip()):
-        raise invalid_value_error("one certificate in PEM format, without its private key")
-    return "".join(f"{line.strip()}\n" for line in text.splitlines() if line.strip())
+    """Return the PEM block alone. Exports from other formats put comments around it."""
+    found = CERTIFICATE.findall(text) if len(text) <= MAX_CERTIFICATE_LENGTH else []
+    if len(found) != 1 or "PRIVATE KEY" in text:
+        raise invalid_value_error("the text of one PEM certificate, without its private key")
+    pem = "".join(f"{line.strip()}\n" for line in found[0].splitlines() if line.strip())
+    if not _can_encrypt(pem):
+        raise invalid_value_error("a valid certificate with an RSA or EC key")
+    return pem
+
+
+def _can_encrypt(pem: str) -> bool:
+    # Most commands that import this module never need the library, which is slow to load.
+    from cryptography import exceptions, x509
+    from cryptography.hazmat.primitives.asymmetric import ec, rsa
+
+    try:
+        key = x509.load_pem_x509_certificate(pem.encode()).public_key()
+    except (ValueError, exceptions.UnsupportedAlgorithm, x509.InvalidVersion):
+        return False
+    return isinstance(key, rsa.RSAPublicKey | ec.EllipticCurvePublicKey)
 
 
 RecoveryKey = Annotated[SecretStr, AfterValidator(_check_key)]
@@ -62,14 +79,7 @@ RecoveryCertificate = Annotated[str, AfterValidator(_normalize_certificate)]
 
 
 def encrypt_recovery_key(key: str, certificate: str) -> str:
-    """Return the key as CMS data in PEM format. Raises SlipwayError."""
+    """Return the key as CMS data in PEM format. Raises CommandFailed."""
     encrypt = ["openssl", "cms", "-encrypt", "-binary", "-aes-256-gcm", "-outform", "PEM"]
-    try:
-        with expose_as_file(certificate) as path:
-            return run([*encrypt, path], input=f"{key}\n").stdout
-    except CommandFailed as error:
-        raise SlipwayError(
-            "the recovery key cannot be encrypted for the certificate",
-            hint=f"It needs an RSA or EC key. OpenSSL reports: {error.output.splitlines()[0]}",
-            code=ErrorCode.INVALID,
-        ) from None
+    with expose_as_file(certificate) as path:
+        return run([*encrypt, path], input=f"{key}\n").stdout

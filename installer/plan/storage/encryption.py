@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from agent.node.encryption.names import LABEL_PREFIX, ROOT_PARAMETER, format_mapping_path
 from installer.answers.disks import DiskSetup
+from installer.answers.encryption import Encryption
 from installer.inventory.model import Disk
 from installer.plan.model import PlanAction
 from installer.plan.storage.layout import StorageLayout, derive_uuid
@@ -82,3 +83,12 @@ def encrypt_root_layout(
         needed = 1
     parameters = (*layout.kernel_root, f"{ROOT_PARAMETER}={label},{count},{needed}")
     return replace(encrypt_layout(layout, disks, label), kernel_root=parameters)
+
+
+def summarize_encryption(encryption: Encryption, *, has_ceph: bool) -> str:
+    """Return the plan's line on encryption."""
+    key = "is that of the answer file" if encryption.recovery_key else "is generated"
+    key += ", and is encrypted for the certificate" if encryption.recovery_certificate else ""
+    later = " (those of Ceph at the first boot)" if has_ceph else ""
+    unlock = encryption.describe()
+    return f"All disks are encrypted{later}, and unlocked by {unlock}; the recovery key {key}"

@@ -17,7 +17,12 @@ from installer.plan.model import PlanAction, PlannedDisk, StoragePlan
 from installer.plan.storage import lvm, zfs
 from installer.plan.storage.btrfs import plan_btrfs, plan_btrfs_data
 from installer.plan.storage.ceph import plan_ceph_partitions, summarize_ceph
-from installer.plan.storage.encryption import derive_root_label, encrypt_layout, encrypt_root_layout
+from installer.plan.storage.encryption import (
+    derive_root_label,
+    encrypt_layout,
+    encrypt_root_layout,
+    summarize_encryption,
+)
 from installer.plan.storage.existing_storage import (
     check_no_active_bcache,
     find_existing_storage,
@@ -71,7 +76,7 @@ def plan_storage(
     tables |= plan_ceph_partitions(ceph_disks, inventory.memory_mib)
     summaries = (*(x.summary for x in layouts), *summarize_ceph(ceph_disks, inventory.memory_mib))
     if setup.encryption:
-        summaries += (f"All disks are encrypted, and unlocked by {setup.encryption.describe()}",)
+        summaries += (summarize_encryption(setup.encryption, has_ceph=bool(ceph_disks)),)
     _check_modules(layouts, inventory)
     esps = tuple(_esp(disk, system) for disk in choice.system)
     return StoragePlan(

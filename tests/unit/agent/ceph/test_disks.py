@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.ceph import disks, node_files, osds, query, replacement
+from agent.ceph import disks, node_files, osds, replacement
 from agent.ceph.model import CephProblem, CephStatus, Osd
 from agent.core.errors import OperatorRequiredError, SlipwayError
 from agent.core.process import run
@@ -24,7 +24,7 @@ def known(tmp_path, monkeypatch):
     monkeypatch.setattr(disks, "read_known_disks", lambda: tuple(found))
     monkeypatch.setattr(disks, "check_unused_by_guests", lambda _path: None)
     monkeypatch.setattr(disks.ceph_packages, "is_installed", lambda: True)
-    monkeypatch.setattr(query, "read_memory", lambda: 8 << 30)
+    monkeypatch.setattr(disks, "read_ram_bytes", lambda: 8 << 30)
     monkeypatch.setattr(execute, "wait_for_devices", lambda _devices: None)
     monkeypatch.setattr(disk_query, "parse_disk", lambda x, y: parse(x | {"type": "disk"}, y))
     for module in (disks, replacement):

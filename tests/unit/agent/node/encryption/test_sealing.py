@@ -7,6 +7,7 @@ import socket
 import pytest
 
 from agent.core.errors import SlipwayError
+from agent.disk_encryption.operations import RotateRequest
 from agent.node.encryption import clevis
 from agent.node.encryption.policy import TPM, UnlockPolicy
 from agent.node.encryption.recovery import encrypt_recovery_key
@@ -75,6 +76,11 @@ def test_the_certificates_owner_decrypts_the_recovery_key(tmp_path, algorithm):
     assert owner.decrypt(encrypt_recovery_key("some key", owner.certificate)) == "some key"
 
 
-def test_a_certificate_that_cannot_encrypt_is_refused(tmp_path):
+def test_a_certificate_is_checked_when_it_is_given(tmp_path):
     with pytest.raises(SlipwayError, match="RSA or EC"):
-        encrypt_recovery_key("key", Administrator(tmp_path / "key", ("ed25519",)).certificate)
+        RotateRequest(certificate=Administrator(tmp_path / "key", ("ed25519",)).certificate)
+    owner = Administrator(tmp_path / "key")
+    with pytest.raises(SlipwayError, match="without its private key"):
+        RotateRequest(certificate=owner.certificate + owner.key.read_text())
+    exported = RotateRequest(certificate=f"Bag Attributes\n{owner.certificate}")
+    assert exported.certificate == owner.certificate
