@@ -5,14 +5,16 @@ Its package is fetched from where the node's packages came from.
 
 from __future__ import annotations
 
+import os
 import shutil
 import time
+from contextlib import chdir
 from pathlib import Path
 
 import pytest
 
 from agent.cluster.view import parse_device_vote
-from agent.core.process import run
+from image.core.debian_archive import fetch_package_lists
 from image.tryout.wait import wait_until
 from tests.cluster.conftest import quorum_kept
 from tests.cluster.laboratory import (
@@ -47,12 +49,9 @@ def server(lab: Laboratory, tmp_path_factory: pytest.TempPathFactory) -> Node:
 
 
 def fetch(package: str, folder: Path) -> Path:
-    """A package of the archive that the node's packages came from."""
-    _, tree = layers()
-    places = [f"Dir={tree}", f"Dir::State::status={tree}/var/lib/dpkg/status"]
-    places += [f"Dir::Cache={folder}/cache", "APT::Sandbox::User=root"]
-    options = [word for place in places for word in ("-o", place)]
-    run(["apt-get", *options, "download", package], cwd=folder)
+    """Download a package from Debian's archive."""
+    with fetch_package_lists(Path(os.environ["SLIPWAY_CACHE"], "apt"), []) as lists, chdir(folder):
+        lists.run("apt-get", "--option=APT::Sandbox::User=root", "download", package)
     (found,) = folder.glob("*.deb")
     return found
 
