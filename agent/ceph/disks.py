@@ -30,6 +30,7 @@ from agent.node.disk.execute import wipe_and_partition_disk
 from agent.node.disk.model import Disk, PartitionEntry, WriteTable
 
 START_SECONDS = 600.0
+ADMISSION_SECONDS = 180.0
 POLL_SECONDS = 3.0
 # With these problems, the running disks may lack some data.
 MISSING_DATA = {"PG_AVAILABILITY", "OBJECT_UNFOUND", "PG_DAMAGED", "MGR_DOWN", "UNREACHABLE"}
@@ -103,6 +104,18 @@ def check_new_disk(name: str, *, wipe: bool, replaces: str = "") -> NewDisk:
 
 def _refuse(path: str, reason: str, hint: str | None = None) -> SlipwayError:
     return SlipwayError(reason, where=path, hint=hint, code=ErrorCode.CONFLICT)
+
+
+def wait_for_monitors() -> None:
+    """Give a node that has just joined the time to get its keys, and to be admitted to Ceph."""
+
+    def is_unreachable() -> bool:
+        status = read_status()
+        return status.state == "ready" and not status.monitors
+
+    if is_unreachable():
+        report_note("waiting until this node reaches Ceph")
+        poll_until(operator.not_, is_unreachable, ADMISSION_SECONDS, POLL_SECONDS)
 
 
 def read_known_disks() -> tuple[Osd, ...]:

@@ -157,6 +157,7 @@ def add_disk(request: AddDiskRequest) -> Plan:
             f"the monitor {request.monitor} and {address} are of different IP versions",
             code=ErrorCode.INVALID,
         )
+    disks.wait_for_monitors()
     new = disks.check_new_disk(request.disk, wipe=request.wipe)
     if request.dry_run:
         return Plan(commands=(f"# {members.own}: {new.describe()}",))

@@ -232,6 +232,7 @@ def test_snapshots_backups_linked_clones_and_migration(rack, writer):
         return next(x for x in images if name in x and not x.endswith("-state"))
 
     vm("create", "base", "--disk=64M", "--storage=cluster", "--memory=128M", *PLAIN_VM)
+    vm("nic", "remove", "base", "net0")
     io(image_of("base"), "write -P 1 1M 64k")
     vm("snapshot", "base", "one")
     io(image_of("base"), "write -P 2 1M 64k")
