@@ -77,7 +77,8 @@ class PlanExecutor:
                 self._do(action, progress)
             if isinstance(action, CopyKernel):
                 self.report.message("image unpacked")
-        return replace(node, sealed_recovery_key=self.encryption.sealed_recovery_key)
+        sealed = self.encryption.sealed_recovery_key
+        return replace(node, sealed_recovery_key=sealed) if sealed else node
 
     def _do(self, action: PlanAction, progress: ProgressCallback) -> None:
         match action:

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pydantic import SecretStr
 
 from agent.core.errors import SlipwayError
+from agent.node.encryption.names import ROOT_PARAMETER, read_parameter
 from agent.node.encryption.network import ROUTE_HINT, has_route
 from agent.node.encryption.policy import check_tang_is_outside
 from installer.answers.schema import Answer
@@ -51,8 +52,9 @@ def plan_unlock_parameters(answer: Answer, network: NetworkPlan) -> tuple[str, .
 def plan_sealing(answer: Answer, storage: StoragePlan) -> Iterator[SealKeys]:
     """Yield the action that tries the TPM and the Tang servers, before any disk is erased."""
     if encryption := answer.disk_setup.encryption:
+        (root,) = read_parameter(storage.kernel_root, ROOT_PARAMETER)
         yield SealKeys(
-            label=storage.encryption_label,
+            label=root.partition(",")[0],
             policy=encryption.policy,
             certificate=encryption.recovery_certificate or "",
             secret=RECOVERY_KEY if encryption.recovery_key else "",

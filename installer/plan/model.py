@@ -226,7 +226,6 @@ class StoragePlan(Model):
         guests: The default storage for guests.
         data_pools: The additional storage for guests, by pool name.
         zfs_arc_max_bytes: The value of zfs_arc_max; 0 uses the ZFS default.
-        encryption_label: The label of the root's LUKS containers; empty without encryption.
     """
 
     disks: tuple[PlannedDisk, ...]
@@ -240,7 +239,6 @@ class StoragePlan(Model):
     zfs_arc_max_bytes: int
     summary: str
     warnings: tuple[str, ...] = ()
-    encryption_label: str = ""
 
 
 class InstallationPlan(Model):

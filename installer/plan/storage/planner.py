@@ -91,7 +91,6 @@ def plan_storage(
         zfs_arc_max_bytes=calculate_arc_max_bytes(inventory.memory_mib, _requested_arc_max(setup)),
         summary="\n".join(summaries),
         warnings=tuple(_collect_warnings(setup, choice, system, pools)),
-        encryption_label=label,
     )
 
 

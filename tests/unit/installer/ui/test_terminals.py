@@ -179,6 +179,7 @@ def test_line_by_line_on_a_dumb_terminal(engine: Engine) -> None:
             "Swap": "",
             "Max. root size": "",
             "Max. thin pool": "",
+            "Change encryption": "",
         }
         for question, typed in answers.items():
             person.wait_for(question)
