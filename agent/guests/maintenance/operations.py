@@ -153,7 +153,7 @@ def turn_maintenance_on(request: DrainRequest) -> None:
 def _warn_unless_unlockable(node: str) -> None:
     """The maintenance may serve to repair the TPM, so this does not prevent it."""
     # A member of 0.2.0 lacks the operation, and is never encrypted.
-    with suppress(SlipwayError):
+    with suppress(SlipwayError, OSError):
         for problem in router.call(read_encryption_status, Request(), node).problems:
             warn(f"{node}: {problem.what}")
 

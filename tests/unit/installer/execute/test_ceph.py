@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
+import parted
 import pytest
 
 from agent.core.process import run
@@ -27,7 +28,10 @@ def device(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
     image = tmp_path / "disk"
     run(["truncate", f"--size={ceph.MIN_DISK_BYTES}", image])
     path = run(["losetup", "--find", "--show", "--partscan", image]).stdout.strip()
+    # libparted remembers the size of an earlier test's device with this name.
+    parted.getDevice(path).removeFromCache()
     yield path
+    parted.getDevice(path).removeFromCache()
     run(["losetup", "--detach", path])
 
 
