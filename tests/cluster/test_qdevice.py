@@ -27,7 +27,7 @@ from tests.cluster.laboratory import (
     why_not_quorate,
 )
 from tests.cluster.node import Node
-from tests.cluster.tree import TOP, layers
+from tests.cluster.tree import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
