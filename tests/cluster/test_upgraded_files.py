@@ -43,6 +43,7 @@ LEFT = {
 OMITTED = (
     *("usr/share/doc/*", "usr/share/consolefonts/*-DejaVu*"),
     "usr/lib/firmware/intel/irci_*",
+    *(f"usr/share/qemu/{x}" for x in ("openbios-*", "skiboot.lid", "slof.bin", "u-boot*")),
     "usr/lib/x86_64-linux-gnu/libtorrent-rasterbar.so.*",
     "usr/lib/x86_64-linux-gnu/nbdkit/plugins/nbdkit-torrent-plugin.so",
 )
