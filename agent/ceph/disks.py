@@ -14,7 +14,7 @@ from uuid import UUID
 from agent.ceph import client, node_files, osds, plan, query, sync
 from agent.ceph.availability import read_status
 from agent.ceph.coordination import update_cluster
-from agent.ceph.model import STATUS_HINT, CephCluster, Osd
+from agent.ceph.model import STATUS_HINT, CephCluster, CephStatus, Osd
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.host import read_ram_bytes
@@ -108,20 +108,19 @@ def _refuse(path: str, reason: str, hint: str | None = None) -> SlipwayError:
 
 def wait_for_monitors() -> None:
     """Give a node that has just joined the time to get its keys, and to be admitted to Ceph."""
-
-    def is_unreachable() -> bool:
-        status = read_status()
-        return status.state == "ready" and not status.monitors
-
-    if is_unreachable():
+    if _is_unreachable(read_status()):
         report_note("waiting until this node reaches Ceph")
-        poll_until(operator.not_, is_unreachable, ADMISSION_SECONDS, POLL_SECONDS)
+        poll_until(lambda x: not _is_unreachable(x), read_status, ADMISSION_SECONDS, POLL_SECONDS)
+
+
+def _is_unreachable(status: CephStatus) -> bool:
+    return status.state == "ready" and not status.monitors
 
 
 def read_known_disks() -> tuple[Osd, ...]:
     """Return all OSDs. Raises TransientError if Ceph cannot be asked."""
     status = read_status()
-    if status.state == "ready" and not status.monitors:
+    if _is_unreachable(status):
         raise TransientError(status.problems[0].what, hint=STATUS_HINT)
     return status.disks
 

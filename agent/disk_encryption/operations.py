@@ -56,7 +56,7 @@ def open_containers(_request: Request) -> None:
     opened, failures = containers.open_node_containers()
     for pool in list_zfs_pools({}) if opened and ZFS_MODULE.exists() else ():
         for member in pool.members:
-            # ZFS takes a returning partition back by itself, but not a device-mapper device.
+            # ZFS brings a reconnected partition online, but not a device-mapper device.
             if member.path in opened and not member.good:
                 run(["zpool", "online", pool.name, member.key])
     if failures:

@@ -11,7 +11,7 @@ from agent.node.encryption.names import ROOT_PARAMETER, read_parameter
 from agent.node.encryption.network import ROUTE_HINT, has_route
 from agent.node.encryption.policy import check_tang_is_outside
 from installer.answers.schema import Answer
-from installer.plan.join import decode_join_token
+from installer.plan.join import list_member_hosts
 from installer.plan.kit import decode_kit
 from installer.plan.model import SealKeys, StoragePlan, WriteKeys
 from installer.plan.network.model import NetworkPlan
@@ -23,10 +23,10 @@ RECOVERY_KEY = "recovery key"
 def check_encryption(answer: Answer, addresses: Sequence[str] = ()) -> None:
     """Raise SlipwayError if all Tang servers are on members. `addresses` are this node's leases."""
     if encryption := answer.disk_setup.encryption:
-        kit, token = decode_kit(answer.cluster), decode_join_token(answer.cluster)
+        kit = decode_kit(answer.cluster)
         members = {*answer.network.static_addresses, *(x.partition("/")[0] for x in addresses)}
         members.update(each for node in (kit.nodes.values() if kit else ()) for each in node)
-        members.update(x.rpartition(":")[0].strip("[]") for x in (token.members if token else ()))
+        members.update(list_member_hosts(answer.cluster))
         check_tang_is_outside(encryption, members, WHERE)
 
 

@@ -52,10 +52,15 @@ def check_join_token_matches_node(cluster: Cluster, node: str) -> None:
         )
 
 
+def list_member_hosts(cluster: Cluster) -> tuple[str, ...]:
+    """Return the IP addresses and host names in the join token, if the answer has one."""
+    token = decode_join_token(cluster)
+    return tuple(x.rpartition(":")[0].strip("[]") for x in token.members) if token else ()
+
+
 def list_required_dns_names(cluster: Cluster) -> tuple[str, ...]:
     """Return the members' host names if the join token has no IP address of any member."""
-    token = decode_join_token(cluster)
-    hosts = tuple(x.rpartition(":")[0].strip("[]") for x in token.members) if token else ()
+    hosts = list_member_hosts(cluster)
     return () if any(map(_is_address, hosts)) else hosts
 
 
