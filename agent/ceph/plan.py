@@ -18,6 +18,8 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.node.ceph import CephConfig
 
 FULL_COPIES = 3
+# Ceph stops all writes when a disk is this full.
+FULL_USAGE = 0.95
 # Ceph stops moving data to a disk at 90 %, and does not fill its disks evenly.
 MAX_USAGE_AFTER_REMOVAL = 0.85
 TWO_NODES = (
@@ -83,6 +85,17 @@ def select_obsolete_monitors(wanted: Mapping[str, str], monitors: Sequence[Monit
 def count_hosts(osds: Collection[Osd]) -> int:
     """Count the nodes that can take a copy now."""
     return len({each.node for each in osds if each.is_up and each.is_in})
+
+
+def limit_available(estimate: int, osds: Collection[Osd], copies: int) -> int:
+    """Correct Ceph's estimate of the free space, which ignores that a node holds only one copy."""
+    placed, free = [each for each in osds if each.is_in], Counter[str]()
+    for each in placed:
+        free[each.node] += max(int(each.size_bytes * FULL_USAGE) - each.used_bytes, 0)
+    if len(free) != copies:
+        return estimate
+    unknown = {each.node for each in placed if not each.size_bytes}
+    return min([estimate, *(free[node] for node in free.keys() - unknown)])
 
 
 def explain_quorum_loss(stopping: Collection[str], monitors: Sequence[Monitor]) -> str:

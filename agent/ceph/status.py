@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from agent.ceph import client, health, query
+from agent.ceph import client, health, plan, query
 from agent.ceph.model import POOL, CephCluster, CephProblem, CephStatus, Members
 from agent.core.errors import SlipwayError
 
@@ -24,7 +24,7 @@ def read_server_status(members: Members, cluster: CephCluster) -> CephStatus:
     ratios = (found["pgmap"].get(f"{kind}_ratio", 0) for kind in ("degraded", "misplaced"))
     return CephStatus(
         used_bytes=pool.get("stored", 0),
-        available_bytes=pool.get("max_avail", 0),
+        available_bytes=plan.limit_available(pool.get("max_avail", 0), osds, cluster.copies),
         recovering_percent=round(min(sum(ratios), 1) * 100, 1),
         monitors=tuple(monitors),
         disks=tuple(osds),
@@ -47,7 +47,7 @@ def describe_outage(error: SlipwayError, cluster: CephCluster) -> CephStatus:
 
 def complete_status(status: CephStatus, members: Members) -> CephStatus:
     """Add what the cluster's records say."""
-    cluster, nodes = members.cluster, members.nodes
+    cluster, nodes = members.cluster, sorted(members.nodes.items())
     problems = (*status.problems, *health.list_node_problems(members))
     facts = cluster.model_dump(include={"fsid", "network", "copies"}) if cluster else {}
     return status.model_copy(
@@ -55,7 +55,7 @@ def complete_status(status: CephStatus, members: Members) -> CephStatus:
             **facts,
             "state": "ready" if cluster and cluster.is_ready else "forming",
             "health": health.rate_problems(problems),
-            "reserved_bytes": {name: x.reserved_bytes for name, x in nodes.items() if x.is_server},
+            "reserved_bytes": {name: x.reserved_bytes for name, x in nodes if x.is_server},
             "problems": problems,
         }
     )

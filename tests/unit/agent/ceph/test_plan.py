@@ -131,3 +131,12 @@ def test_the_memory_follows_the_nodes_size(gib, disks, per_osd, reserved):
     assert (made.per_osd // MIB, made.reserved // MIB) == (per_osd, reserved)
     assert check_memory(gib * GIB, disks) == ""
     assert "GiB of RAM" in check_memory(2 * GIB, disks)
+
+
+def test_the_fullest_node_limits_the_free_space_while_each_holds_a_whole_copy():
+    osds = [make_osd(0, "a"), make_osd(1, "a"), make_osd(2, "b", used=45), make_osd(3, "c")]
+    assert plan.limit_available(90 * GIB, osds, 3) == 50 * GIB
+    assert plan.limit_available(40 * GIB, osds, 3) == 40 * GIB
+    assert plan.limit_available(90 * GIB, [*osds, make_osd(4, "d")], 3) == 90 * GIB
+    osds[2] = make_osd(2, "b", used=0, size=0, is_up=False)
+    assert plan.limit_available(90 * GIB, osds, 3) == 85 * GIB
