@@ -4,21 +4,17 @@ from __future__ import annotations
 
 from typing import Any
 
-from agent.access.references import read_definition
 from agent.access.rights import read_rights
 from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest, Operation, Request
 from agent.core.progress import listening
 from agent.dispatch.router import admit, call
-from agent.guest_model.excluded_disks import list_excluded_disks
-from agent.guest_model.vm import Vm
-from agent.guests.backup.labels import BackupLabel
+from agent.guests.backup.labels import BackupLabel, read_backup_flags
 from agent.guests.backup.operations import RestoreRequest, restore_backup
 from agent.guests.container_lifecycle.model import ContainerRequest, SetRequest
 from agent.guests.container_lifecycle.operations import change_settings, remove_container
 from agent.guests.containers.model import check_name as check_container_name
-from agent.guests.containers.record import parse_metadata
 from agent.guests.definitions.model import GuestKind, check_name, parse_guest_key
 from agent.guests.numbers.model import NumberedGuest
 from agent.guests.numbers.operations import list_guest_numbers
@@ -37,7 +33,7 @@ def plan_replacement(old: NumberedGuest, restore: RestoreRequest, label: BackupL
     """
     _check_possible_after_deletion(old, restore, label)
     kind, name = parse_guest_key(old.key)
-    _check_no_excluded_disk(kind, name, read_definition(old.key))
+    _check_no_excluded_disk(old.key, label)
     trial = f"restore-check-{old.number}"
     checks = [_plan_deletion(kind, name)]
     # The old guest itself may still have the name, or the files that the restore creates.
@@ -55,21 +51,23 @@ def plan_replacement(old: NumberedGuest, restore: RestoreRequest, label: BackupL
     ]
 
 
-def _check_no_excluded_disk(kind: GuestKind, name: str, text: str | None) -> None:
-    if text and (excluded := _list_excluded(kind, text)):
+def _check_no_excluded_disk(key: str, label: BackupLabel) -> None:
+    kind, name = parse_guest_key(key)
+    for disk, is_saved in read_backup_flags(key).items():
+        if disk in label.excluded.split("\n"):
+            which, remedy = "this backup excludes", "delete it yourself."
+        elif not is_saved:
+            which, remedy = (
+                "backups exclude",
+                f"run: slipway {kind} disk set {name} {disk} --backup",
+            )
+        else:
+            continue
         raise SlipwayError(
-            f"replacing {name} would delete its disk {excluded[0]}, which backups exclude",
-            hint="Restore the backup with --as. To delete that disk anyway, first run: "
-            f"slipway {kind} disk set {name} {excluded[0]} --backup",
+            f"replacing {name} would delete its disk {disk}, which {which}",
+            hint=f"Restore the backup with --as. To delete that disk anyway, first {remedy}",
             code=ErrorCode.CONFLICT,
         )
-
-
-def _list_excluded(kind: GuestKind, text: str) -> list[str]:
-    if kind == "vm":
-        return list_excluded_disks(Vm(text))
-    record = parse_metadata(text)
-    return [str(each) for each in record.disks if not each.backup] if record else []
 
 
 def _plan_unprotection(kind: GuestKind, name: str) -> Step:

@@ -58,7 +58,13 @@ def test_an_excluded_disk_is_left_out(tmp_path, messages, is_repository):
     restore("web", "copy", target)
     assert disks.list_targets(read_vm("copy")) == {"vda"}
     assert_restored("copy", "vda", copy_disk(IMAGES / "web.vda", "qcow2", tmp_path / "vda"))
-    with pytest.raises(SlipwayError, match="would delete its disk vdb"):
+    change_disk(SetDiskRequest(name="web", disk="vdb", backup=True))
+    with pytest.raises(SlipwayError, match="its disk vdb, which this backup excludes"):
+        replace_guest(ReplaceRequest(guest="web", target=target))
+    back_up("web", target)
+    replace_guest(ReplaceRequest(guest="web", target=target, dry_run=True))
+    change_disk(SetDiskRequest(name="web", disk="vdb", backup=False))
+    with pytest.raises(SlipwayError, match="its disk vdb, which backups exclude"):
         replace_guest(ReplaceRequest(guest="web", target=target))
 
 
