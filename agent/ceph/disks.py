@@ -159,6 +159,7 @@ def start_disk(uuid: str) -> None:
         update_cluster(lambda old: {"retiring": tuple(x for x in old.retiring if x != uuid)})
     sync.synchronize()
     if not (cluster := query.read_members().cluster) or not cluster.is_ready:
+        report_note(f"the storage {node_ceph.STORAGE} appears when Ceph runs on enough nodes")
         return
 
     def find() -> Osd | None:

@@ -98,7 +98,7 @@ def list_node_problems(members: Members) -> Iterator[CephProblem]:
             name="TOO_FEW_NODES",
             level="warning",
             what=f"Ceph waits for three nodes with disks, and has {', '.join(ready)}{reason}",
-            todo="Install the other nodes, or run: slipway ceph init --help",
+            todo="Install the other nodes, or name their disks; see: slipway ceph init --help",
         )
 
 

@@ -93,18 +93,25 @@ def initialize(request: InitRequest) -> Plan:
     coordination.check_storage_name()
     nodes = {x.node for x in request.disks} | {k for k, x in members.nodes.items() if x.disks}
     if unknown := sorted(nodes - members.links.keys()):
-        raise SlipwayError(f"{unknown[0]} is not a member", code=ErrorCode.NOT_FOUND)
+        hint = f"The members are {', '.join(sorted(members.links))}."
+        raise SlipwayError(f"{unknown[0]} is not a member", hint=hint, code=ErrorCode.NOT_FOUND)
     monitor = str(request.monitor or (_find_quorum_device(members) if len(nodes) == 2 else ""))
     plan.check_initial_nodes(nodes, monitor)
     settings = {"wipe": request.wipe, "network": request.network, "monitor": monitor or None}
     steps: list[str] = []
     for each in request.disks:
-        steps += _call_on_node(each, {**settings, "dry_run": True}).commands
-    if len(set(steps)) < len(steps):
-        raise SlipwayError("a disk is named twice", code=ErrorCode.INVALID)
+        planned = _call_on_node(each, {**settings, "dry_run": True}).commands
+        if set(planned).intersection(steps):
+            raise SlipwayError(f"{each.node}:{each.disk} is named twice", code=ErrorCode.INVALID)
+        steps += planned
     if request.dry_run:
-        return Plan(commands=tuple(steps))
+        network = request.network or "Corosync's link 0"
+        copies = min(len(nodes), plan.FULL_COPIES)
+        return Plan(
+            commands=(*steps, f"# add the storage {STORAGE}: {copies} copies, on {network}")
+        )
     for each in request.disks:
+        report_note(f"adding {each.node}:{each.disk}")
         _call_on_node(each, settings)
     _wait_for_storage()
     return Plan()
