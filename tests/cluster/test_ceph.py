@@ -15,10 +15,13 @@ import pytest
 from agent.ceph.model import POOL
 from agent.core.process import run
 from image.tryout.wait import wait_until
-from tests.cluster import ceph, upgrades
+from tests.cluster import api, ceph, upgrades
 from tests.cluster.ceph import Writer, find_osd, wait_for_problem, wait_until_healthy
+from tests.cluster.cockpit import browsing
 from tests.cluster.laboratory import record, wait_online
 from tests.cluster.members import running, said, wait_for_ha, wait_for_owner, wait_running
+from tests.cluster.person import add_account, cable, open_page
+from tests.places import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
@@ -118,6 +121,36 @@ def test_traffic_is_encrypted_and_the_ports_are_closed_to_others(rack, writer):
             rack[2].run(probe)
     finally:
         run(["ip", "netns", "del", namespace])
+
+
+@api.CLIENT_WARNINGS
+def test_the_api_and_the_web_ui_show_a_stopped_disk_with_its_remedy(rack, writer):
+    first, third = rack[1], rack[3]
+    osd = find_osd(said(first, "ceph", "status"), third)
+    unit = f"ceph-{osd.replace('.', '@')}"
+    open_page(first)
+    add_account(first, "admin", "sudo")
+    api.slipway(first, "api enable")
+    with cable(rack.lab.switch), browsing(first.addresses[0], TOP / "out/ceph") as page:
+        wait_until(lambda: api.is_serving(first) or None, 300, "the API", where=first.name)
+        status = api.connect(first, **api.create_token(first, "ceph")).cluster.ceph.status
+        assert status.get()["health"]["status"] == "HEALTH_OK"
+        page.sign_in("admin")
+        page.go("storage/ceph")
+        page.shows("ceph-status", "healthy")
+        third.run(["systemctl", "stop", unit])
+        try:
+            wait_for_problem(first, "OSD_DOWN")
+            found = status.get()
+            assert (found["osdmap"]["num_osds"], found["osdmap"]["num_up_osds"]) == (3, 2)
+            assert "slipway disk replace" in str(found["health"]["checks"]["OSD_DOWN"]["detail"])
+            page.shows("ceph-disks", "down")
+            page.shows("view-storage", f"{osd} on node3")
+            page.screenshot("stopped-disk")
+        finally:
+            third.run(["systemctl", "start", unit])
+        assert page.complaints() == []
+    recover(rack, writer)
 
 
 @pytest.mark.parametrize("victim", ["leader", "follower"])
