@@ -19,6 +19,7 @@ EXTERNAL_MONITOR = "quorum_device"
 MONITOR_HOSTS = tuple(f"slipway-ceph-{number + 1}" for number in range(MONITOR_COUNT))
 GUEST_STORAGE = Rbd(monitors=MONITOR_HOSTS, pool=POOL, username="slipway-guests")
 STATUS_HINT = "See: slipway ceph status"
+DEFAULT_NETWORK = "Corosync's link 0"
 
 
 class CephCluster(LenientModel):

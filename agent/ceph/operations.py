@@ -10,7 +10,7 @@ from pathlib import Path
 from pydantic import Field, IPvAnyAddress, IPvAnyNetwork
 
 from agent.ceph import admission, availability, coordination, disks, monitors, plan, query, sync
-from agent.ceph.model import EXTERNAL_MONITOR, STATUS_HINT, CephStatus, Members
+from agent.ceph.model import DEFAULT_NETWORK, EXTERNAL_MONITOR, STATUS_HINT, CephStatus, Members
 from agent.cluster.view import read_members as read_membership
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
@@ -105,7 +105,7 @@ def initialize(request: InitRequest) -> Plan:
             raise SlipwayError(f"{each.node}:{each.disk} is named twice", code=ErrorCode.INVALID)
         steps += planned
     if request.dry_run:
-        network = request.network or "Corosync's link 0"
+        network = request.network or DEFAULT_NETWORK
         copies = min(len(nodes), plan.FULL_COPIES)
         return Plan(
             commands=(*steps, f"# add the storage {STORAGE}: {copies} copies, on {network}")

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 from agent.ceph import operations
-from agent.ceph.model import CephStatus, Osd
+from agent.ceph.model import DEFAULT_NETWORK, CephStatus, Osd
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
@@ -78,7 +78,7 @@ def _add_init(actions: Subcommands) -> None:
         "disks", nargs="*", type=_parse_node_disk, metavar="NODE:DISK", help="a member's disk"
     )
     parser.add_argument(
-        "--network", metavar="CIDR", help="network for Ceph's traffic; default: Corosync's link 0"
+        "--network", metavar="CIDR", help=f"network for Ceph's traffic; default: {DEFAULT_NETWORK}"
     )
     parser.add_argument(
         "--monitor",
@@ -181,7 +181,7 @@ def format_status(status: CephStatus) -> str:
         rows["monitors"] = ", ".join(monitors)
     if status.recovering_percent:
         rows["recovery"] = f"{status.recovering_percent} % of the copies are missing or moving"
-    rows["network"] = status.network or "Corosync's link 0"
+    rows["network"] = status.network or DEFAULT_NETWORK
     rows["RAM"] = ", ".join(f"{k} {format_bytes(x)}" for k, x in status.reserved_bytes.items())
     rows["blocked"] = ", ".join(status.blocked)
     parts = ["\n".join(f"{name + ':':10}{value}" for name, value in rows.items() if value)]
