@@ -12,10 +12,10 @@ from agent.ceph.model import DEFAULT_NETWORK, CephStatus, Osd
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
-from agent.core.cli_progress import format_bytes
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
+from agent.core.progress import format_bytes
 from agent.node.ceph import STORAGE
 
 

@@ -8,10 +8,9 @@ from datetime import datetime
 from agent.commands.calls import call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
-from agent.core.cli_progress import format_bytes
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
-from agent.core.progress import warn
+from agent.core.progress import format_bytes, warn
 from agent.usage import operations
 from agent.usage.model import RESOLUTIONS, History, Point
 from agent.usage.recorder import record_forever

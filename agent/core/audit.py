@@ -11,7 +11,7 @@ from agent.core import event_log
 from agent.core.caller import Caller
 from agent.core.errors import SlipwayError
 from agent.core.operation import Operation, Request
-from agent.core.urls import mask_credentials
+from agent.core.urls import mask_secrets
 
 MAX_ERROR_CHARACTERS = 200
 MAX_CALL_CHARACTERS = 2000
@@ -64,4 +64,4 @@ def describe_failure(error: BaseException) -> str:
 
 
 def _clean(text: str) -> str:
-    return "".join(char if char.isprintable() else "?" for char in mask_credentials(text))
+    return "".join(char if char.isprintable() else "?" for char in mask_secrets(text))

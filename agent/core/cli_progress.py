@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from datetime import timedelta
 
 from agent.core.cli_terminal import is_terminal
-from agent.core.progress import Message, listening
+from agent.core.progress import Message, format_bytes, listening
 
 BAR_CHARACTERS = 20
 ERASE_LINE = "\r\x1b[K"
@@ -38,11 +38,6 @@ def format_progress(message: Message, bytes_per_second: float = 0) -> str:
     if bytes_per_second <= 0:
         return text
     return f"{text}, {timedelta(seconds=round((message.total - done) / bytes_per_second))} left"
-
-
-def format_bytes(size: int) -> str:
-    """Format a size in GiB or MiB."""
-    return f"{size / 2**30:.1f} GiB" if size >= 2**30 else f"{size / 2**20:.1f} MiB"
 
 
 class _Printer:

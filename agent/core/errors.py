@@ -9,7 +9,7 @@ from __future__ import annotations
 from enum import StrEnum
 
 from agent.core.debian_packages import find_debian_package
-from agent.core.urls import mask_credentials
+from agent.core.urls import mask_secrets
 
 
 class ErrorCode(StrEnum):
@@ -33,7 +33,7 @@ class SlipwayError(Exception):
         hint: What to do about it.
         code: The kind of error. A subclass may have another default.
 
-    Credentials in URLs are masked in the texts, because errors end up in logs.
+    Credentials and queries in URLs are masked in the texts, because errors end up in logs.
     """
 
     code = ErrorCode.FAILED
@@ -47,9 +47,9 @@ class SlipwayError(Exception):
         code: ErrorCode | None = None,
     ) -> None:
         self.code = code or self.code
-        self.message = mask_credentials(message)
-        self.where = where and mask_credentials(where)
-        self.hint = hint and mask_credentials(hint)
+        self.message = mask_secrets(message)
+        self.where = where and mask_secrets(where)
+        self.hint = hint and mask_secrets(hint)
         super().__init__(self.message)
 
     def __str__(self) -> str:

@@ -25,6 +25,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel, Model
 from agent.core.process import run
 from agent.core.scope import Scope
+from agent.core.urls import mask_secrets
 
 AGENT = Path(__file__).parents[1]
 # A request's field that is sent to the node that runs the operation, but never logged.
@@ -47,6 +48,18 @@ class Request(Model):
             reason = first["msg"].removeprefix("Value error, ")
             where = ".".join(map(str, first["loc"]))
             raise SlipwayError(reason, where=where or None, code=ErrorCode.INVALID) from None
+
+    def dump_given_values(self) -> dict[str, Any]:
+        """Return the fields that differ from their defaults, as JSON's types.
+
+        A member with an older release rejects the fields that it does not know.
+        """
+        unchanged = {
+            name
+            for name, field in type(self).model_fields.items()
+            if getattr(self, name) == field.get_default(call_default_factory=True)
+        }
+        return self.model_dump(mode="json", exclude=unchanged)
 
 
 class ChangeRequest(Request):
@@ -122,7 +135,7 @@ class Operation(Generic[RequestT, ResultT]):
         """Describe a request in one line, without secrets."""
         values = request.model_dump(exclude_defaults=True).items()
         words = (f"{key}={shlex.quote(_format_value(value))}" for key, value in values)
-        return " ".join(("slipway", *self.name.split("."), *words))
+        return mask_secrets(" ".join(("slipway", *self.name.split("."), *words)))
 
     def parse_request(self, values: Mapping[str, Any]) -> RequestT:
         """Validate a request in JSON form. Raises SlipwayError."""

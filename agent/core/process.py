@@ -26,6 +26,7 @@ from typing import IO, cast
 import sh
 
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError, ToolMissing
+from agent.core.urls import mask_secrets
 
 log = logging.getLogger(__name__)
 # sh would log a program's standard input, which carries secrets.
@@ -108,7 +109,7 @@ def run(
     Raises ToolMissing, CommandFailed or CommandTimeout.
     """
     words = tuple(os.fspath(word) for word in argv)
-    log.debug("run: %s", shlex.join(words))
+    log.debug("run: %s", mask_secrets(shlex.join(words)))
     tail: deque[str] = deque(maxlen=ERROR_LINES)
 
     def collect(line: str) -> None:
@@ -190,6 +191,10 @@ class Program:
     def has_exited(self) -> bool:
         """Whether the program has ended."""
         return self._process.poll() is not None
+
+    def read_errors(self) -> str:
+        """Return the start of what it has written to its standard error so far."""
+        return _text(os.pread(self._errors.fileno(), PIPE_BYTES, 0))
 
     def send(self, text: str) -> None:
         """Write a short text to its standard input. Raises OSError."""

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 from agent.core.errors import SlipwayError
+from agent.core.urls import mask_secrets
 
 METER_SECONDS = 1.0
 log = logging.getLogger(__name__)
@@ -69,12 +70,18 @@ def report_output(text: str) -> None:
 
 def report_note(text: str) -> None:
     """Report what the operation is doing or waiting for."""
-    current_listener()(Message("note", text))
+    current_listener()(Message("note", mask_secrets(text)))
+
+
+def format_bytes(size: int) -> str:
+    """Format a size in GiB or MiB."""
+    return f"{size / 2**30:.1f} GiB" if size >= 2**30 else f"{size / 2**20:.1f} MiB"
 
 
 def warn(text: str) -> None:
     """Report a problem that does not stop the operation."""
-    current_listener()(Message("warning", "".join(x if x.isprintable() else "?" for x in text)))
+    printable = "".join(x if x.isprintable() else "?" for x in mask_secrets(text))
+    current_listener()(Message("warning", printable))
 
 
 def report_progress(text: str, done: int, total: int = 0) -> None:

@@ -1,4 +1,4 @@
-"""User names and passwords in web addresses: https://USER:PASSWORD@example.org."""
+"""The secrets in web addresses: https://USER:PASSWORD@example.org/file?signature=SECRET."""
 
 from __future__ import annotations
 
@@ -6,6 +6,16 @@ import re
 
 # Up to the last "@" before the path, which is where HTTP clients split an address.
 CREDENTIALS = re.compile(r"(https?://)([^/?#\s]*)@", re.IGNORECASE)
+# A query with spaces continues in each further word that has "&". The punctuation and the quotes
+# after it belong to the message.
+QUERY = re.compile(
+    r"""((?:https?|ftp)://[^\s?]{1,4096}+)\?(?:\S++ (?=[^\s&]*+&\w))*+\S*[^\s:,;.'")]""", re.I
+)
+
+
+def mask_secrets(text: str) -> str:
+    """Mask the credentials and the query of every web address in a message."""
+    return QUERY.sub(r"\1?***", mask_credentials(text)) if "://" in text else text
 
 
 def mask_credentials(text: str) -> str:

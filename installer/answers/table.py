@@ -13,7 +13,7 @@ from pydantic import AfterValidator, Field, PlainSerializer
 
 from agent.core.field_types import invalid_value_error
 from agent.core.table import OneOrMany, SingleLine, Table, conflict_error, to_kebab_case
-from agent.core.urls import mask_credentials
+from agent.core.urls import mask_secrets
 
 # These are shared with the tables of the cluster's configuration.
 __all__ = ["OneOrMany", "SingleLine", "conflict_error", "to_kebab_case"]
@@ -53,6 +53,6 @@ SingleLines = Annotated[tuple[SingleLine, ...], Field(min_length=1), OneOrMany()
 Gibibytes = Annotated[float, Field(gt=0, le=MAX_GIB)]
 GibibytesOrZero = Annotated[float, Field(ge=0, le=MAX_GIB)]
 Fingerprint = Annotated[str, AfterValidator(_fingerprint)]
-# Like a SecretStr, the credentials in a URL are masked whenever an answer is dumped as JSON.
-MASK_CREDENTIALS = PlainSerializer(mask_credentials, when_used="json")
+# Like a SecretStr, the secrets in a URL are masked whenever an answer is dumped as JSON.
+MASK_CREDENTIALS = PlainSerializer(mask_secrets, when_used="json")
 HttpUrl = Annotated[str, AfterValidator(_url), MASK_CREDENTIALS]

@@ -9,6 +9,7 @@ from pathlib import Path
 import requests
 
 from agent.core.errors import SlipwayError
+from agent.core.urls import mask_secrets
 from installer.core.http_client import (
     HttpError,
     HttpResponse,
@@ -37,7 +38,9 @@ def download_file(url: str, path: Path, patience: RetryPolicy = DOWNLOAD_RETRY_P
     """
 
     def retrying(reason: TransientHttpError, wait: float) -> None:
-        log.warning("%s: %s; trying again in %.1f s", url, reason, wait)
+        log.warning(
+            "%s: %s; trying again in %.1f s", mask_secrets(url), mask_secrets(str(reason)), wait
+        )
 
     try:
         return retry_request(lambda: _attempt(url, path), retrying, patience)

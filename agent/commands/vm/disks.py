@@ -10,8 +10,8 @@ from agent.commands.calls import add_no_wait_option, call_change, call_operation
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.core.cli_help import add_command
-from agent.core.cli_progress import format_bytes
 from agent.core.cli_terminal import set_handler
+from agent.core.progress import format_bytes
 from agent.guest_model.disks import Bus
 from agent.guests.containers.model import parse_size
 from agent.guests.vms.disks import model, operations

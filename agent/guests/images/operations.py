@@ -17,7 +17,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.preconditions import require_output
 from agent.core.progress import report_output
-from agent.core.urls import mask_credentials
+from agent.core.urls import mask_secrets
 from agent.guests.definitions.disk_dependencies import check_unused_by_guests
 from agent.guests.images import store, transfer
 from agent.guests.images.formats import require_regular_file
@@ -93,7 +93,7 @@ def download_image(request: DownloadRequest) -> Plan:
         name, origin = transfer.name_source_image(source), transfer.search_sources(source)
         digests = (*origin.digests, *transfer.parse_checksum(request.checksum))
         origin = replace(origin, digests=digests)
-    return _add_image(request, name, origin, "download", mask_credentials(source))
+    return _add_image(request, name, origin, "download", mask_secrets(source))
 
 
 @operation("image.upload", role=Role.ADMINISTRATOR, changes=True, task=True)

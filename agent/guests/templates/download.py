@@ -216,4 +216,6 @@ def _reason(error: Exception) -> str:
     """Return the innermost reason, without the objects that requests and urllib3 wrap it in."""
     inner = error.args[0] if error.args else error
     inner = getattr(inner, "reason", inner)
-    return escape_control_characters(str(inner).rpartition(">: ")[2]) or type(error).__name__
+    # urllib3 quotes a request's path without its server.
+    text = re.sub(r"(?<=\S)\?\S+", "?***", str(inner).rpartition(">: ")[2])
+    return escape_control_characters(text) or type(error).__name__

@@ -170,6 +170,17 @@ def test_a_file_is_downloaded_once_and_its_password_is_not_kept(api):
     assert logs and not any(b"hunter2" in path.read_bytes() for path in logs)
 
 
+def test_the_query_of_a_signed_url_reaches_no_log(api):
+    path, values = f"{STORAGE}/local/download-url", {"content": "iso", "filename": "a.iso"}
+    with serving() as server:
+        server.content["a.iso?sig=hunter2"] = ISO
+        missing = api.post(path, values, url=f"{server.address}/b.iso?sig=hunter2")
+        assert "404" in api.exit_status(missing)
+        api.finish(api.post(path, values, url=f"{server.address}/a.iso?sig=hunter2"))
+    logs = [x for top in (event_log.FOLDER, files.DURABLE) for x in top.rglob("*") if x.is_file()]
+    assert logs and not any(b"hunter2" in path.read_bytes() for path in logs)
+
+
 def test_only_administrators_of_the_cluster_add_or_delete_files(api):
     api.finish(upload(api, "a.iso", ISO, "iso"))
     with serving() as server:
