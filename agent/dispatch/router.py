@@ -255,7 +255,7 @@ def _send(
     node: str,
     forwarded: Caller | None,
 ) -> ResultT | StartedTask:
-    body = Call(request=request.model_dump(mode="json"), node=node, caller=forwarded)
+    body = Call(request=request.dump_given_values(), node=node, caller=forwarded)
     try:
         reply = client.send_call(connection, operation.name, body)
     except SlipwayError as error:
