@@ -83,7 +83,9 @@ class DiskMatch(AnswerTable):
     wwn: SingleLines | None = Field(None, description="Globs for the World Wide Name (WWN)")
     model: SingleLines | None = Field(None, description="Globs for the model")
     bus: SingleLines | None = Field(
-        None, description="Globs for the bus: ata, nvme, usb, virtio, scsi"
+        None,
+        description="Globs for the bus: ata, scsi, nvme, virtio or mmc for local disks; usb; and "
+        "fc, iscsi, srp or nvme-of for SAN disks",
     )
     size: SizeConditions | None = Field(
         None,

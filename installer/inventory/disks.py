@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from agent.node.disk.install_marker import FINISHED, UNFINISHED
+from installer.inventory.attachment import classify_bus, detect_bus
 from installer.inventory.model import Disk, DiskSignature
 from installer.inventory.udev import UdevDevice
 
@@ -73,6 +74,7 @@ def make_disk(
     """
     udev = devices.get(node["path"], UdevDevice(""))
     above = list(_above(node))
+    bus = detect_bus(node["tran"] or "", udev.properties)
     return Disk(
         name=node["name"],
         path=node["path"],
@@ -82,7 +84,8 @@ def make_disk(
         model=node["model"] or "",
         serial=node["serial"] or "",
         wwn=node["wwn"] or "",
-        bus=udev.properties.get("ID_BUS") or node["tran"] or "",
+        bus=bus,
+        attachment=classify_bus(bus),
         rotational=node["rota"],
         removable=node["rm"],
         read_only=node["ro"],

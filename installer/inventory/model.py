@@ -6,11 +6,12 @@ docs/interfaces.md. SCHEMA_VERSION changes when a field changes its meaning.
 
 from __future__ import annotations
 
-from typing import Final, Literal
+from typing import Any, Final, Literal
 
-from pydantic import Field
+from pydantic import Field, model_validator
 
 from agent.core.model import Model
+from installer.inventory.attachment import Attachment, classify_bus, detect_bus
 
 SCHEMA_VERSION: Final = 1
 SERIAL_CONSOLE_PREFIX = "console=ttyS"
@@ -38,7 +39,9 @@ class Disk(Model):
 
     Attributes:
         name: The kernel name, such as "sda".
-        bus: udev's ID_BUS or the transport: "ata", "nvme", "usb", "virtio", "scsi" or "mmc".
+        bus: "ata", "scsi", "nvme", "virtio" or "mmc" for a local disk; "usb"; or "fc", "iscsi",
+            "srp" or "nvme-of" for a fabric disk.
+        attachment: How the disk is attached. Guards decide by this field, never by `bus`.
         partitions: The partitions' device paths.
         links: The symlinks in /dev/disk/by-id and /dev/disk/by-path.
         holders: The names of the md, dm and bcache devices that use the disk.
@@ -57,6 +60,7 @@ class Disk(Model):
     serial: str = ""
     wwn: str = ""
     bus: str = ""
+    attachment: Attachment = "local"
     rotational: bool = False
     removable: bool = False
     read_only: bool = False
@@ -68,6 +72,19 @@ class Disk(Model):
     in_use: str = ""
     unfinished: str = ""
     node: str = ""
+
+    @model_validator(mode="before")
+    @classmethod
+    def _add_attachment(cls, data: Any) -> Any:
+        """An inventory from before 0.4.0 has no `attachment`, and udev's ID_BUS as `bus`."""
+        if not isinstance(data, dict) or "attachment" in data:
+            return data
+        bus, udev = data.get("bus", ""), data.get("udev", {})
+        if not isinstance(bus, str) or not isinstance(udev, dict):
+            return data
+        detected = detect_bus(bus, {key: str(value) for key, value in udev.items()})
+        bus = bus if classify_bus(detected) == "local" else detected
+        return {**data, "bus": bus, "attachment": classify_bus(bus)}
 
 
 class ExistingVolumeGroup(Model):

@@ -70,7 +70,16 @@ def read_inventory() -> Inventory:
 
 def _probe_disks(devices: Mapping[str, UdevDevice]) -> tuple[Disk, ...]:
     lsblk = run(["lsblk", "--json", "--bytes", "--tree", "--output", LSBLK_COLUMNS]).stdout
-    return tuple(_probe_disk(node, devices) for node in parse_lsblk_disks(lsblk))
+    nodes = map(_add_nvme_transport, parse_lsblk_disks(lsblk))
+    return tuple(_probe_disk(node, devices) for node in nodes)
+
+
+def _add_nvme_transport(node: LsblkDevice) -> LsblkDevice:
+    """lsblk calls every NVMe transport "nvme". The device is a controller, or has several."""
+    device = SYS_DIR / "block" / node["name"] / "device"
+    files = (*device.glob("transport"), *device.glob("nvme*/transport"))
+    found = {file.read_text().strip() for file in files} if node["tran"] == "nvme" else set()
+    return {**node, "tran": max(found, key=lambda each: each != "pcie")} if found else node
 
 
 def _probe_disk(node: LsblkDevice, devices: Mapping[str, UdevDevice]) -> Disk:

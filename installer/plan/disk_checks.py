@@ -82,7 +82,22 @@ def suggest_remedy(disk: Disk) -> str | None:
 def is_removable(disk: Disk) -> bool:
     """Return whether the disk is a USB or removable drive, which may be attached by accident."""
     # Linux reports every disk in a hot-swap bay of a SATA controller as removable.
-    return disk.bus == "usb" or (disk.removable and disk.bus != "ata")
+    return disk.attachment == "usb" or (disk.removable and disk.bus != "ata")
+
+
+def is_internal(disk: Disk) -> bool:
+    """Return whether the disk is built into the server, so that a general rule may select it."""
+    return disk.attachment == "local" and not is_removable(disk)
+
+
+def find_other_path(disk: Disk, machine: Collection[Disk]) -> Disk | None:
+    """Return another device that is the same disk, or that cannot be told apart from it."""
+    # NVMe namespaces share a serial number and differ in their WWN. Cheap local disks share a WWN.
+    if not (disk.serial or (disk.wwn and disk.attachment == "fabric")):
+        return None
+    identity = (disk.serial, disk.wwn, disk.model)
+    same = (x for x in machine if (x.serial, x.wwn, x.model) == identity and x.path != disk.path)
+    return next(same, None)
 
 
 def _find_medium_label(disk: Disk) -> str:
@@ -134,17 +149,15 @@ def check_selected_disks(
 
 
 def _check_serials(disks: Sequence[Disk], machine: Sequence[Disk]) -> None:
-    # NVMe namespaces share a serial number and differ in their WWN.
     for disk in disks:
-        for other in machine:
-            same = (other.serial, other.wwn, other.model) == (disk.serial, disk.wwn, disk.model)
-            if disk.serial and other.path != disk.path and same:
-                raise SlipwayError(
-                    f"{disk.path} and {other.path} have the same serial number {disk.serial}: "
-                    "they are two paths to one disk, or cannot be told apart",
-                    where=disk.path,
-                    hint=MULTIPATH_HINT,
-                )
+        if other := find_other_path(disk, machine):
+            raise SlipwayError(
+                f"{disk.path} and {other.path} have the same serial number "
+                f"{disk.serial or disk.wwn}: they are two paths to one disk, or cannot be told "
+                "apart",
+                where=disk.path,
+                hint=MULTIPATH_HINT,
+            )
 
 
 def _check_sectors(disks: Collection[Disk]) -> None:

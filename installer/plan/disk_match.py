@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import operator
+import re
 from collections.abc import Callable, Iterable, Mapping
 from fnmatch import fnmatchcase
 from typing import Literal
@@ -22,6 +23,7 @@ COMPARISONS: Mapping[str, Callable[[int, int], bool]] = {
 BY_ID_PREFIX = "/dev/disk/by-id/"
 # The udev properties that identify a disk. SAS disks have two serial numbers.
 UDEV_IDENTITY_KEYS = ("ID_SERIAL", "ID_SERIAL_SHORT", "SCSI_IDENT_SERIAL", "ID_WWN")
+UDEV_PATH_KEYS = ("ID_PATH", "DEVPATH", "DEVLINKS")
 
 
 def disk_matches_name(disk: Disk, entry: str) -> bool:
@@ -87,6 +89,40 @@ def matches_conditions(disk: Disk, conditions: DiskMatch) -> bool:
             conditions.not_ is None or not matches_conditions(disk, conditions.not_),
         )
     )
+
+
+def is_singled_out(disk: Disk, conditions: DiskMatch) -> bool:
+    """Whether conditions that hold for the disk name it, or name its bus.
+
+    A name in an alternative that does not match the disk, or below `not`, does not count.
+    """
+    names = (*(conditions.serial or ()), *(conditions.wwn or ()), *(conditions.bus or ()))
+    inner = (*(conditions.any or ()), *(conditions.all or ()))
+    return (
+        any(_is_name_or_bus(disk, name) for name in names)
+        or any(_is_name_or_bus(disk, x) or _is_path_on_bus(disk, x) for x in conditions.name or ())
+        or is_singled_out_by_filter(disk, conditions.udev or {})
+        or any(matches_conditions(disk, each) and is_singled_out(disk, each) for each in inner)
+    )
+
+
+def is_singled_out_by_filter(disk: Disk, filter: Mapping[str, str]) -> bool:
+    """Whether a glob for a udev property names the disk or its bus."""
+    return any(
+        _is_name_or_bus(disk, glob) or (key in UDEV_PATH_KEYS and _is_path_on_bus(disk, glob))
+        for key, glob in filter.items()
+    )
+
+
+def _is_name_or_bus(disk: Disk, glob: str) -> bool:
+    return (
+        glob == disk.bus or disk_matches_name(disk, glob) or is_stable_name(disk, glob.strip("*"))
+    )
+
+
+def _is_path_on_bus(disk: Disk, glob: str) -> bool:
+    """Whether a glob for a device path, such as "*-fc-*", names a USB or fabric disk's bus."""
+    return disk.attachment != "local" and disk.bus in re.split(r"[^a-z]+", glob)
 
 
 def _one_of(values: Iterable[str], globs: tuple[str, ...] | None) -> bool:

@@ -1,26 +1,29 @@
 """Select the disks that the answer file asks for, and record the reason for each disk.
 
 Disks in `disk-list` must exist and be usable. `filter` and `select` search only the usable disks.
-USB and removable drives are selected only if the answer file refers to them explicitly.
+USB, removable and fabric disks are selected only if the answer file names them or their bus.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from agent.core.errors import SlipwayError
-from installer.answers.disks import DataPool, DiskLayout, DiskMatch, DiskSelect, DiskSetup
+from installer.answers.disks import DataPool, DiskLayout, DiskSelect, DiskSetup
 from installer.inventory.model import Disk, Inventory
 from installer.plan.disk_checks import (
     check_selected_disks,
+    find_other_path,
     find_unusable_reason,
-    is_removable,
+    is_internal,
     suggest_remedy,
 )
 from installer.plan.disk_match import (
     disk_matches_name,
     format_udev_properties,
+    is_singled_out,
+    is_singled_out_by_filter,
     is_stable_name,
     matches_conditions,
     matches_filter,
@@ -30,6 +33,7 @@ from installer.plan.install_marker import check_attempt_limit, count_attempts
 REMOVABLE_REASON = (
     'a removable or USB disk: selected only by its name, serial number or with bus = "usb"'
 )
+FABRIC_REASON = 'a SAN disk: selected only by its name, serial number, WWN or with bus = "{bus}"'
 
 
 @dataclass(frozen=True)
@@ -124,12 +128,9 @@ def _select(
         )
     selection = _Selection()
     usable = []
-    meant = set(_mentioned_names(layout))
     for disk in machine:
         reason = find_unusable_reason(disk, system=isinstance(layout, DiskSetup), machine=machine)
-        if not reason and is_removable(disk) and not any(_refers_to(name, disk) for name in meant):
-            reason = REMOVABLE_REASON
-        if reason:
+        if reason := reason or _explain_exclusion(disk, layout, machine):
             selection.reasons[disk.path] = reason
         elif disk.path not in taken:
             usable.append(disk)
@@ -143,23 +144,17 @@ def _select(
     return selection
 
 
-def _mentioned_names(layout: DiskLayout) -> Iterator[str]:
-    """Yield every name, bus and udev value that a filter or `select` mentions."""
-    yield from (layout.filter or {}).values()
-    if layout.select:
-        yield from _names_in_match(layout.select)
-
-
-def _names_in_match(match: DiskMatch) -> Iterator[str]:
-    for globs in (match.name, match.serial, match.wwn, match.bus):
-        yield from globs or ()
-    yield from (match.udev or {}).values()
-    for inner in (*(match.any or ()), *(match.all or ())):
-        yield from _names_in_match(inner)
-
-
-def _refers_to(name: str, disk: Disk) -> bool:
-    return name == disk.bus or disk_matches_name(disk, name)
+def _explain_exclusion(disk: Disk, layout: DiskLayout, machine: list[Disk]) -> str:
+    """Return why a filter or `select` must not consider a usable disk, or an empty string."""
+    is_wanted = is_singled_out_by_filter(disk, layout.filter or {}) or (
+        layout.select is not None and is_singled_out(disk, layout.select)
+    )
+    if not (is_internal(disk) or is_wanted):
+        is_fabric = disk.attachment == "fabric"
+        return FABRIC_REASON.format(bus=disk.bus) if is_fabric else REMOVABLE_REASON
+    if other := find_other_path(disk, machine):
+        return f"has the same serial number as {other.path}, so it may be one of several paths"
+    return ""
 
 
 def _by_name(

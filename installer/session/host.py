@@ -93,7 +93,7 @@ class LiveHost:
         return [
             content.device
             for disk in inventory.disks
-            if disk.bus == "usb" and disk.in_use in ("", HOLDS_ANSWER_REASON)
+            if disk.attachment == "usb" and disk.in_use in ("", HOLDS_ANSWER_REASON)
             for content in disk.contents
             if content.kind in USB_DRIVE_FILESYSTEMS
         ]

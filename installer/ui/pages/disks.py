@@ -141,7 +141,9 @@ def _disk_field(
 
 
 def _option(disk: Disk) -> Option:
-    label = "  ".join(filter(None, (disk.name, format_binary_size(disk.size_bytes), disk.model)))
+    bus = {"local": "", "usb": "(USB)", "fabric": f"(SAN, {disk.bus})"}[disk.attachment]
+    words = (disk.name, format_binary_size(disk.size_bytes), disk.model, bus)
+    label = "  ".join(filter(None, words))
     serial = _("serial {serial}").format(serial=disk.serial) if disk.serial else _("no serial")
     return Option(
         stable_disk_path(disk), label, f"{serial}; {_('now')}: {format_disk_contents(disk)}"
