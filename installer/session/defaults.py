@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from installer.inventory.model import DhcpLease, Disk, Inventory
-from installer.plan.disk_checks import find_unusable_reason, is_removable
+from installer.plan.disk_checks import find_unusable_reason, is_internal
 from installer.plan.disk_selection import disk_sort_key
 from installer.plan.network.nic_selection import (
     assign_nic_names,
-    filter_management_candidates,
+    list_default_candidates,
     pick_nic_by_link_state,
 )
 from installer.plan.storage.layout import stable_disk_path
@@ -35,12 +35,12 @@ def make_default_draft(inventory: Inventory) -> Document:
 
 def make_default_network(inventory: Inventory) -> Document:
     """Return a static [network] table, filled in from the first DHCP lease if there is one."""
-    lease = next((x for x in inventory.leases if x.gateway), None) or next(
-        iter(inventory.leases), None
-    )
-    if lease:
-        return network_table_from_lease(lease)
-    nics = filter_management_candidates(assign_nic_names(inventory.interfaces, None))
+    every = assign_nic_names(inventory.interfaces, None)
+    nics = list_default_candidates(every, inventory.leases)
+    excluded = {nic.hardware.name for nic in every if nic.is_usb and nic not in nics}
+    leases = [each for each in inventory.leases if each.interface not in excluded]
+    if leases:
+        return network_table_from_lease(max(leases, key=lambda each: bool(each.gateway)))
     chosen = {"interface": pick_nic_by_link_state(nics).hardware.name} if nics else {}
     return {"source": "from-answer", "cidr": [], "gateway": [], "dns": [], **chosen}
 
@@ -74,8 +74,8 @@ def usable_disks(inventory: Inventory) -> list[Disk]:
 
 def _disks(inventory: Inventory) -> Document:
     usable = usable_disks(inventory)
-    empty = [disk for disk in usable if not (disk.contents or disk.holders or is_removable(disk))]
-    # Only an empty disk is preselected.
+    empty = [disk for disk in usable if is_internal(disk) and not (disk.contents or disk.holders)]
+    # Only an empty internal disk is preselected.
     chosen = {"disk-list": [stable_disk_path(empty[0])]} if empty else {}
     return {"filesystem": "ext4", **chosen}
 

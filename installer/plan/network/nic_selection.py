@@ -11,12 +11,16 @@ from itertools import count
 
 from installer.answers.links import InterfaceMatch
 from installer.answers.network import InterfaceNamePinning
-from installer.inventory.model import NetworkInterface
+from installer.inventory.model import DhcpLease, NetworkInterface
 from installer.plan.disk_match import format_udev_properties
 from installer.plan.network.model import NetworkPlanError
 
 # The drivers of a BMC's USB NIC, which connects only to the BMC.
 BMC_NIC_DRIVERS = ("cdc_ether", "cdc_eem", "rndis_host")
+# Real adapters use this driver too, so the BMCs among them are known by their USB IDs: HPE's iLO,
+# Dell's iDRAC, Lenovo's XCC, AMI's and Insyde's firmware, and Linux gadgets as in OpenBMC.
+AMBIGUOUS_DRIVER = "cdc_ncm"
+BMC_USB_IDS = ("03f0:2927", "413c:a102", "04b3:4010", "046b:*", "0b1f:*", "0525:*", "1d6b:*")
 # udev types and name prefixes of interfaces that are not Ethernet or allow only one MAC address.
 WIRELESS_DEVTYPES = ("wlan", "wwan")
 NON_ETHERNET_PREFIXES = ("ib", "wl", "ww")
@@ -47,6 +51,21 @@ class Nic:
             and hardware.udev.get("DEVTYPE") not in WIRELESS_DEVTYPES
             and not hardware.name.startswith(NON_ETHERNET_PREFIXES)
         )
+
+    @property
+    def is_bmc(self) -> bool:
+        """Whether the NIC is known to lead only to the server's BMC."""
+        udev = self.hardware.udev
+        usb_id = f"{udev.get('ID_VENDOR_ID')}:{udev.get('ID_MODEL_ID')}"
+        is_listed = self.is_usb and any(fnmatchcase(usb_id, glob) for glob in BMC_USB_IDS)
+        return is_listed or self.hardware.driver in BMC_NIC_DRIVERS
+
+    @property
+    def is_usb(self) -> bool:
+        """Whether the NIC is a USB device."""
+        hardware = self.hardware
+        by_driver = hardware.driver in (*BMC_NIC_DRIVERS, AMBIGUOUS_DRIVER)
+        return by_driver or hardware.udev.get("ID_BUS") == "usb" or "-usb-" in hardware.pci_path
 
     def is_named_by(self, globs: Iterable[str]) -> bool:
         """Return whether a glob, ignoring outer `*`, is its name, MAC address, driver or path."""
@@ -112,6 +131,22 @@ def filter_management_candidates(nics: Iterable[Nic], globs: Iterable[str] = ())
     return [nic for nic in _without_bmc(nics, tuple(globs)) if nic.bridgeable]
 
 
+def list_default_candidates(nics: Sequence[Nic], leases: Iterable[DhcpLease]) -> list[Nic]:
+    """Return the NICs that may become the management NIC if the answer file names none.
+
+    A USB NIC may be an unknown BMC's. It qualifies if its lease has a gateway, or if it is the
+    only NIC and has the driver of a real adapter.
+    """
+    routed = {lease.interface for lease in leases if lease.gateway}
+    return [
+        nic
+        for nic in filter_management_candidates(nics)
+        if not nic.is_usb
+        or nic.hardware.name in routed
+        or (sum(x.bridgeable for x in nics) == 1 and nic.hardware.driver != AMBIGUOUS_DRIVER)
+    ]
+
+
 def select_bond_or_bridge_ports(nics: Iterable[Nic], match: InterfaceMatch) -> list[Nic]:
     """The NICs that a match selects as ports of a bond or bridge.
 
@@ -123,9 +158,7 @@ def select_bond_or_bridge_ports(nics: Iterable[Nic], match: InterfaceMatch) -> l
 
 
 def _without_bmc(nics: Iterable[Nic], globs: Sequence[str]) -> list[Nic]:
-    return [
-        nic for nic in nics if nic.hardware.driver not in BMC_NIC_DRIVERS or nic.is_named_by(globs)
-    ]
+    return [nic for nic in nics if not nic.is_bmc or nic.is_named_by(globs)]
 
 
 def pick_nic_by_link_state(nics: Sequence[Nic]) -> Nic:

@@ -43,6 +43,7 @@ from installer.plan.network.nic_selection import (
     find_pinned_macs_without_nic,
     format_nic_list,
     format_nic_properties,
+    list_default_candidates,
     pick_nic_by_link_state,
 )
 from installer.plan.network.ovs import check_ovs_links, plan_ovs
@@ -177,7 +178,7 @@ def _no_match(network: AnyNetworkTable, nics: Sequence[Nic]) -> NetworkPlanError
 
 def _default_nic(network: AnyNetworkTable, nics: Sequence[Nic], leases: Sequence[DhcpLease]) -> Nic:
     """Return the management NIC if the answer file names none and the choice is unambiguous."""
-    eligible = filter_management_candidates(nics)
+    eligible = list_default_candidates(nics, leases)
     if not isinstance(network, NetworkFromAnswer):
         leased = [nic for nic in eligible if _leases([nic], leases)]
         with_gateway = [n for n in leased if any(x.gateway for x in _leases([n], leases))]

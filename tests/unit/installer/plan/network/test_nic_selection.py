@@ -254,3 +254,21 @@ def test_of_several_that_match_a_lease_counts_only_for_dhcp() -> None:
 @pytest.mark.parametrize("driver", ["cdc_ether", "cdc_eem", "rndis_host"])
 def test_management_controllers_have_several_drivers(driver: str) -> None:
     assert chosen(machine(nic(1, driver=driver), nic(2, link_up=None))) == ["eno2"]
+
+
+@pytest.mark.parametrize("usb_id", [("03f0", "2927"), ("abcd", "0001")], ids=["iLO", "unknown"])
+def test_the_lease_of_a_bmc_does_not_choose_the_management_nic(usb_id):
+    udev = {"ID_BUS": "usb", "ID_VENDOR_ID": usb_id[0], "ID_MODEL_ID": usb_id[1]}
+    nics = (nic(1), nic(2, driver="cdc_ncm", udev=udev))
+    of_bmc = lease(2, address="16.1.15.2/30", gateway="", dns=())
+    with pytest.raises(NoLeaseError):
+        plan(network(source="from-dhcp"), machine(*nics, leases=(of_bmc,)))
+    both = machine(*nics, leases=(of_bmc, lease(1)))
+    assert management_nics(plan(network(source="from-dhcp"), both)) == ["eno1"]
+    assert chosen(machine(*nics)) == ["eno1"]
+
+
+def test_a_usb_adapter_with_a_gateway_is_a_management_nic():
+    adapter = nic(1, driver="cdc_ncm", udev={"ID_BUS": "usb", "ID_VENDOR_ID": "0b95"})
+    inventory = machine(adapter, leases=(lease(1),))
+    assert management_nics(plan(network(source="from-dhcp"), inventory)) == ["eno1"]
