@@ -131,8 +131,8 @@ HELP
     try)
         cat <<HELP
 usage: ./build.sh try [--layout LAYOUT] [--firmware bios|uefi|uefi-sb] [--keep]
-                      [--awkward | --nodes N [--netboot]] [--without-zfs]
-                      [--mirror URL] [--out FOLDER]
+                      [--awkward | --slow-medium | --nodes N [--netboot]]
+                      [--without-zfs] [--mirror URL] [--out FOLDER]
 
 Build the ISO image if needed, install it on QEMU VMs, and wait until the nodes
 are ready.
@@ -144,6 +144,7 @@ are ready.
   --nodes N       install 2 to 8 servers, which form one cluster
   --netboot       install the cluster over the network (PXE)
   --awkward       no serial port, a wrong clock, no time server
+  --slow-medium   boot the menu entry that copies the ISO image to RAM first
   --without-zfs   build without OpenZFS, which is much faster
   --keep          leave the nodes running
 

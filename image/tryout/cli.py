@@ -54,6 +54,11 @@ def add_parser(
         help="no serial port, a clock eight hours fast, no time server, an address in 10.0.3.0/24",
     )
     parser.add_argument(
+        "--slow-medium",
+        action="store_true",
+        help="boot the ISO image's entry for slow media, which copies the image to RAM first",
+    )
+    parser.add_argument(
         "--without-zfs", action="store_true", help="build without OpenZFS, which is much faster"
     )
     parser.add_argument("--keep", action="store_true", help="leave the nodes running")
@@ -72,6 +77,11 @@ def check_options(options: argparse.Namespace) -> None:
         raise SlipwayError(f"the layout {options.layout} needs ZFS", hint="Omit --without-zfs.")
     if options.awkward and options.nodes > 1:
         raise SlipwayError("--awkward installs a single node", hint="Omit --nodes.")
+    if getattr(options, "slow_medium", False) and (options.awkward or options.nodes > 1):
+        raise SlipwayError(
+            "--slow-medium installs a single node over its serial console",
+            hint="Omit --nodes and --awkward.",
+        )
 
 
 def run_tryout(options: argparse.Namespace) -> None:
@@ -89,5 +99,10 @@ def run_tryout(options: argparse.Namespace) -> None:
         try_cluster(options.nodes, firmware, keep=keep, folder=OUT / "try-fleet")
     else:
         try_single_node(
-            options.layout, firmware, keep=keep, folder=OUT / "try", awkward=options.awkward
+            options.layout,
+            firmware,
+            keep=keep,
+            folder=OUT / "try",
+            awkward=options.awkward,
+            slow_medium=getattr(options, "slow_medium", False),
         )

@@ -27,6 +27,7 @@ from image.tryout.spec import FirmwareName
 from image.tryout.ssh import ensure_key_pair
 
 SLIPWAY_LINE = re.compile("slipway-(installer|agent): .*")
+SLOW_MEDIUM_KEY = "m"
 # The commands whose output describes the node at the end.
 SUMMARY_COMMANDS = (
     ("name", ("hostname", "-f")),
@@ -37,13 +38,20 @@ SUMMARY_COMMANDS = (
 
 
 def try_single_node(
-    layout: str, firmware: FirmwareName, *, keep: bool, folder: Path, awkward: bool = False
+    layout: str,
+    firmware: FirmwareName,
+    *,
+    keep: bool,
+    folder: Path,
+    awkward: bool = False,
+    slow_medium: bool = False,
 ) -> None:
     """Install a node, boot it, wait until it is ready, and write `folder`/report.json.
 
     Args:
         keep: Leave the node running.
         awkward: Use the server of image.tryout.awkward.
+        slow_medium: Boot the menu entry that copies the image to RAM.
     """
     image = iso.find_newest_iso(installation_only=True)
     shutil.rmtree(folder, ignore_errors=True)
@@ -55,7 +63,16 @@ def try_single_node(
         spec = make_quirky_hardware_spec(spec)
         print(f"The server has no serial port. See {folder}/install/screen.png", flush=True)
     wanted = make_answer(LAYOUTS[layout], key.public, dhcp=awkward)
-    node, power_on = install_node(spec, wanted, image, key, chosen, folder, on_line=_show)
+    node, power_on = install_node(
+        spec,
+        wanted,
+        image,
+        key,
+        chosen,
+        folder,
+        on_line=_show,
+        menu_key=SLOW_MEDIUM_KEY if slow_medium else "",
+    )
     machine = node.boot(folder / "boot", power_on=power_on, on_line=_show)
     try:
         ready = poll_until_ready(node, machine) if awkward else wait_until_ready(machine)

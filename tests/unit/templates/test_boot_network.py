@@ -69,3 +69,23 @@ def test_the_initrd_creates_the_links_and_deletes_them_again(tmp_path):
 )
 def test_the_initrd_without_links(tmp_path, parameters, ip, result):
     assert run_initrd(tmp_path, parameters, ip) == [result]
+
+
+@pytest.mark.parametrize(
+    ("netmask", "gateway", "prefix"),
+    [
+        ("255.255.255.255", "198.51.100.1", 32),
+        ("255.255.255.0", "198.51.100.1", 24),
+        ("255.255.255.0", "192.0.2.1", 24),
+    ],
+)
+def test_the_initrd_reaches_a_gateway_outside_its_subnet(netmask, gateway, prefix):
+    script = f""". {LINKS}
+mount -t tmpfs run /run
+ip link add eno1 up type veth peer name other && ip link set other up
+/usr/lib/klibc/bin/ipconfig -t 5 "$IP" >&2
+repair_routes /run/net-*.conf
+ip -brief -4 address show dev eno1; ip route get 203.0.113.1"""
+    env = {"IP": f"192.0.2.9::{gateway}:{netmask}::eno1:none"}
+    shown = run(["unshare", "--net", "--mount", "sh", "-c", script], env=env).stdout
+    assert f" 192.0.2.9/{prefix}" in shown and f"203.0.113.1 via {gateway} " in shown

@@ -5,7 +5,9 @@
 copy_live_to() {
     medium=$1
     copy=${medium}_copy
-    needed=$(($(du -sk "$medium" | cut -f1) - $(du -sk "$medium/repository" | cut -f1) + 5000))
+    # The installation ISO has no repository.
+    omitted=$(du -sk "$medium/repository" 2>/dev/null | cut -f1)
+    needed=$(($(du -sk "$medium" | cut -f1) - ${omitted:-0} + 5000))
     available=$(awk '/^MemAvailable:/ { print $2 }' /proc/meminfo)
     if [ "$available" -lt "$needed" ]; then
         echo "slipway: the medium is not copied: it needs $needed KiB of RAM, $available KiB are free"
