@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import base64
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
+from functools import partial
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
+from agent.node.encryption import tpm
 from agent.node.encryption.policy import TPM, Pin, UnlockPolicy, name_tang_server
 
 # Clevis has no timeout of its own. A slow TPM needs several seconds for its primary key.
@@ -33,11 +35,10 @@ def seal(key: str, policy: UnlockPolicy) -> str:
     if policy.pin is None:
         return ""
     for name, pin in policy.list_factors():
-        try:
-            unseal(_encrypt("test", pin))
-        except ClevisError as error:
+        if error := _try_factor(name, partial(_round_trip, pin)):
             hint = TPM_HINT if name == TPM else TANG_HINT
-            raise ClevisError(f"{name} cannot be used: {error.message}", hint=hint) from None
+            hint = f"Run: {tpm.UNLOCK_COMMAND}" if error == tpm.LOCKED else hint
+            raise ClevisError(f"{name} cannot be used: {error}", hint=hint)
     jwe = _encrypt(key, policy.pin)
     if unseal(jwe) != key:
         raise ClevisError("Clevis returned another key than it had sealed")
@@ -51,17 +52,27 @@ def unseal(jwe: str) -> str:
 
 def probe_factors(jwe: str) -> dict[str, str]:
     """Unseal each share separately. Return each factor's error by its name; "" if it works."""
-
-    def probe(share: str) -> str:
-        try:
-            unseal(share)
-        except ClevisError as error:
-            return error.message
-        return ""
-
     with ThreadPoolExecutor() as pool:
-        calls = {name: pool.submit(copy_context().run, probe, x) for name, x in _list_shares(jwe)}
+        calls = {
+            name: pool.submit(copy_context().run, _try_factor, name, partial(unseal, share))
+            for name, share in _list_shares(jwe)
+        }
     return {name: calls[name].result() for name in sorted(calls)}
+
+
+def _try_factor(name: str, use: Callable[[], object]) -> str:
+    """Return why the factor cannot be used, or an empty string."""
+    if name == TPM:
+        tpm.clear_lockout()
+    try:
+        use()
+    except ClevisError as error:
+        return tpm.LOCKED if name == TPM and tpm.is_locked_out() else error.message
+    return ""
+
+
+def _round_trip(pin: Pin) -> None:
+    unseal(_encrypt("test", pin))
 
 
 def _list_shares(jwe: str) -> Iterator[tuple[str, str]]:

@@ -9,7 +9,7 @@ from pathlib import Path
 from agent.core.errors import CommandFailed
 from agent.core.files import write_atomically
 from agent.node import config
-from agent.node.encryption import clevis, keyring, luks, network
+from agent.node.encryption import clevis, keyring, luks, network, tpm
 from agent.node.encryption.containers import Container, list_node_containers
 from agent.node.encryption.keyring import Keyring
 from agent.node.encryption.model import ContainerStatus, EncryptionStatus, UnlockProblem
@@ -91,6 +91,7 @@ def evaluate_status(
     for name, error in status.factors.items():
         if error:
             todo = REBIND if name == TPM else f"start it; if its keys have changed: {REBIND} --tang"
+            todo = tpm.UNLOCK_COMMAND if error == tpm.LOCKED else todo
             what = f"{name} does not unseal the disks' key: {error}"
             key = "tpm" if name == TPM else name.partition("://")[2]
             yield UnlockProblem(name=key, what=what, todo=todo)
