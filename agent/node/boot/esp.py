@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import filecmp
 import json
 import logging
@@ -25,12 +26,15 @@ from agent.node.boot.layout import (
     FIRMWARE_LOADER,
     GRUB,
     KEY_MANAGER,
+    MENU,
     SHIM,
     CopyFile,
     DeleteFile,
     EspFile,
     esp_files,
     plan_esp_file_sync,
+    plan_obsolete_kernel_removal,
+    select_menu_kernels,
 )
 from agent.node.boot.partition import BIOS_BOOT_TYPE
 from agent.node.boot.sbat import is_downgrade
@@ -103,12 +107,12 @@ def plan_esp_changes(
 ) -> list[CopyFile | DeleteFile]:
     """Return the actions that bring the mounted ESP up to date."""
     by_path = {file.path: file for file in wanted}
-    same = {}
-    for path in folder.rglob("*"):
-        if path.is_file():
-            name = str(path.relative_to(folder))
-            same[name] = name in by_path and _is_same(by_path[name], path, root)
+    same = {x: x in by_path and _is_same(by_path[x], folder / x, root) for x in _list_files(folder)}
     return plan_esp_file_sync(wanted, same)
+
+
+def _list_files(folder: Path) -> list[str]:
+    return [str(path.relative_to(folder)) for path in folder.rglob("*") if path.is_file()]
 
 
 def _is_same(file: EspFile, path: Path, root: Path) -> bool:
@@ -142,14 +146,29 @@ def _write(file: EspFile, path: Path, root: Path) -> None:
             new.write_text(file.text)
     except OSError as error:
         new.unlink(missing_ok=True)
+        if error.errno == errno.ENOSPC and _overwrite_with_shorter_text(file, path):
+            return
         raise SlipwayError(
             f"the file cannot be written on the EFI system partition: {error.strerror}",
             where=file.path,
-            hint="remove kernels that are not needed any more, then run: slipway boot sync",
+            hint="remove kernels that are not needed any more with apt purge, or other files from "
+            "that partition, then run: slipway boot sync",
         ) from error
     with new.open("rb") as written:
         os.fsync(written.fileno())
     new.rename(path)
+
+
+def _overwrite_with_shorter_text(file: EspFile, path: Path) -> bool:
+    """An ESP without any free space must still get the menu that lets kernels be deleted."""
+    data = file.text.encode()
+    if file.source or not path.exists() or len(data) > path.stat().st_size:
+        return False
+    with path.open("r+b") as target:
+        target.write(data)
+        target.truncate()
+        os.fsync(target.fileno())
+    return True
 
 
 def _remove_empty(path: Path, folder: Path) -> None:
@@ -172,11 +191,16 @@ def update_esp(
     With `boot_sector`, the sector is written even if GRUB's modules on the ESP are current, because
     another installation may have overwritten it.
     """
+    kernels = select_menu_kernels(kernels, os.uname().release)
     with mount_esp(esp) as folder:
+        menu = (folder / MENU).read_text(errors="replace") if (folder / MENU).exists() else ""
+        present = _list_files(folder)
+        removal = plan_obsolete_kernel_removal(kernels, parameters, esp.uuid, present, menu)
+        apply_esp_changes(removal, folder, root)
         wanted = list_esp_files(kernels, parameters, esp.uuid, root)
         actions = plan_esp_changes(wanted, folder, root)
         apply_esp_changes(actions, folder, root)
-        changes = len(actions)
+        changes = len(removal) + len(actions)
         if (boot_sector and esp.bios) or not boot_sector_is_current(esp, folder, root):
             install_boot_sector(esp, folder, root)
             changes += 1

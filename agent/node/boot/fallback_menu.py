@@ -15,7 +15,7 @@ from typing import Literal
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.template import render
-from agent.node.boot.layout import quote_for_grub
+from agent.node.boot.layout import KERNEL_FILES, quote_for_grub
 from agent.node.encryption.names import ROOT_PARAMETER, WAIT_PARAMETER, read_parameter
 
 OLD_SYSTEM_DIRECTORY = Path("old")
@@ -32,7 +32,7 @@ def add_fallback_entry(
     those of the current root. Raises OSError, CommandFailed.
     """
     (esp / OLD_SYSTEM_DIRECTORY).mkdir(exist_ok=True)
-    for name in ("vmlinuz", "initrd.img"):
+    for name in KERNEL_FILES:
         new = esp / OLD_SYSTEM_DIRECTORY / f"{name}.new"
         shutil.copyfile(esp / "linux" / kernel / name, new)
         new.rename(esp / OLD_SYSTEM_DIRECTORY / name)

@@ -8,7 +8,7 @@ initrd.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
@@ -26,6 +26,10 @@ UNQUOTED_WORD = re.compile(r"[A-Za-z0-9_.,:=/@%+~-]+")
 # GRUB supports the first four serial ports. The kernel's default speed is 9600 baud.
 SERIAL_CONSOLE = re.compile(r"console=ttyS([0-3])(?:,(\d+)\w*)?")
 SERIAL_SPEED = 9600
+MENU = "grub/grub.cfg"
+KERNEL_FILES = ("vmlinuz", "initrd.img")
+# The smallest ESP has 512 MiB, and an upgrade keeps a further kernel on it.
+NEWEST_KERNELS = 2
 
 
 @dataclass(frozen=True)
@@ -68,27 +72,25 @@ def parse_serial_consoles(parameters: Sequence[str]) -> dict[int, int]:
     return {int(line[1]): int(line[2] or SERIAL_SPEED) for line in found if line}
 
 
+def select_menu_kernels(kernels: Sequence[str], running: str) -> list[str]:
+    """Return those of the kernels, sorted newest first, that an ESP holds."""
+    return [x for index, x in enumerate(kernels) if index < NEWEST_KERNELS or x == running]
+
+
 def esp_files(kernels: Sequence[str], parameters: Sequence[str], uuid: str) -> list[EspFile]:
     """Return every file that the ESP with this file system UUID must hold.
 
     `kernels` are in menu order, and the first is the default. Each loader is listed after the files
     that it loads, so a partly written ESP is not bootable at all.
     """
-    menu = render(
-        "boot/grub.cfg",
-        kernels=kernels,
-        parameters=" ".join(quote_for_grub(parameter) for parameter in parameters),
-        serial=parse_serial_consoles(parameters),
-        esp_uuid=uuid,
-    )
     images = [
-        EspFile(f"linux/{kernel}/{name}", source=f"boot/{stem}-{kernel}")
+        EspFile(f"linux/{kernel}/{name}", source=f"boot/{name}-{kernel}")
         for kernel in kernels
-        for name, stem in (("vmlinuz", "vmlinuz"), ("initrd.img", "initrd.img"))
+        for name in KERNEL_FILES
     ]
     return [
         *images,
-        EspFile("grub/grub.cfg", text=menu),
+        _make_menu(kernels, parameters, uuid),
         EspFile("EFI/debian/grub.cfg", text=render("boot/stub.cfg", esp_uuid=uuid)),
         *(
             EspFile(f"{folder}/{name}", source=source)
@@ -96,6 +98,41 @@ def esp_files(kernels: Sequence[str], parameters: Sequence[str], uuid: str) -> l
             for name, source in (("mmx64.efi", KEY_MANAGER), ("grubx64.efi", GRUB), (shim, SHIM))
         ),
     ]
+
+
+def _make_menu(kernels: Sequence[str], parameters: Sequence[str], uuid: str) -> EspFile:
+    text = render(
+        "boot/grub.cfg",
+        kernels=kernels,
+        parameters=" ".join(quote_for_grub(parameter) for parameter in parameters),
+        serial=parse_serial_consoles(parameters),
+        esp_uuid=uuid,
+    )
+    return EspFile(MENU, text=text)
+
+
+def plan_obsolete_kernel_removal(
+    kernels: Sequence[str],
+    parameters: Sequence[str],
+    uuid: str,
+    present: Collection[str],
+    menu: str,
+) -> list[CopyFile | DeleteFile]:
+    """Return the actions that free an ESP's space before new files are copied.
+
+    The menu loses its obsolete kernels before their files are deleted. If none of `kernels` is on
+    the ESP yet, the default entry of its present `menu` stays.
+    """
+    listed = re.findall(r"/linux/(\S+)/vmlinuz", menu)
+    whole = [x for x in listed if all(f"linux/{x}/{name}" in present for name in KERNEL_FILES)]
+    kept = [each for each in kernels if each in whole] or whole[:1]
+    needed = {f"linux/{each}/{name}" for each in (*kernels, *kept) for name in KERNEL_FILES}
+    obsolete = [
+        DeleteFile(x) for x in sorted(present) if x.startswith("linux/") and x not in needed
+    ]
+    if not obsolete or not kept:
+        return [*obsolete]
+    return [CopyFile(_make_menu(kept, parameters, uuid)), *obsolete]
 
 
 def plan_esp_file_sync(

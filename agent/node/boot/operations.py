@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 from agent.core.caller import Role
@@ -20,6 +21,7 @@ from agent.node.boot.esp import (
     update_esp,
 )
 from agent.node.boot.kernels import installed_kernels, list_bootable_kernels, select_unlocking
+from agent.node.boot.layout import select_menu_kernels
 
 ROOT = Path("/")
 UP_TO_DATE = "up to date"
@@ -66,7 +68,7 @@ def _kernels(node: config.NodeConfig) -> list[str]:
     for version in omitted:
         reason = "has no ZFS" if version in unlocking else "cannot unlock the disks"
         report_output(f"slipway boot: Linux {version} is left out: its initrd {reason}")
-    return kernels
+    return select_menu_kernels(kernels, os.uname().release)
 
 
 def _state(esp: Esp, kernels: list[str], parameters: tuple[str, ...]) -> str:

@@ -7,10 +7,12 @@ from contextlib import nullcontext
 from dataclasses import replace
 from itertools import count
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.process import run
 from agent.node.boot.esp import (
     GRUB_MODULES,
     Esp,
@@ -170,3 +172,41 @@ def test_a_boot_loader_is_upgraded_and_never_downgraded(tmp_path: Path) -> None:
         (root / GRUB).write_bytes(installed)
         sync(esp, root, ["1"])
         assert (esp / "EFI/BOOT/grubx64.efi").read_bytes() == expected
+
+
+@pytest.fixture
+def small_esp(tmp_path, monkeypatch):
+    """An ESP with room for three kernels, and a function that synchronises it."""
+    root, folder, kernels = tmp_path / "root", tmp_path / "esp", ["5", "4", "3", "2", "1"]
+    make_root(root, kernels)
+    for kernel in kernels:
+        (root / f"boot/initrd.img-{kernel}").write_bytes(kernel.encode() * 100_000)
+    folder.mkdir()
+    monkeypatch.setattr("agent.node.boot.esp.mount_esp", lambda _esp: nullcontext(folder))
+    run(["mount", "-t", "tmpfs", "-o", "size=380k", "esp", folder])
+    esp = Esp("1A2B-3C4D", "/dev/null", "/dev/null", 2, False)
+    yield folder, lambda *names: update_esp(esp, names, ["root=x"], root)
+    run(["umount", folder])
+
+
+def list_kernels(folder):
+    listed = re.findall(r"/linux/(.)/vmlinuz", (folder / "grub/grub.cfg").read_text())
+    assert {path.name for path in folder.glob("linux/*")} == set(listed)
+    assert all((folder / f"linux/{x}/initrd.img").stat().st_size == 100_000 for x in listed)
+    return sorted(set(listed))
+
+
+def test_an_esp_holds_the_two_newest_kernels_and_the_running_one(small_esp, monkeypatch):
+    folder, update = small_esp
+    monkeypatch.setattr("os.uname", lambda: SimpleNamespace(release="1"))
+    for number in range(1, 6):
+        update(*map(str, range(number, 0, -1)))
+    assert list_kernels(folder) == ["1", "4", "5"]
+
+
+def test_removing_kernels_frees_an_esp_without_any_space(small_esp, tmp_path):
+    folder, update = small_esp
+    sync(folder, tmp_path / "root", ["3", "2", "1"])
+    run(["sh", "-c", "cat /dev/zero >other"], cwd=folder, check=False)
+    update("4", "3")
+    assert list_kernels(folder) == ["3", "4"]
