@@ -6,15 +6,16 @@ Each file is downloaded once and stored under its SHA-256. No tree ever sees the
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from email.utils import format_datetime
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from threading import Lock
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from agent.core.errors import SlipwayError
 from agent.core.process import run
@@ -30,6 +31,12 @@ APT::Install-Recommends "false";
 APT::Sandbox::User "root";
 """
 UNUSED_SECONDS = 30 * 86400
+# apt's settings for the snapshots of the main archive and of the security archive.
+SNAPSHOT_SETTINGS = (
+    "Acquire::Snapshots::URI::Origin::Debian",
+    "Acquire::Snapshots::URI::Override::Label::Debian-Security",
+)
+SNAPSHOT_DELAY_SECONDS = 86400
 
 
 @dataclass(frozen=True)
@@ -39,11 +46,13 @@ class PackagePool:
     Attributes:
         apt: The directory with the mirror's sources.list and apt.conf.
         kept: A release directory that is searched before the mirror.
+        date: The lock's date. Debian's snapshot archive has its packages as of that time.
     """
 
     folder: Path
     apt: Path
     kept: Path | None = None
+    date: int = 0
     _verified: set[str] = field(default_factory=set, init=False)
     # Steps that need the same file must not both download it.
     _busy: Lock = field(default_factory=Lock, init=False)
@@ -110,19 +119,36 @@ class PackagePool:
                 for package in (each for each in missing if each.file_name in files):
                     link_or_copy(files[package.file_name], scratch / package.sha256)
                 self._add_verified(scratch)
-        errors = ""
-        # A point release moves security updates to the main archive.
-        for moved in (False, True):
-            if missing := self._list_missing(packages):
-                errors += self._download(missing, hear, moved=moved)
+        errors: list[str] = []
+        for locate in self._list_sources():
+            if not (missing := self._list_missing(packages)):
+                return
+            errors += self._download({locate(each): each for each in missing}, hear)
         if missing := self._list_missing(packages):
+            name = missing[0].fields["Filename"].rpartition("/")[2]
             raise SlipwayError(
                 f"{len(missing)} locked packages are not available with their recorded SHA-256; "
                 f"the first is {missing[0].file_name}",
                 hint="Mirrors drop replaced versions. Build from a kept release with --locked "
                 "out/repository/RELEASE, or use the newest packages with --refresh.\n  "
-                + errors.partition("\n")[0],
+                + next((line for line in errors if f"/{name} " in unquote(line)), ""),
             )
+
+    def _list_sources(self) -> Iterator[Callable[[LockedPackage], str]]:
+        """Yield the functions that give a package's URL, in the order in which they are tried."""
+        lines = (self.apt / "sources.list").read_text().splitlines()
+        urls = [next(word for word in line.split() if ":" in word) for line in lines]
+        yield partial(_locate, urls[0], urls[-1])
+        # A point release moves security updates to the main archive.
+        yield partial(_locate, urls[0], "")
+        if self.date:
+            show = ["apt-config", f"--config-file={self.apt / 'apt.conf'}", "dump", "--format=%v"]
+            archives = [run([*show, key]).stdout.strip() for key in SNAPSHOT_SETTINGS]
+            # The archive imports a state some hours after Debian has signed it.
+            for date in (self.date, self.date + SNAPSHOT_DELAY_SECONDS) if all(archives) else ():
+                stamp = f"{datetime.fromtimestamp(date, UTC):%Y%m%dT%H%M%SZ}"
+                main, security = (each.replace("@SNAPSHOTID@", stamp) for each in archives)
+                yield partial(_locate, main, security)
 
     def _list_missing(self, packages: Sequence[LockedPackage]) -> list[LockedPackage]:
         """Return the packages without an intact file. Published releases share the files."""
@@ -131,30 +157,22 @@ class PackagePool:
                 self._verified.add(name)
         return [each for each in packages if each.sha256 not in self._verified]
 
-    def _download(
-        self, packages: Sequence[LockedPackage], hear: OutputListener, *, moved: bool
-    ) -> str:
-        """Download what the mirror has, and return apt's error messages."""
-        lines = (self.apt / "sources.list").read_text().splitlines()
-        urls = [next(word for word in line.split() if ":" in word).rstrip("/") for line in lines]
-        main, security = urls[0], urls[-1]
+    def _download(self, packages: Mapping[str, LockedPackage], hear: OutputListener) -> list[str]:
+        """Download what exists of these packages by URL, and return apt's error messages."""
         errors: list[str] = []
 
         def listen(line: str) -> None:
-            errors.extend([f"{line}\n"] if line.startswith("E:") else [])
+            errors.extend([line] if line.startswith("E:") else [])
             hear(line)
 
         with self._make_scratch() as scratch:
             command = [APT_HELPER, f"--config-file={self.apt / 'apt.conf'}"]
             command += ["--option=APT::Sandbox::User=root", "download-file"]
-            for package in packages:
-                path = package.fields["Filename"]
-                path = path.replace(SECURITY_POOL, "pool/") if moved else path
-                url = f"{security if path.startswith(SECURITY_POOL) else main}/{quote(path)}"
+            for url, package in packages.items():
                 command += [url, str(scratch / package.sha256), f"SHA256:{package.sha256}"]
             run(command, check=False, on_line=listen)
             self._add_verified(scratch)
-        return "".join(errors)
+        return errors
 
     def _add_verified(self, scratch: Path) -> None:
         for path in scratch.iterdir():
@@ -167,3 +185,11 @@ class PackagePool:
         self.folder.mkdir(parents=True, exist_ok=True)
         with TemporaryDirectory(dir=self.folder, prefix="scratch-") as name:
             yield Path(name)
+
+
+def _locate(main: str, security: str, package: LockedPackage) -> str:
+    """Return the package's URL. Without a security archive, an update is sought in the main one."""
+    path = package.fields["Filename"]
+    if security and path.startswith(SECURITY_POOL):
+        return f"{security.rstrip('/')}/{quote(path)}"
+    return f"{main.rstrip('/')}/{quote(path.replace(SECURITY_POOL, 'pool/'))}"

@@ -18,6 +18,7 @@ from image.core.cache import hash_file
 from image.core.lock import LockedPackage, parse_paragraphs
 
 DOC_DIR = "usr/share/doc"
+DEBIAN_VERSION = "13"
 LICENSE_FIELD = re.compile(r"^License:[ \t]*(\S.*?)\s*$", re.MULTILINE | re.IGNORECASE)
 COMMON_LICENSE = re.compile(r"/usr/share/common-licenses/([\w.+-]*\w)")
 
@@ -49,6 +50,9 @@ def write_bill_of_materials(contents: Contents, epoch: int, file: Path) -> None:
         is_zfs = "zfs-modules" in fields.get("Provides", "")
         text = texts.get("zfs-dkms", "") if is_zfs else _extract_copyright(deb, package.name)
         components.append(_describe(package, "slipway", text))
+    # Scanners choose their advisories by the one component of this type.
+    system = {"type": "operating-system", "name": "debian", "version": DEBIAN_VERSION}
+    empty: dict[str, object] = {"hashes": [], "licenses": [], "properties": []}
     document = {
         "bomFormat": "CycloneDX",
         "specVersion": "1.6",
@@ -56,9 +60,9 @@ def write_bill_of_materials(contents: Contents, epoch: int, file: Path) -> None:
         "version": 1,
         "metadata": {
             "timestamp": datetime.fromtimestamp(epoch, UTC).isoformat(),
-            "component": {"type": "operating-system", "name": "slipway", "version": __version__},
+            "component": {"type": "platform", "name": "slipway", "version": __version__},
         },
-        "components": components,
+        "components": [*components, system | empty],
     }
     file.write_text(json.dumps(document, indent=2) + "\n")
 
@@ -79,12 +83,15 @@ def _describe(package: LockedPackage, vendor: str, copyright_text: str) -> dict[
     architecture = package.fields["Architecture"]
     upstream = quote(f"{source}@{source_version}", safe="")
     purl = f"pkg:deb/{vendor}/{quote(package.name)}@{quote(package.version)}"
-    purl += f"?arch={architecture}&upstream={upstream}"
+    purl += f"?arch={architecture}&distro=debian-{DEBIAN_VERSION}&upstream={upstream}"
     licenses = list_licenses(copyright_text) or [f"see /{DOC_DIR}/{package.name}/copyright"]
     properties = {
-        "source": source,
-        "source-version": source_version,
-        "groups": " ".join(package.groups),
+        "slipway:source": source,
+        "slipway:source-version": source_version,
+        "slipway:groups": " ".join(package.groups),
+        # Debian's advisories name source packages, and Trivy reads those only from here.
+        "aquasecurity:trivy:SrcName": source,
+        "aquasecurity:trivy:SrcVersion": source_version,
     }
     return {
         "type": "library",
@@ -94,7 +101,7 @@ def _describe(package: LockedPackage, vendor: str, copyright_text: str) -> dict[
         "purl": purl,
         "hashes": [{"alg": "SHA-256", "content": package.sha256}],
         "licenses": [{"license": {"name": name}} for name in licenses],
-        "properties": [{"name": f"slipway:{k}", "value": v} for k, v in properties.items()],
+        "properties": [{"name": k, "value": v} for k, v in properties.items()],
     }
 
 

@@ -70,7 +70,7 @@ class Workspace:
         for path in keys.make():
             print(NEW_KEY.format(path=path))
         kept = locked if locked and locked.is_dir() else None
-        pool = PackagePool(self.cache / "archive/pool", self.apt, kept)
+        pool = PackagePool(self.cache / "archive/pool", self.apt, kept, lock.date)
         epoch = read_release_epoch(TOP / "CHANGELOG.md")
         return BuildSteps(TOP, keys, self.source.path, self.source.stack, epoch, lock, pool)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import json
 import shutil
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -14,7 +15,8 @@ from agent.core.process import run
 from agent.core.template import TEMPLATES
 from image.core.debian_archive import fetch_package_lists
 from image.core.lock import read_lock
-from image.core.package_pool import PackagePool
+from image.core.package_pool import SNAPSHOT_SETTINGS, PackagePool
+from image.packaging.bill_of_materials import Contents, write_bill_of_materials
 from image.pipeline import commands, locking, outdated
 
 REQUESTS = {"node": ["server"], "live": ["viewer"], "source": ["game"]}
@@ -193,3 +195,30 @@ def test_debians_kernel_is_no_candidate_on_a_node_with_zfs(mirror):
     with fetch_package_lists(mirror.folder) as lists:
         assert "Candidate: 2" in lists.run("apt-cache", "policy", "linux-image-amd64")
         assert "Candidate: (none)" in lists.run("apt-cache", pins, "policy", "linux-image-amd64")
+
+
+def test_a_replaced_version_comes_from_the_snapshot_of_the_locks_date(mirror, tmp_path):
+    lock, archive = mirror.lock(), tmp_path / "snapshots"
+    with (mirror.folder / "apt.conf").open("a") as settings:
+        settings.writelines(f'{x} "copy:{archive}/@SNAPSHOTID@/";\n' for x in SNAPSHOT_SETTINGS)
+    pool = PackagePool(tmp_path / "pool", mirror.folder, date=lock.date)
+    (mirror.folder / "main/pool/game_1_all.deb").rename(kept := tmp_path / "game_1_all.deb")
+    with pytest.raises(SlipwayError, match="E: .*/main/pool/game_1_all.deb"):
+        pool.link(lock.packages, tmp_path / "debs", print)
+    (archive / "20260101T000000Z/pool").mkdir(parents=True)
+    shutil.copy(kept, archive / "20260101T000000Z/pool")
+    pool.link(lock.packages, tmp_path / "debs", print)
+    assert (tmp_path / "debs" / kept.name).read_bytes() == kept.read_bytes()
+
+
+def test_the_bill_of_materials_has_what_scanners_match_advisories_by(mirror, tmp_path):
+    packages = mirror.lock().select("source")
+    PackagePool(tmp_path / "pool", mirror.folder).link(packages, tmp_path / "debs", print)
+    contents = Contents(packages, tmp_path / "debs", tmp_path, own=())
+    write_bill_of_materials(contents, 0, tmp_path / "bom")
+    document = json.loads((tmp_path / "bom").read_text())
+    game, system = document["components"]
+    assert document["metadata"]["component"]["type"] != "operating-system"
+    assert [system[x] for x in ("type", "name", "version")] == ["operating-system", "debian", "13"]
+    assert game["purl"] == "pkg:deb/debian/game@1?arch=all&distro=debian-13&upstream=game%401"
+    assert {"name": "aquasecurity:trivy:SrcName", "value": "game"} in game["properties"]
