@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Network
 from pathlib import Path
 
+from agent.adoption.forwarding import Chain, read_dropping_chains
 from agent.cluster.network import hosts
 from agent.cluster.pacemaker import corosync_conf
 from agent.core.process import run
@@ -69,12 +70,16 @@ class HostNetwork:
         interface, address: The management interface and its IP address; empty if there is none.
         routes: The IPv4 networks that the host reaches, other than through the guests' bridge.
         own_bridge: The host has a guests' bridge that adoption did not create.
+        uplinks: The interfaces of a default route with several next hops.
+        dropping_chains: The firewall's chains that drop forwarded packets by default.
     """
 
     interface: str
     address: str
     routes: tuple[IPv4Network, ...] = ()
     own_bridge: bool = False
+    uplinks: tuple[str, ...] = ()
+    dropping_chains: tuple[Chain, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -172,14 +177,17 @@ def _is_web_port_taken() -> bool:
 
 def _read_network(interface: str) -> HostNetwork:
     ipv4, ipv6 = (json.loads(run(["ip", "-j", x, "route"]).stdout) for x in ("-4", "-6"))
-    uplinks = (x.get("dev", "") for x in (*ipv4, *ipv6) if x["dst"] == "default")
-    interface = interface or next(uplinks, "")
+    defaults = (x.get("nexthops", [x]) for x in (*ipv4, *ipv6) if x["dst"] == "default")
+    uplinks = tuple(dict.fromkeys(x["dev"] for x in next(defaults, ()) if "dev" in x))
+    interface = interface or (uplinks[0] if len(uplinks) == 1 else "")
     others = (x["dst"] for x in ipv4 if x["dst"] != "default" and x.get("dev") != BRIDGE)
     return HostNetwork(
         interface=interface,
         address=read_interface_address(interface) if interface else "",
         routes=tuple(map(IPv4Network, others)),
         own_bridge=Path("/sys/class/net", BRIDGE).exists() and not BRIDGE_PROFILE.exists(),
+        uplinks=uplinks,
+        dropping_chains=read_dropping_chains(),
     )
 
 

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Interface, ip_address
 from pathlib import Path
 
+from agent.adoption.forwarding import format_accepting_rules
 from agent.adoption.host import (
     BRIDGE,
     BRIDGE_PROFILE,
@@ -119,12 +120,23 @@ def list_consequences(host: Host, stack: SoftwareStack, nat: IPv4Interface | Non
         yield "Replication needs sshd on port 22 of the cluster's link; see ListenAddress."
     if nat:
         yield "NAT enables IPv4 forwarding between all interfaces of this host."
+        yield from list_firewall_warnings(host)
     elif not host.network.own_bridge:
         yield f"Guests on {BRIDGE} will reach only each other. For NAT, pass --nat 10.42.0.1/24."
     if host.storage.filesystem != "btrfs":
         yield (
             "The guests' directory is not on btrfs, so it can hold VMs but no containers; "
             "see docs/adopt.md."
+        )
+
+
+def list_firewall_warnings(host: Host) -> Iterator[str]:
+    """Yield what the host's own firewall needs before guests behind NAT reach anything."""
+    for chain in host.network.dropping_chains:
+        yield (
+            f"The chain {chain.name} of the host's firewall drops forwarded packets, so guests "
+            "will reach nothing outside. Run these commands, and add the rules to that firewall's "
+            f"configuration: {format_accepting_rules(chain, BRIDGE)}"
         )
 
 
@@ -156,9 +168,13 @@ def _check_network(host: Host, fqdn: str, nat: IPv4Interface | None) -> None:
         hint = "Pass a name in lower case, such as: --fqdn node1.example.org"
         raise _refuse(f"{fqdn!r} cannot be the name of a node", hint)
     if not network.address:
-        message = f"{network.interface} has no IP address" if network.interface else ""
+        message = "this host has no default route"
+        if network.interface:
+            message = f"{network.interface} has no IP address"
+        elif network.uplinks:
+            message = f"the default route uses several interfaces: {', '.join(network.uplinks)}"
         hint = "Name the management interface with --interface; see: ip -brief address"
-        raise _refuse(message or "this host has no default route", hint)
+        raise _refuse(message, hint)
     if nat is None:
         return
     if network.own_bridge:

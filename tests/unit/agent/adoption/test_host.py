@@ -17,7 +17,7 @@ from agent.core.template import TEMPLATES
 from agent.node import config, hypervisor
 from agent.node.storage import Directory, Zfs
 from agent.upgrade.operations import is_security_update_turn
-from tests.unit.agent.adoption.test_plan import HOST, STACK, make_plan
+from tests.unit.agent.adoption.test_plan import HOST, NAT, STACK, make_plan
 from tests.unit.agent.own_node import own_folders, own_network, stand_in
 
 
@@ -86,3 +86,26 @@ def test_debians_example_cluster_does_not_stop_the_hosts_guests(not_adopted, hoo
     assert run(start, input="<domain/>", check=False).status == 0
     config.PATH.touch()
     assert run(start, input="<domain/>", check=False).status == 1
+
+
+def test_a_default_route_with_several_next_hops_needs_a_choice():
+    with own_network():
+        for number in (1, 2):
+            run(["ip", "link", "add", f"up{number}", "up", "type", "bridge"])
+            run(["ip", "address", "add", f"10.{number}.0.2/24", "dev", f"up{number}"])
+        hops = "nexthop via 10.1.0.1 nexthop via 10.2.0.1".split()
+        run(["ip", "route", "add", "default", *hops])
+        with pytest.raises(SlipwayError, match="uses several interfaces: up1, up2"):
+            make_plan(network=host._read_network(""))
+        assert host._read_network("up2").address == "10.2.0.2"
+
+
+def test_a_firewall_that_drops_the_guests_packets_gets_rules_that_it_accepts():
+    chain = "add table inet own; add chain inet own routed "
+    with own_network():
+        assert not list(plan.list_firewall_warnings(replace(HOST, network=host._read_network(""))))
+        run(["nft", chain + "{ type filter hook forward priority 0; policy drop; }"])
+        found = replace(HOST, network=host._read_network(""))
+        (warning,) = (x for x in plan.list_consequences(found, STACK, NAT) if "drops" in x)
+        run(["sh", "-ec", warning.partition("configuration: ")[2]])
+        assert 'iifname "vmbr0" accept' in run(["nft", "list", "ruleset"]).stdout
