@@ -26,6 +26,7 @@ DATA_TYPE = "image-downloads"
 # A root file system as an archive; others are squashfs images, VM disks, and deltas.
 ROOTFS_FILE_TYPE = "root.tar"
 # linuxcontainers.org has a VM disk for each variant, but only this variant has cloud-init.
+# It may have a suffix, as in FreeBSD's "cloud+zfs".
 CLOUD_VARIANT, VM_DISK_FILE_TYPE = "cloud", "disk-kvm.img"
 # Ubuntu's server has no variants, and its disks of this type have cloud-init.
 CLOUD_DISK_FILE_TYPE = "disk1.img"
@@ -118,8 +119,8 @@ def _is_root_archive(_product: Product, item: ProductFile) -> bool:
 
 
 def _is_cloud_image(product: Product, item: ProductFile) -> bool:
-    wanted = VM_DISK_FILE_TYPE if product.variant == CLOUD_VARIANT else CLOUD_DISK_FILE_TYPE
-    return item.ftype == wanted
+    is_cloud_variant = product.variant.startswith(CLOUD_VARIANT)
+    return item.ftype == (VM_DISK_FILE_TYPE if is_cloud_variant else CLOUD_DISK_FILE_TYPE)
 
 
 def _parse_entries(

@@ -123,3 +123,6 @@ def test_simplestreams_offers_only_disks_with_cloud_init():
     (image,) = simplestreams.parse_cloud_images(document, "https://example.org", "list")
     assert image.names == ("debian/13/amd64", "debian/trixie/amd64")
     assert image.location == "https://example.org/cloud/disk-kvm.img"
+    products["cloud"]["variant"] = "cloud+zfs"
+    document = json.dumps({"products": products}).encode()
+    assert len(simplestreams.parse_cloud_images(document, "https://example.org", "list")) == 1
