@@ -1,6 +1,7 @@
 """What any member can ask about Ceph, whether or not it is a server.
 
-Only the members of a cluster with Ceph have the file RULES, so the checks cost the others nothing.
+Only the members of a cluster with Ceph have the file RULES, so the frequent checks cost the others
+nothing. A check before a permanent change asks the CIB instead.
 """
 
 from __future__ import annotations
@@ -62,25 +63,51 @@ def check_node_may_stop(node: str) -> None:
         )
 
 
-def check_node_may_be_removed(node: str) -> None:
-    """Raise SlipwayError if a running member still has disks in Ceph, or must not stop."""
-    if not RULES.exists():
+def explain_unsafe_loss(node: str = "") -> str:
+    """Return why Ceph may still need this node, or else any disk that is down; "" if it does not.
+
+    If Ceph cannot be asked, that is the reason.
+    """
+    members = query.read_members()
+    if not (members.cluster and members.cluster.is_ready):
+        return ""
+    try:
+        return call_server(servers.explain_unsafe_loss, servers.LossRequest(node=node), members)
+    except SlipwayError as error:
+        published = members.nodes.get(node)
+        is_client = published and not published.is_server and node not in members.cluster.monitors
+        return "" if is_client else error.message
+
+
+def check_node_may_be_removed(
+    node: str, *, off: bool = False, accept_data_loss: bool = False
+) -> None:
+    """Raise SlipwayError if Ceph needs the member. `off` confirms that it is powered off."""
+    if not is_set_up():
         return
     members = query.read_members()
-    if node not in members.online or not members.cluster:
+    if not members.cluster or node not in members.links:
         return
-    if disks := [each.name for each in read_status().disks if each.node == node]:
+    if node in members.online and not off:
+        if disks := [each.name for each in read_status().disks if each.node == node]:
+            raise SlipwayError(
+                f"{node} still has disks in Ceph: {', '.join(disks)}",
+                hint=f"Remove them first: slipway ceph remove-disk {disks[0]}",
+                code=ErrorCode.CONFLICT,
+            )
+        check_node_may_stop(node)
+    elif not accept_data_loss and (reason := explain_unsafe_loss(node)):
         raise SlipwayError(
-            f"{node} still has disks in Ceph: {', '.join(disks)}",
-            hint=f"Remove them first: slipway ceph remove-disk {disks[0]}",
+            f"Ceph may need {node} to serve its data again: {reason}",
+            hint="Start the nodes that are down; a removed node cannot return to Ceph. If it is "
+            f"lost for good: slipway cluster remove {node}{' --off' * off} --accept-data-loss",
             code=ErrorCode.CONFLICT,
         )
-    check_node_may_stop(node)
 
 
 def check_addresses_may_change(node: str, addresses: tuple[str, ...]) -> None:
     """Raise SlipwayError if a server would lose the address that its daemons listen on."""
-    if not RULES.exists():
+    if not is_set_up():
         return
     members = query.read_members()
     published = members.nodes.get(node)

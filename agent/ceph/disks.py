@@ -12,7 +12,7 @@ from pathlib import Path
 from uuid import UUID
 
 from agent.ceph import client, node_files, osds, plan, query, sync
-from agent.ceph.availability import read_status
+from agent.ceph.availability import explain_unsafe_loss, read_status
 from agent.ceph.coordination import update_cluster
 from agent.ceph.model import STATUS_HINT, CephCluster, CephStatus, Osd
 from agent.core.cancellation import uninterruptible
@@ -32,8 +32,6 @@ from agent.node.disk.model import Disk, PartitionEntry, WriteTable
 START_SECONDS = 600.0
 ADMISSION_SECONDS = 180.0
 POLL_SECONDS = 3.0
-# With these problems, the running disks may lack some data.
-MISSING_DATA = {"PG_AVAILABILITY", "OBJECT_UNFOUND", "PG_DAMAGED", "MGR_DOWN", "UNREACHABLE"}
 
 
 @dataclass(frozen=True)
@@ -69,7 +67,9 @@ def is_ceph_disk(disk: str) -> bool:
     return bool(own) and read_partition_uuid(disk) in map(str, own)
 
 
-def check_new_disk(name: str, *, wipe: bool, replaces: str = "") -> NewDisk:
+def check_new_disk(
+    name: str, *, wipe: bool, replaces: str = "", accept_data_loss: bool = False
+) -> NewDisk:
     """Raise SlipwayError unless the disk can be added. `replaces` is the UUID of the old disk."""
     path = disk_query.disk_path(name)
     diskseq, disk = disk_query.read_kernel_diskseq(path), disk_query.read_disk(path)
@@ -87,11 +87,12 @@ def check_new_disk(name: str, *, wipe: bool, replaces: str = "") -> NewDisk:
             hint = f"To keep its data, omit --wipe. Or first: slipway ceph remove-disk {osd.name}"
             raise _refuse(path, f"the disk is {osd.name} of this cluster", hint)
         return NewDisk(disk, diskseq, uuid)
-    if osd and osd.has_run and MISSING_DATA & {each.name for each in read_status().problems}:
-        hint = f"Start all other disks first, or use another new disk. {STATUS_HINT}"
-        raise _refuse(
-            path, f"some data is unavailable, and {osd.name} may have its last copy", hint
+    if osd and osd.has_run and not accept_data_loss and (reason := explain_unsafe_loss()):
+        hint = (
+            "Start all other disks first, or use another new disk. To erase it nevertheless, add "
+            f"--accept-data-loss. {STATUS_HINT}"
         )
+        raise _refuse(path, f"{osd.name} may have the last copy of some data: {reason}", hint)
     if uuid in own - {replaces} and not wipe:
         return NewDisk(disk, diskseq, uuid)
     if disk.sectors * disk.sector_bytes < node_ceph.MIN_DISK_BYTES:

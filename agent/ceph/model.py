@@ -138,6 +138,20 @@ class Osd(LenientModel):
         return f"osd.{self.id}"
 
 
+class PlacementGroup(LenientModel):
+    """A part of the data, as its primary OSD last reported it.
+
+    Attributes:
+        state: Words joined by "+", such as "active+undersized+degraded".
+        acting: The OSDs that served it at the time of the report.
+        unfound: The number of objects whose current version no running OSD has.
+    """
+
+    state: str
+    acting: tuple[int, ...] = ()
+    unfound: int = 0
+
+
 class Monitor(LenientModel):
     """A monitor. Its name is that of its node, or EXTERNAL_MONITOR."""
 

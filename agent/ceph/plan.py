@@ -13,6 +13,7 @@ from agent.ceph.model import (
     CephNode,
     Monitor,
     Osd,
+    PlacementGroup,
 )
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.node.ceph import CephConfig
@@ -22,6 +23,8 @@ FULL_COPIES = 3
 FULL_USAGE = 0.95
 # Ceph stops moving data to a disk at 90 %, and does not fill its disks evenly.
 MAX_USAGE_AFTER_REMOVAL = 0.85
+# In these states, an active placement group may still need a disk that is down.
+DOUBTFUL_STATES = {"stale", "inconsistent", "recovery_unfound", "backfill_unfound"}
 TWO_NODES = (
     "two nodes need a third monitor on the quorum device's host, because otherwise the loss of "
     "either node stops all writes"
@@ -104,6 +107,23 @@ def explain_quorum_loss(stopping: Collection[str], monitors: Sequence[Monitor]) 
     if 2 * len(left) > len(monitors):
         return ""
     return f"only {len(left)} of Ceph's {len(monitors)} monitors would remain"
+
+
+def explain_missing_data(groups: Collection[PlacementGroup], osds: Collection[Osd]) -> str:
+    """Return why a disk that is down may hold the only current copy of some data, or ""."""
+    down = {each.id for each in osds if not each.is_up}
+    states = Counter[str]()
+    for group in groups:
+        words = set(group.state.split("+"))
+        if "active" not in words or words & DOUBTFUL_STATES:
+            states[group.state] += 1
+        elif group.unfound:
+            states["missing objects"] += 1
+        elif down.intersection(group.acting):
+            # The report is older than the disk's failure.
+            states["not yet reported since a disk failed"] += 1
+    listed = ", ".join(f"{count} {state}" for state, count in states.most_common())
+    return listed and f"some data in Ceph is unavailable (placement groups: {listed})"
 
 
 def check_disk_removal(disk: Osd, osds: Collection[Osd], copies: int) -> None:

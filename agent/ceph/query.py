@@ -8,12 +8,12 @@ from ipaddress import ip_network
 from typing import Any
 
 from agent.ceph.client import Ceph
-from agent.ceph.model import CephNode, Members, Monitor, Osd
+from agent.ceph.model import STATUS_HINT, CephNode, Members, Monitor, Osd, PlacementGroup
 from agent.cluster.names import local_node_name
 from agent.cluster.network.links import read_local_addresses
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.cluster.pacemaker.cib import Cib
-from agent.core.errors import OperatorRequiredError, SlipwayError
+from agent.core.errors import OperatorRequiredError, SlipwayError, TransientError
 from agent.core.host import read_ram_bytes
 from agent.node import ceph as node_ceph
 from agent.node import ceph_packages
@@ -106,6 +106,21 @@ def read_osds_with_sizes(ceph: Ceph) -> list[Osd]:
                 sizes = {"size_bytes": each["kb"] << 10, "used_bytes": each["kb_used"] << 10}
                 details.setdefault(each["id"], {}).update(sizes)
     return [each.model_copy(update=details.get(each.id)) for each in read_osds(ceph)]
+
+
+def read_placement_groups(ceph: Ceph) -> list[PlacementGroup]:
+    """Read all placement groups. Raises SlipwayError unless a manager knows them."""
+    found = ceph.ask("pg ls") if ceph.ask("mgr stat")["available"] else None
+    if not (found and found.get("pg_ready")):
+        raise TransientError("no manager of Ceph knows the state of the data", hint=STATUS_HINT)
+    return [
+        PlacementGroup(
+            state=each["state"],
+            acting=each["acting"],
+            unfound=each.get("stat_sum", {}).get("num_objects_unfound", 0),
+        )
+        for each in found.get("pg_stats", ())
+    ]
 
 
 def read_blocked_addresses(ceph: Ceph) -> set[str]:

@@ -37,7 +37,9 @@ class CephReplacement:
             osds.forget_disks([self.uuid])
 
 
-def plan_ceph_replacement(old: str, new: str, *, wipe: bool) -> CephReplacement | None:
+def plan_ceph_replacement(
+    old: str, new: str, *, wipe: bool, accept_data_loss: bool = False
+) -> CephReplacement | None:
     """Check both disks; None if the old one does not belong to Ceph. Raises SlipwayError."""
     if disks.is_osd_name(old):
         osd = disks.find_disk(old, disks.read_known_disks())
@@ -51,7 +53,7 @@ def plan_ceph_replacement(old: str, new: str, *, wipe: bool) -> CephReplacement 
     elif not (uuid := _find_own_disk(old)):
         return None
     known = next((each for each in disks.read_known_disks() if each.uuid == uuid), None)
-    checked = disks.check_new_disk(new, wipe=wipe, replaces=uuid)
+    checked = disks.check_new_disk(new, wipe=wipe, replaces=uuid, accept_data_loss=accept_data_loss)
     if checked.kept == uuid:
         raise SlipwayError("a running disk cannot replace itself", code=ErrorCode.INVALID)
     return CephReplacement(uuid, known, checked)

@@ -121,6 +121,11 @@ def _add_membership(actions: Subcommands) -> None:
         action="store_true",
         help="confirm that the node is powered off, so it need not be fenced",
     )
+    parser.add_argument(
+        "--accept-data-loss",
+        action="store_true",
+        help="remove an offline node although Ceph may need its monitor, or its copy of the data",
+    )
     set_handler(
         parser,
         remove_member,
@@ -336,7 +341,11 @@ def show_status(options: argparse.Namespace) -> int:
 
 def remove_member(options: argparse.Namespace) -> int:
     """Remove a node, and show the cluster."""
-    request = membership.RemoveMemberRequest(node=options.node, off=options.off)
+    request = membership.RemoveMemberRequest(
+        node=options.node,
+        off=options.off,
+        accept_data_loss=getattr(options, "accept_data_loss", False),
+    )
     call_operation(options, membership.remove_member, request)
     return _print(options)
 

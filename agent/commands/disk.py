@@ -35,6 +35,11 @@ def add_parser(commands: Subcommands) -> None:
     )
     parser.add_argument("new", metavar="NEW", help="the new disk, such as /dev/sdb")
     parser.add_argument("--wipe", action="store_true", help="erase all data on the new disk")
+    parser.add_argument(
+        "--accept-data-loss",
+        action="store_true",
+        help="with --wipe, erase a disk of Ceph although it may have the last copy of some data",
+    )
     add_no_wait_option(parser)
     set_handler(parser, replace_disk, question=_prepare_question)
 
@@ -49,7 +54,12 @@ def _prepare_question(options: argparse.Namespace) -> str:
 
 
 def _read_plan(options: argparse.Namespace) -> operations.ReplacementPlan:
-    request = operations.DisksRequest(old=options.old, new=options.new, wipe=options.wipe)
+    request = operations.DisksRequest(
+        old=options.old,
+        new=options.new,
+        wipe=options.wipe,
+        accept_data_loss=getattr(options, "accept_data_loss", False),
+    )
     return call_operation(options, operations.plan_replacement, request)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pydantic import Field
 
-from agent.ceph.replacement import plan_ceph_replacement
+from agent.ceph.replacement import CephReplacement, plan_ceph_replacement
 from agent.core.caller import Role
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError
@@ -19,11 +19,15 @@ from agent.node.disk.model import WriteTable
 
 
 class DisksRequest(Request):
-    """The old disk or "missing", the new disk, and whether data on the new one may be erased."""
+    """The old disk or "missing", the new disk, and whether data on the new one may be erased.
+
+    `accept_data_loss` permits erasing a disk of Ceph that may have the last copy of some data.
+    """
 
     old: str
     new: str
     wipe: bool = False
+    accept_data_loss: bool = False
 
 
 class ReplacementRequest(DisksRequest):
@@ -48,10 +52,11 @@ def plan_replacement(request: DisksRequest) -> ReplacementPlan:
         old=request.old,
         new=new,
         wipe=request.wipe,
+        accept_data_loss=request.accept_data_loss,
         diskseq=disk_query.read_kernel_diskseq(new),
         esp_uuid=generate_esp_uuid(),
     )
-    if in_ceph := plan_ceph_replacement(request.old, new, wipe=request.wipe):
+    if in_ceph := _plan_in_ceph(request, new):
         return ReplacementPlan(steps=in_ceph.describe(), request=planned)
     actions = prepare_replacement_plan(
         request.old, new, wipe=request.wipe, esp_uuid=planned.esp_uuid
@@ -64,7 +69,7 @@ def run_replacement(request: ReplacementRequest) -> None:
     """Replace a disk, reporting each action before it runs."""
     new = disk_query.disk_path(request.new)
     _check_same(new, request.diskseq)
-    if in_ceph := plan_ceph_replacement(request.old, new, wipe=request.wipe):
+    if in_ceph := _plan_in_ceph(request, new):
         _check_same(new, request.diskseq)
         in_ceph.run()
         return
@@ -79,6 +84,12 @@ def run_replacement(request: ReplacementRequest) -> None:
                 check_unused_by_guests(action.disk)
             _check_same(new, request.diskseq)
             execute(action)
+
+
+def _plan_in_ceph(request: DisksRequest, new: str) -> CephReplacement | None:
+    return plan_ceph_replacement(
+        request.old, new, wipe=request.wipe, accept_data_loss=request.accept_data_loss
+    )
 
 
 def _check_same(disk: str, planned: str) -> None:

@@ -48,10 +48,14 @@ class CommonCpu(LenientModel):
 
 
 class RemoveMemberRequest(Request):
-    """The member to remove. `off` confirms that it is powered off."""
+    """The member to remove. `off` confirms that it is powered off.
+
+    `accept_data_loss` removes an offline member although Ceph may need its monitor or its disks.
+    """
 
     node: str
     off: bool = False
+    accept_data_loss: bool = False
 
 
 class LinksRequest(ChangeRequest):
@@ -93,8 +97,9 @@ def read_common_cpu(_request: Request) -> CommonCpu:
 def remove_member(request: RemoveMemberRequest) -> None:
     """Remove another node from the cluster."""
     state, _ = status.read_cluster(local_node_name())
-    if not request.off:
-        ceph.check_node_may_be_removed(request.node)
+    ceph.check_node_may_be_removed(
+        request.node, off=request.off, accept_data_loss=request.accept_data_loss
+    )
     remove_node.remove_member(request.node, state, off=request.off)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from uuid import UUID
 
 from agent.ceph import blocklist, client, keys, plan, query, status
@@ -28,6 +29,12 @@ class StopRequest(Request):
     """The nodes that would be down at the same time."""
 
     nodes: tuple[str, ...]
+
+
+class LossRequest(Request):
+    """The node whose monitor and disks would be lost. Without one, a disk that is down is lost."""
+
+    node: str = ""
 
 
 @operation("ceph.server.key", role=Role.ADMINISTRATOR, changes=False)
@@ -58,12 +65,31 @@ def update_blocklist(request: BlocklistRequest) -> tuple[str, ...]:
 def explain_unsafe_stop(request: StopRequest) -> str:
     """Return why guests would lose access to their data without these nodes, or ""."""
     with client.connect() as ceph:
-        if reason := plan.explain_quorum_loss(request.nodes, query.read_monitors(ceph)):
-            return reason
-        running = [x for x in query.read_osds(ceph) if x.node in request.nodes and x.is_up]
-        try:
-            if running:
-                ceph.ask("osd ok-to-stop", ids=[str(each.id) for each in running])
-        except client.CephRefusalError as error:
-            return f"some data in Ceph would have too few copies ({error.reason.strip()})"
+        return _explain_unsafe_stop(ceph, request.nodes)
+
+
+@operation("ceph.server.check-loss", role=Role.VIEWER, changes=False)
+def explain_unsafe_loss(request: LossRequest) -> str:
+    """Return why Ceph may still need what would be lost, or "".
+
+    Health checks cannot decide this: they can be muted, and appear only after a minute.
+    """
+    with client.connect() as ceph:
+        osds = query.read_osds(ceph)
+        if request.node:
+            reason = _explain_unsafe_stop(ceph, (request.node,))
+            if reason or not any(each.node == request.node for each in osds):
+                return reason
+        return plan.explain_missing_data(query.read_placement_groups(ceph), osds)
+
+
+def _explain_unsafe_stop(ceph: client.Ceph, nodes: Collection[str]) -> str:
+    if reason := plan.explain_quorum_loss(nodes, query.read_monitors(ceph)):
+        return reason
+    running = [x for x in query.read_osds(ceph) if x.node in nodes and x.is_up]
+    try:
+        if running:
+            ceph.ask("osd ok-to-stop", ids=[str(each.id) for each in running])
+    except client.CephRefusalError as error:
+        return f"some data in Ceph would have too few copies ({error.reason.strip()})"
     return ""

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from agent.ceph import disks, node_files, osds, replacement
-from agent.ceph.model import CephProblem, CephStatus, Osd
+from agent.ceph.model import Osd
 from agent.core.errors import OperatorRequiredError, SlipwayError
 from agent.core.process import run
 from agent.node import ceph as node_ceph
@@ -111,11 +111,11 @@ def test_a_replacement_finds_the_old_disk_by_any_name(plug, known):
 def test_a_disk_that_may_have_the_last_copy_does_not_replace_itself(plug, known, monkeypatch):
     device = plug()
     known.append(Osd(id=4, uuid=add(device), node="node1", has_run=True))
-    problems = [CephProblem(name="PG_AVAILABILITY", level="critical", what="")]
-    monkeypatch.setattr(disks, "read_status", lambda: CephStatus(problems=problems))
-    with pytest.raises(SlipwayError, match="may have its last copy"):
+    monkeypatch.setattr(disks, "explain_unsafe_loss", lambda: "some data is unavailable")
+    with pytest.raises(SlipwayError, match="(?s)may have the last copy.*--accept-data-loss"):
         replacement.plan_ceph_replacement(device, device, wipe=True)
-    problems.clear()
+    assert replacement.plan_ceph_replacement(device, device, wipe=True, accept_data_loss=True)
+    monkeypatch.setattr(disks, "explain_unsafe_loss", lambda: "")
     assert not replacement.plan_ceph_replacement(device, device, wipe=True).new.kept
 
 

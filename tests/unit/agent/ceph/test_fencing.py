@@ -6,11 +6,12 @@ from datetime import UTC, datetime
 
 import pytest
 
-from agent.ceph import admission, blocklist, client, keys, query
+from agent.ceph import admission, availability, blocklist, client, keys, query
 from agent.ceph.model import CLUSTER, NODES, CephCluster, CephNode, Members
+from agent.ceph.servers import operations as servers
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.store.registry import CEPH_ADMISSIONS
-from agent.core.errors import OperatorRequiredError, TransientError
+from agent.core.errors import OperatorRequiredError, SlipwayError, TransientError
 from agent.core.process import run
 from agent.core.template import render
 from tests.lab import storage_servers
@@ -182,3 +183,26 @@ def test_pacemaker_accepts_the_alert_twice(tmp_path):
     for _ in range(2):
         run([*argv, render("agent/ceph/alert.xml")], env={"CIB_file": str(tmp_path / "cib")})
     assert (tmp_path / "cib").read_text().count("<select_fencing") == 1
+
+
+@pytest.mark.parametrize("off", [False, True])
+def test_an_offline_server_is_not_removed_while_the_datas_state_is_unknown(
+    cluster, monkeypatch, off
+):
+    """This Ceph has no manager."""
+    with client.connect() as ceph:
+        (lost,) = (each.node for each in query.read_osds(ceph))
+    links = {"node3": LINKS["node3"], lost: LINKS["node2"], "client": LINKS["node1"]}
+    ready = CephCluster(fsid="", founder="", monitors={}, copies=3, is_ready=True)
+    CLUSTER.write(cluster.store, ready)
+    for name in links:
+        NODES[name].write(cluster.store, CephNode(address="192.0.2.9", is_server=name != "client"))
+    members = Members("node3", links, {"node3"}, cluster.store.texts())
+    monkeypatch.setattr(query, "read_members", lambda: members)
+    monkeypatch.setattr(availability, "is_set_up", lambda: True)
+    monkeypatch.setattr(servers, "_explain_unsafe_stop", lambda *_: "")
+    assert availability.explain_unsafe_loss() == "no manager of Ceph knows the state of the data"
+    with pytest.raises(SlipwayError, match="(?s)Ceph may need .*--accept-data-loss"):
+        availability.check_node_may_be_removed(lost, off=off)
+    availability.check_node_may_be_removed(lost, off=off, accept_data_loss=True)
+    availability.check_node_may_be_removed("client", off=off)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from agent.ceph import plan
-from agent.ceph.model import EXTERNAL_MONITOR, CephNode, Monitor, Osd
+from agent.ceph.model import EXTERNAL_MONITOR, CephNode, Monitor, Osd, PlacementGroup
 from agent.core.errors import SlipwayError
 from agent.node.ceph import GIB, MIB, CephConfig, check_memory, plan_memory
 
@@ -140,3 +140,20 @@ def test_the_fullest_node_limits_the_free_space_while_each_holds_a_whole_copy():
     assert plan.limit_available(90 * GIB, [*osds, make_osd(4, "d")], 3) == 90 * GIB
     osds[2] = make_osd(2, "b", used=0, size=0, is_up=False)
     assert plan.limit_available(90 * GIB, osds, 3) == 85 * GIB
+
+
+@pytest.mark.parametrize(
+    ("group", "reason"),
+    [
+        (PlacementGroup(state="active+undersized+degraded", acting=(1,)), ""),
+        (PlacementGroup(state="stale+active+undersized+degraded", acting=(1,)), "1 stale+active"),
+        (PlacementGroup(state="undersized+degraded+peered", acting=(1,)), "1 undersized"),
+        (PlacementGroup(state="unknown"), "1 unknown"),
+        (PlacementGroup(state="active+recovering", acting=(1,), unfound=2), "1 missing objects"),
+        (PlacementGroup(state="active+clean", acting=(0, 1)), "1 not yet reported"),
+    ],
+)
+def test_a_disk_that_is_down_is_needed_unless_all_data_is_served_without_it(group, reason):
+    osds = [Osd(id=0, uuid="a", node="a"), Osd(id=1, uuid="b", node="b", is_up=True)]
+    found = plan.explain_missing_data([group], osds)
+    assert reason in found and bool(found) == bool(reason)
