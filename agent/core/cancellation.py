@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -75,7 +75,8 @@ def raise_if_cancelled() -> None:
     _state.committed = False
     if _state.pending and _state.armed and not _state.protected:
         _state.armed = False
-        _stop_programs()
+        # None of the task's programs may write while its work is undone.
+        stop_programs(set(list_descendants(os.getpid())) - _state.earlier)
         raise Cancelled
 
 
@@ -85,9 +86,8 @@ def _handle_signal(*_: object) -> None:
         raise_if_cancelled()
 
 
-def _stop_programs() -> None:
-    """Stop the task's programs, so that none writes while its work is undone."""
-    running = set(list_descendants(os.getpid())) - _state.earlier
+def stop_programs(running: Collection[int]) -> None:
+    """Interrupt these processes, kill them after a grace period, and wait until they have ended."""
     for number in (signal.SIGINT, signal.SIGKILL):
         for pid in filter(_is_running, running):
             with suppress(ProcessLookupError):

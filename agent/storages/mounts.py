@@ -17,6 +17,18 @@ def read_mount_sources(table: Path = TABLE) -> dict[Path, str]:
     return {Path(_plain(row[1])): _plain(row[0]) for row in rows}
 
 
+def find_mount(path: Path) -> tuple[Path, str, str, str]:
+    """Return the mount point, source, type and options of the file system that holds a path."""
+    rows = {Path(_plain(x[1])): x for x in map(str.split, TABLE.read_text().splitlines())}
+    real = path.resolve()
+    point = next((each for each in (real, *real.parents) if each in rows), None)
+    return (
+        (point, _plain(rows[point][0]), rows[point][2], rows[point][3])
+        if point
+        else (real, "", "", "")
+    )
+
+
 def _plain(word: str) -> str:
     """The kernel writes a space as \\040."""
     return re.sub(r"\\([0-7]{3})", lambda found: chr(int(found[1], 8)), word)

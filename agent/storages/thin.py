@@ -36,11 +36,21 @@ def read_mounted_pool_usage(table: Path = TABLE) -> dict[Path, ThinUsage]:
     }
     if not mapped:
         return {}
-    options = ["--reportformat", "json", "--units", "b", "--nosuffix", "--options", FIELDS]
-    volumes = json.loads(run(["lvs", *options]).stdout)["report"][0]["lv"]
+    volumes = _list_volumes()
     return {
         path: found for path, name in mapped.items() if (found := parse_pool_usage(volumes, name))
     }
+
+
+def read_pool_usage(group: str, pool: str) -> ThinUsage:
+    """Return a thin pool's usage. Raises CommandFailed."""
+    return _parse_usage(_list_volumes(f"{group}/{pool}")[0])
+
+
+def _list_volumes(*names: str) -> list[dict[str, Any]]:
+    options = ["--reportformat", "json", "--units", "b", "--nosuffix", "--options", FIELDS]
+    report = json.loads(run(["lvs", *options, *names]).stdout)["report"][0]
+    return list(report["lv"])
 
 
 def parse_pool_usage(volumes: list[dict[str, Any]], device: str) -> ThinUsage | None:
@@ -49,7 +59,10 @@ def parse_pool_usage(volumes: list[dict[str, Any]], device: str) -> ThinUsage | 
     if volume is None or not volume["pool_lv"]:
         return None
     where = (volume["vg_name"], volume["pool_lv"])
-    pool = next(one for one in volumes if (one["vg_name"], one["lv_name"]) == where)
+    return _parse_usage(next(one for one in volumes if (one["vg_name"], one["lv_name"]) == where))
+
+
+def _parse_usage(pool: dict[str, Any]) -> ThinUsage:
     data, metadata = int(pool["lv_size"]), int(pool["lv_metadata_size"])
     return ThinUsage(
         data=data,

@@ -6,8 +6,10 @@ changes again while it is frozen or stopped.
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Literal
 
@@ -16,7 +18,8 @@ from agent.guests.containers.lxc import plan_lxc_freeze, plan_lxc_unfreeze
 from agent.guests.containers.meters import plan_metered_copy
 from agent.guests.containers.model import RUNTIME_DIR
 from agent.guests.containers.state import DiskState
-from agent.guests.containers.volumes import VolumeBackend
+from agent.guests.containers.volumes import VolumeBackend, guard_transfers, make_destination
+from agent.node.storage import Directory
 
 # The container controls the source, and could replace a directory with a link to the node's files
 # while it is read. The source is therefore read through a mount that follows no links.
@@ -81,17 +84,29 @@ def plan_copies(container: str, copies: Sequence[DiskCopy], *, running: bool) ->
             clone = (
                 copy.volumes.linked_clone if copy.method == "linked" else copy.volumes.full_clone
             )
-            moment += clone(source.name, copy.name, size)
+            moment += guard_transfers(clone(source.name, copy.name, size), copy.volumes)
             continue
         target = copy.volumes.path(copy.name)
         before += (*source.plan_open(), *copy.volumes.create(copy.name, size))
-        before += (plan_file_copy(source, target, final=False),) if running else ()
-        moment.append(plan_file_copy(source, target, final=True))
+        destination = make_destination(copy.volumes.storage)
+        first = plan_file_copy(source, target, final=not running)
+        first = destination.guard(first, size, partial(_measure_files, source))
+        before += (first,) if running else ()
+        moment.append(
+            destination.guard(plan_file_copy(source, target, final=True)) if running else first
+        )
         after += (*copy.volumes.limit(copy.name, size), command("sync", "--file-system", target))
         after += (*copy.volumes.close(copy.name), *source.plan_close())
     if running and (by_file or len(copies) > 1):
         moment = plan_while_frozen(container, moment)
     return [*before, *moment, *after]
+
+
+def _measure_files(disk: DiskState) -> int:
+    """Return the bytes that a copy of an open disk needs at least."""
+    # A btrfs subvolume reports the usage of its whole file system.
+    used = 0 if isinstance(disk.disk.storage, Directory) else shutil.disk_usage(disk.path).used
+    return used * 9 // 10
 
 
 def plan_while_frozen(container: str, commands: Sequence[Command]) -> list[Command]:

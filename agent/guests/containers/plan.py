@@ -35,7 +35,7 @@ from agent.guests.containers.model import (
 )
 from agent.guests.containers.record import with_disks
 from agent.guests.containers.state import INCOMPLETE, RUNNING, STOPPED, ContainerState, DiskState
-from agent.guests.containers.volumes import VolumeBackend, make_volume_backend
+from agent.guests.containers.volumes import VolumeBackend, guard_transfers, make_volume_backend
 from agent.node.storage import LvmThin
 
 METADATA_FILE = "slipway.json"
@@ -81,7 +81,7 @@ def plan_create(
         *plan_container_dir(container.name, record, volumes),
         *(step for x in disks for step in x.volumes.create(x.name, x.disk.size_bytes)),
         *(step for path, place in places for step in rootfs.plan_bind(path, root.path, place)),
-        *extract(template, root.path),
+        *guard_transfers(extract(template, root.path), volumes, template),
         *customize,
         *(command("umount", place) for _, place in reversed(places)),
         *(step for disk in disks for step in plan_finish_disk(disk)),

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Protocol, assert_never
 
@@ -15,10 +16,15 @@ from agent.guests.containers.model import ContainerStorage, ImageStorage, RbdSto
 from agent.guests.containers.raw_files import FileVolumes
 from agent.guests.containers.zfs import ZfsVolumes
 from agent.node.storage import Directory, LvmThin, Zfs
+from agent.storages import space
 
 
 class VolumeBackend(Protocol):
     """Plans commands for a container's disk, given the disk's name. Sizes are in bytes."""
+
+    @property
+    def storage(self) -> ContainerStorage:
+        """The storage of the disks."""
 
     @property
     def copies_live(self) -> bool:
@@ -101,3 +107,30 @@ def make_volume_backend(storage: ContainerStorage, *, quota: bool = False) -> Vo
             return RbdVolumes(storage)
         case _:
             assert_never(storage)
+
+
+def make_destination(storage: ContainerStorage) -> space.Destination:
+    """Return a storage, for a step that writes much data to one of its disks."""
+    measure: Callable[[], space.Space | None]
+    match storage:
+        case LvmThin():
+            measure = partial(space.measure_thin_pool, storage.volume_group, storage.thin_pool)
+        case Zfs():
+            measure = partial(space.measure_dataset, storage.dataset)
+        case Directory() | ImageStorage():
+            measure = partial(space.measure_folder, storage.path)
+        case RbdStorage():
+            measure = partial(space.measure_network_pool, storage.name)
+    return space.Destination(str(storage), measure)
+
+
+def guard_transfers(
+    steps: Iterable[Command], volumes: VolumeBackend, archive: Path | None = None
+) -> list[Command]:
+    """Keep the steps that report progress from filling the storage.
+
+    If they extract an archive, they need at least its size.
+    """
+    destination = make_destination(volumes.storage)
+    size, estimate = (space.UNKNOWN_SIZE, lambda: archive.stat().st_size) if archive else (0, None)
+    return [destination.guard(each, size, estimate) if each.meter else each for each in steps]

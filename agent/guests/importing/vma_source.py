@@ -55,7 +55,10 @@ class VmaSource:
             yield from volume.plan_allocate(drive.size_bytes)
         images = {drive.content: volume.image for drive, volume in disks}
         words = (":", "extract", str(self._path), "to", *(str(volume) for _, volume in disks))
-        yield Command(words, call=lambda: self.extract(images))
+        extract = Command(words, call=lambda: self.extract(images))
+        # An archive has no blocks of zeros. Its headers and saved RAM are not written to the disks.
+        size = min(self._path.stat().st_size // 2, sum(drive.size_bytes for drive, _ in disks))
+        yield disks[0][1].destination.guard(extract, size) if disks else extract
 
     def extract(self, images: Mapping[str, Image]) -> None:
         """Write the devices with these names to images that read as zeros."""

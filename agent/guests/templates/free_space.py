@@ -8,6 +8,7 @@ from pathlib import Path
 from agent.core.errors import CommandFailed
 from agent.core.process import run
 from agent.guests.templates.catalogue import TemplateError
+from agent.storages.space import measure_folder
 
 # The free space that a node needs to keep running.
 RESERVE_BYTES = 256 << 20
@@ -31,6 +32,10 @@ def reserve_space(path: Path, have: int, size: int | None, reserve: int = RESERV
     missing = (size or have) - have
     status = os.statvfs(path.parent)
     free = status.f_bavail * status.f_frsize
+    if missing:
+        # The thin pool below a file system may have less space than the file system reports.
+        space = measure_folder(path.parent)
+        free, reserve = min(free, space.free), reserve and max(reserve, space.reserve)
     if missing + reserve > free:
         raise _no_room(path, missing, free)
     if missing:

@@ -10,6 +10,7 @@ from agent.core.command_plan import Command, command, destructive_command, plan_
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.core.process import run
 from agent.guest_model.parts import DeviceSource
+from agent.storages.space import Space, measure_folder
 from agent.storages.volumes.images import ImageVolume
 from agent.storages.volumes.model import (
     QCOW2,
@@ -18,7 +19,6 @@ from agent.storages.volumes.model import (
     Image,
     Volume,
     VolumeInfo,
-    plan_copy,
 )
 
 
@@ -41,11 +41,14 @@ class FileVolume(ImageVolume):
     def description(self) -> str:
         return f"a {self.format} file"
 
+    def measure_space(self) -> Space:
+        return measure_folder(self.folder)
+
     def plan_allocate(self, size: int) -> Commands:
         return self._plan_create(size)
 
     def plan_fill(self, image: Image, size: int, text: str = "") -> Commands:
-        copy = plan_copy(image, Image(str(self._partial), self.format), text or f"Writing {self}")
+        copy = self._plan_copy(image, Image(str(self._partial), self.format), size, text)
         return self._plan_create(size, fill=(copy,))
 
     def plan_link(self, base: Volume, size: int) -> Commands:

@@ -6,6 +6,7 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import ClassVar, NoReturn
 
@@ -13,7 +14,10 @@ from agent.core.command_plan import Command, command
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.process import Argument, run
 from agent.guest_model.parts import DeviceSource
+from agent.storages.space import Destination, Space, estimate_data
+from agent.storages.volumes.image_location import Image as Image
 from agent.storages.volumes.meters import meter_reading
+from agent.storages.volumes.nbd import open_image
 
 RAW, QCOW2 = "raw", "qcow2"
 MIB = 1 << 20
@@ -25,28 +29,6 @@ class UnsupportedError(SlipwayError):
     """The storage or the format of a volume cannot do what was requested."""
 
     code = ErrorCode.INVALID
-
-
-@dataclass(frozen=True)
-class Image:
-    """What qemu-img and qemu-nbd need to open a disk. The format is never guessed.
-
-    Attributes:
-        location: An absolute path, or QEMU's name for a disk on a server.
-        format: Empty only if the location is a `json:` name, which includes the format.
-        continued: Further locations, whose data follows when the image is copied.
-        objects: The values of the `--object` options that the location refers to.
-    """
-
-    location: str
-    format: str
-    objects: tuple[str, ...] = ()
-    continued: tuple[str, ...] = ()
-
-    @property
-    def options(self) -> tuple[str, ...]:
-        """The options that precede the location in a command line."""
-        return tuple(word for each in self.objects for word in ("--object", each))
 
 
 @dataclass(frozen=True)
@@ -119,6 +101,17 @@ class Volume(ABC):
         """Return the size that the volume gets if `size` bytes are requested."""
         return -(-size // self.GRANULARITY) * self.GRANULARITY
 
+    def measure_space(self) -> Space | None:
+        """Measure the storage; None if it allocates a volume in full. Raises SlipwayError."""
+        return None
+
+    @property
+    def destination(self) -> Destination:
+        """The storage, for a step that writes much data to the volume."""
+        return Destination(
+            f"storage {self.storage}" if self.storage else str(self), self.measure_space
+        )
+
     def plan_open(self) -> Commands:
         """Make an existing volume accessible on this node, at least until the operation ends."""
         return ()
@@ -133,7 +126,11 @@ class Volume(ABC):
         qemu-img follows backing files, so the caller must check an image that it does not trust.
         `text` describes the copy in progress reports.
         """
-        return (*self.plan_allocate(size), plan_copy(image, self.image, text or f"Writing {self}"))
+        return (*self.plan_allocate(size), self._plan_copy(image, self.image, size, text))
+
+    def _plan_copy(self, source: Image, target: Image, size: int, text: str) -> Command:
+        copy = plan_copy(source, target, text or f"Writing {self}")
+        return self.destination.guard(copy, size, partial(estimate_image_data, source))
 
     def plan_link(self, base: Volume, size: int) -> Commands:
         """Create the volume as a linked clone of another on its storage, which must not change."""
@@ -191,6 +188,12 @@ def plan_copy(source: Image, target: Image, text: str) -> Command:
     copy = command("qemu-img", "convert", *options, *formats, *locations)
     is_path = source.location.startswith("/")
     return meter_reading(copy, text, Path(source.location)) if is_path else copy
+
+
+def estimate_image_data(image: Image) -> int:
+    """Return the bytes that a copy of the image needs at least. Raises SlipwayError."""
+    with open_image(image) as export:
+        return estimate_data(export.size, export.read)
 
 
 def query_if_exists(*argv: Argument, missing: str) -> str | None:

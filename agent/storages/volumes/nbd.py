@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from agent.core.errors import SlipwayError
-from agent.storages.volumes.model import Image
+from agent.storages.volumes.image_location import Image
 
 ALLOCATION = "base:allocation"
 # The flags of an extent: in ALLOCATION, it reads as zeros; in a bitmap, it was written to.
@@ -76,10 +76,10 @@ def connect_to_export(socket: Path, name: str, bitmap: str = "") -> Iterator[Exp
 def open_image(image: Image, *, writable: bool = False) -> Iterator[Export]:
     """Open an image through a private qemu-nbd. A reader takes no lock; a writer flushes."""
     subject = "a new volume cannot be written" if writable else "a disk cannot be read"
-    options = [f"--format={image.format}", image.location]
+    options = [*([f"--format={image.format}"] if image.format else []), image.location]
     if not writable and image.location.startswith("/"):
         shared = {"driver": image.format, "force-share": True, "file": {"filename": image.location}}
-        options[1] = f"json:{json.dumps(shared)}"
+        options[-1] = f"json:{json.dumps(shared)}"
     with _connecting(subject, ALLOCATION) as connection:
         mode = () if writable else ("--read-only",)
         connection.connect_systemd_socket_activation(["qemu-nbd", *mode, *image.options, *options])

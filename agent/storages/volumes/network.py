@@ -12,6 +12,7 @@ from agent.core.preconditions import require_absent
 from agent.guest_model.parts import DeviceSource
 from agent.storages.model import Gluster, Rbd, secret_id
 from agent.storages.registry import secret_path
+from agent.storages.space import Space, measure_network_pool
 from agent.storages.volumes.images import ImageVolume
 from agent.storages.volumes.model import (
     MIB,
@@ -27,6 +28,9 @@ from agent.storages.volumes.model import (
 @dataclass(frozen=True, kw_only=True)
 class NetworkVolume(ImageVolume):
     """A volume without a path on the node. libvirt deletes it."""
+
+    def measure_space(self) -> Space | None:
+        return measure_network_pool(self.storage)
 
     def plan_delete(self, seen: VolumeInfo) -> Commands:
         delete = destructive_command(*self._delete_argv(), proofs=[self._prove(seen)])

@@ -16,6 +16,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition, require_output
 from agent.guest_model.parts import DeviceSource
 from agent.storages.disks import ZVOLS
+from agent.storages.space import Space, measure_dataset
 from agent.storages.volumes.model import MIB, Commands, Volume, VolumeInfo, query_if_exists
 
 RUN_ID_PROPERTY = "slipway:run"
@@ -63,6 +64,9 @@ class ZfsVolume(Volume):
         clones = (x for each in snapshots.values() for x in each.split(",") if x not in ("", "-"))
         # A file system has no volsize.
         return VolumeInfo(int(size) if size.isdigit() else 0, guid, (*snapshots,), (*clones,))
+
+    def measure_space(self) -> Space:
+        return measure_dataset(self.parent)
 
     def plan_allocate(self, size: int) -> Commands:
         create = plan_create_dataset("create", self.dataset, "-s", "-V", str(self.round_size(size)))

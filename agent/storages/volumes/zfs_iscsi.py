@@ -14,6 +14,7 @@ from agent.core.progress import warn
 from agent.guest_model.parts import DeviceSource
 from agent.storages.model import secret_id
 from agent.storages.registry import secret_path
+from agent.storages.space import Space
 from agent.storages.volumes.model import MIB, Commands, Image, Volume, VolumeInfo
 from agent.storages.volumes.zfs import ZfsVolume
 from agent.storages.zfs_server import ZfsServer
@@ -70,6 +71,10 @@ class ZfsIscsiVolume(Volume):
 
     def plan_open(self) -> Commands:
         return (self.server.plan_target("export", self._target, self._zvol.source.path),)
+
+    def measure_space(self) -> Space:
+        total, used = self.server.read_sizes()
+        return Space(total, total - used, compresses=True)
 
     def plan_allocate(self, size: int) -> Commands:
         return self._plan_create(self._zvol.plan_allocate(size))

@@ -73,7 +73,9 @@ def plan_live_copy(vm: VmState, copies: Mapping[str, DiskCopy]) -> Iterator[Comm
     """Copy the disks of a running VM. A short pause ends all copies at the same instant."""
     if vm.running and copies:
         pause, resume = live.plan_pause(vm, freeze=True)
-        yield from (live.plan_mirror(vm.name, target, x.new) for target, x in copies.items())
+        yield from (
+            live.plan_mirror(vm.name, target, x.new, x.old, x.size) for target, x in copies.items()
+        )
         yield from pause
         for target, each in copies.items():
             yield live.plan_end_mirror(vm.name, target, each.new, switch=False)

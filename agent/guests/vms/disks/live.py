@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
+from functools import partial
 
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
@@ -16,7 +17,7 @@ from agent.guest_model.vm import Vm
 from agent.guests.vms.definition import VmState
 from agent.node import hypervisor
 from agent.node.qemu_monitor import find_block_node, monitor_argv, parse_reply
-from agent.storages.volumes.model import QUERY_SECONDS, Commands, Volume
+from agent.storages.volumes.model import QUERY_SECONDS, Commands, Volume, estimate_image_data
 
 # The time that a guest has to release a disk.
 UNPLUG_SECONDS = 60.0
@@ -69,19 +70,24 @@ def check_same_size(name: str, target: str, volume: Volume, size: int) -> None:
         )
 
 
-def plan_mirror(name: str, target: str, volume: Volume) -> Command:
+def plan_mirror(
+    name: str, target: str, volume: Volume, source: Volume | None = None, size: int = 0
+) -> Command:
     """Copy a disk into a new volume, which then receives the VM's writes too.
 
     The writes are synchronous, so a busy guest cannot outrun the copy, and a pause leaves nothing
     to write. AppArmor would deny that: the end of one copy revokes the access to the others.
+    With the disk's `source` and `size`, the space is checked first.
     """
     options = ("--xml", "/dev/stdin", "--reuse-external", "--transient-job", "--synchronous-writes")
-    return Command(
+    copy = Command(
         virsh_argv("blockcopy", name, "--path", target, *options, "--wait"),
         undo=plan_abort_mirror(name, target).argv,
         input=disks.format_copy_destination(volume.source),
         meter=Meter(f"Copying {target} of {name}", lambda: _read_progress(name, target)),
     )
+    estimate = partial(estimate_image_data, source.image) if source else None
+    return volume.destination.guard(copy, size, estimate)
 
 
 def plan_end_mirror(name: str, target: str, volume: Volume, *, switch: bool) -> Command:

@@ -50,7 +50,9 @@ def move_disk(vm: VmState, request: MoveRequest) -> Plan:
     steps: Sequence[Command] = plan_definition_change(vm, switch)
     if is_open(vm, disk):
         live.check_same_size(vm.name, disk.target, new, seen.size)
-        create, steps = new.plan_allocate(seen.size), _plan_live(vm, disk.target, new, steps)
+        create = new.plan_allocate(seen.size)
+        mirror = live.plan_mirror(vm.name, disk.target, new, old, seen.size)
+        steps = (mirror, *_plan_live_switch(vm, disk.target, new, steps))
     else:
         text = f"Copying {disk.target} of {vm.name}"
         create = (*old.plan_open(), *new.plan_fill(old.image, seen.size, text))
@@ -92,13 +94,13 @@ def _plan_verify_closed(name: str, old: Volume) -> Command:
     return Command((":", f"verify that {name} has not started"), call=verify)
 
 
-def _plan_live(vm: VmState, target: str, new: Volume, record: Sequence[Command]) -> Commands:
+def _plan_live_switch(vm: VmState, target: str, new: Volume, record: Sequence[Command]) -> Commands:
     # Until the other members have the new definition, a failover would start from the old volume.
     pause, resume = live.plan_pause(vm, freeze=False) if vm.resource else ((), ())
     switch = replace(live.plan_end_mirror(vm.name, target, new, switch=True), final=True)
     clean_up = (live.plan_abort_mirror(vm.name, target), *resume)
     steps = (_with_clean_up(step, clean_up) for step in (switch, *record))
-    return live.plan_mirror(vm.name, target, new), *pause, *steps, *resume
+    return *pause, *steps, *resume
 
 
 def _with_clean_up(step: Command, clean_up: Commands) -> Command:

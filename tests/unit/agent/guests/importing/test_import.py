@@ -333,6 +333,6 @@ def test_other_files_are_rejected(node, tmp_path, content, reason):
 def test_full_storage_leaves_nothing(node, tmp_path):
     run(["mount", "-t", "tmpfs", "-o", "size=400k", "tmpfs", node])
     try:
-        assert_rejected(node, tmp_path / "a", "No space left", BACKUP)
+        assert_rejected(node, tmp_path / "a", "not enough space", BACKUP)
     finally:
         run(["umount", node])
