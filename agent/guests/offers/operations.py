@@ -11,6 +11,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.configuration import read_section
 from agent.core.caller import Role
 from agent.core.errors import SlipwayError
+from agent.core.host import read_ram_bytes
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.guests.backup.repository.section import SECTION as REPOSITORIES
@@ -45,6 +46,7 @@ class NodeOffer(LenientModel):
         cloud_images, isos: Each is STORAGE:NAME.
         templates: The names of its container templates.
         repositories: The names of the backup repositories.
+        memory_bytes: All of its RAM.
     """
 
     node: str
@@ -57,6 +59,7 @@ class NodeOffer(LenientModel):
     isos: tuple[str, ...]
     templates: tuple[str, ...]
     repositories: tuple[str, ...] = ()
+    memory_bytes: int = 0
 
 
 @operation("guest.offer", role=Role.VIEWER, changes=False, scope=SHARED)
@@ -67,6 +70,7 @@ def read_offer(_request: Request) -> NodeOffer:
         node=local_node_name(),
         available=_is_available(),
         kvm=read_capabilities().kind == "kvm",
+        memory_bytes=read_ram_bytes(),
         free_memory_bytes=measure_room(GuestNeeds()).free_memory_bytes,
         storages=_list_storages(),
         bridges=tuple(list_bridges()),

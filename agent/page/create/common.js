@@ -1,6 +1,7 @@
 /* What the forms for a new VM and a new container have in common. */
 
 import { link, quiet } from "../widgets/basic.js";
+import { memoryField } from "../guest/fields.js";
 import { thenGo } from "../guest/lifecycle.js";
 
 export const GIB = 2 ** 30;
@@ -15,10 +16,10 @@ export function creation(kind) {
     };
 }
 
-export function sizeFields({ cores, memory, disk }) {
+export function sizeFields({ cores, memory, disk }, offer) {
     return [
         { name: "cores", label: "Cores", type: "number", min: 1, value: cores, follow: true, required: true, half: true },
-        { name: "memory", label: "Memory", type: "size", value: memory, follow: true, required: true, half: true, errors: /memory|RAM/ },
+        memoryField(offer, { value: memory, follow: true, required: true }),
         { name: "disk", label: "Disk size", type: "size", value: disk, follow: true, required: true, half: true, errors: /first disk|disks\.0/ },
     ];
 }

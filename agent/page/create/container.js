@@ -16,7 +16,7 @@ export const containerForm = choices => ({
             { ...newNameField(), half: true },
             { name: "template", label: "Container template", type: "select", options: templates, value: templates.length === 1 ? templates[0] : undefined, required: true, half: true },
             nodeField(offers, one => values.template && !one.templates.includes(values.template) && "the template"),
-            proposedStorageField(offer, "container", values.disk), ...sizeFields({ cores: 1, memory: GIB / 2, disk: 4 * GIB }),
+            proposedStorageField(offer, "container", values.disk), ...sizeFields({ cores: 1, memory: GIB / 2, disk: 4 * GIB }, offer),
             bridgeField(offer, undefined, { follow: true }), poolField(choices.pools()),
             { name: "password", label: "Password of root", type: "password" }, sshKeysField(),
             ...addressFields({}, { advanced: true }), vlanField(undefined, { advanced: true }), TAGS_FIELD, AT_BOOT_FIELD, START_FIELD,

@@ -20,7 +20,7 @@ function machineFields(choices, values, lacks, sizes) {
     const offer = findOffer(choices.offers(), values);
     return [
         { ...nodeField(choices.offers(), lacks), help: offer?.kvm === false && "This node has no KVM, so the VM will be emulated, which is slow." },
-        proposedStorageField(offer, "vm", values.disk), ...sizeFields(sizes), bridgeField(offer, undefined, { follow: true }), poolField(choices.pools()),
+        proposedStorageField(offer, "vm", values.disk), ...sizeFields(sizes, offer), bridgeField(offer, undefined, { follow: true }), poolField(choices.pools()),
         vlanField(undefined, { advanced: true }),
         { name: "firmware", label: "Firmware", type: "select", options: [{ value: "bios", label: "BIOS" }, { value: "uefi", label: "UEFI" }], placeholder: "Automatic", advanced: true, half: true },
     ];

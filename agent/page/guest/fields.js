@@ -99,3 +99,13 @@ export function listFlags(options) {
 export function passwordFlags(password) {
     return password ? ["--password-file", "-"] : [];
 }
+
+/* A guest's memory. Proxmox VE's users type MiB, so a new value must fit into the node's RAM. */
+export function memoryField(offer, more) {
+    const isTooLarge = value => value !== more.value && offer?.memory_bytes > 0 && value > offer.memory_bytes;
+    return {
+        name: "memory", label: "Memory", type: "size", half: true, errors: /memory|RAM/, ...more,
+        validate: value => isTooLarge(value) &&
+            `This is ${bytes(value)}, but ${offer.node} has ${bytes(offer.memory_bytes)} of RAM. For MiB, add the unit, as in 2048M.`,
+    };
+}

@@ -7,7 +7,7 @@ import { card, cards, facts, loaded } from "../widgets/basic.js";
 import { cloudInitCard, dnsCard } from "./cloud-init.js";
 import { formButton, yesNo } from "./controls.js";
 import { disksCard } from "./disks.js";
-import { listFlags, offerOf, switches } from "./fields.js";
+import { listFlags, memoryField, offerOf, switches } from "./fields.js";
 import { nicsCard } from "./nics.js";
 import { pendingAlert } from "./summary.js";
 
@@ -20,11 +20,11 @@ const CPU_MODELS = [
 
 const editForm = ({ kind, name }, what) => ({ title: `Edit the ${what} of ${name}`, edit: true, success: `Saved ${name}`, operation: `${kind}.set` });
 
-export const vmSizeForm = (guest, hardware) => ({
+export const vmSizeForm = (guest, hardware, offer = offerOf(guest)) => ({
     ...editForm(guest, "CPU and memory"),
-    fields: [
+    fields: () => [
         { name: "cores", label: "Cores", type: "number", min: 1, value: hardware.cores, required: true, half: true },
-        { name: "memory_bytes", label: "Memory", type: "size", value: hardware.memory_bytes, required: true, half: true, errors: /memory|RAM/ },
+        memoryField(offer(), { name: "memory_bytes", value: hardware.memory_bytes, required: true }),
         { name: "cpu", label: "CPU model", value: hardware.cpu, options: CPU_MODELS, help: "Enter cluster for the best model that all nodes have.", advanced: true },
         { name: "sockets", label: "Sockets", type: "number", min: 1, value: hardware.sockets, required: true, advanced: true, half: true },
         { name: "max_cores", label: "Cores for hot plugging", type: "number", min: 1, value: hardware.max_cores, required: true, advanced: true, half: true },
@@ -35,11 +35,11 @@ export const vmSizeForm = (guest, hardware) => ({
         ["vm", "set", guest.name, ...flags({ cores, memory: sizeWord(memory), cpu, sockets, "max-cores": most }), ...switches({ nested })],
 });
 
-export const containerSizeForm = (guest, settings) => ({
+export const containerSizeForm = (guest, settings, offer = offerOf(guest)) => ({
     ...editForm(guest, "CPU and memory"),
-    fields: [
+    fields: () => [
         { name: "cores", label: "Cores", type: "number", min: 0.01, value: settings.cores || undefined, placeholder: "All", half: true },
-        { name: "memory", label: "Memory", type: "size", value: settings.memory_bytes || undefined, required: settings.memory_bytes > 0, half: true },
+        memoryField(offer(), { value: settings.memory_bytes || undefined, required: settings.memory_bytes > 0 }),
         { name: "swap", label: "Swap", type: "size", value: settings.swap_bytes ?? undefined, required: settings.swap_bytes !== null, half: true },
     ],
     request: (_values, { cores, memory, swap }) => ({

@@ -1,7 +1,7 @@
 /* The controls of forms and filters. */
 
 import { h } from "../core/dom.js";
-import { listOptions } from "../core/form.js";
+import { describeSize, listOptions } from "../core/form.js";
 import { isLoading } from "../core/store.js";
 
 export function checkbox(text, checked, onChange, attributes = {}) {
@@ -68,7 +68,7 @@ function checkboxes(field, chosen, onChange, { id, disabled, "data-name": name }
 
 /* A field with its label, and its help or error. */
 export function formField(id, field, input, error, onChange) {
-    const note = error || field.help;
+    const note = error || [field.type === "size" && describeSize(field, input), field.help].filter(Boolean).join("\n");
     const attributes = {
         id, "data-name": field.name, disabled: field.disabled, "aria-invalid": error && "true",
         "aria-required": field.required && "true", "aria-describedby": note && `${id}-note`,
