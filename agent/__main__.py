@@ -11,6 +11,7 @@ from collections.abc import Sequence
 
 from agent import __version__
 from agent.core.caller import acting_as, identify_process
+from agent.core.cli_options import CommandParser
 from agent.core.cli_progress import printing_messages
 from agent.core.cli_terminal import TaskStarted, run_handler
 from agent.core.errors import SlipwayError
@@ -68,7 +69,7 @@ def make_parser(command: str = "") -> argparse.ArgumentParser:
     Shell completion and the manual pages need all commands. Importing all their modules takes four
     times as long as importing those of `status`.
     """
-    parser = argparse.ArgumentParser(
+    parser = CommandParser(
         prog="slipway",
         description="Manage this Slipway node, its cluster and its guests.",
         epilog="examples:\n  slipway status\n  slipway container create --help",

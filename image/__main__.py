@@ -11,6 +11,7 @@ import sys
 from collections.abc import Sequence
 
 from agent import __version__
+from agent.core.cli_options import CommandParser
 from agent.core.entry_point import run_program
 from agent.core.errors import SlipwayError
 from image.admin.parser import add_build_parser, add_report_parsers
@@ -47,7 +48,7 @@ def make_parser(prog: str = PROG) -> argparse.ArgumentParser:
     from image.media import inspect_iso, prepare
     from image.serve import cli as serve
 
-    parser = argparse.ArgumentParser(
+    parser: argparse.ArgumentParser = CommandParser(
         prog=prog, description="Build, test and serve the installation image."
     )
     parser.add_argument("--version", action="version", version=f"slipway {__version__}")

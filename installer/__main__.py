@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from agent import __version__
 from agent.core.bounded import read_bounded
 from agent.core.cli_help import add_command
+from agent.core.cli_options import CommandParser
 from agent.core.entry_point import run_program
 from agent.core.errors import SlipwayError
 from installer.answers.problems import AnswerError
@@ -51,7 +52,7 @@ def main(argv: Sequence[str] | None = None, prog: str = PROG) -> int:
 
 def make_parser(prog: str = PROG) -> argparse.ArgumentParser:
     """Return the parser for all commands of the installer."""
-    parser = argparse.ArgumentParser(
+    parser: argparse.ArgumentParser = CommandParser(
         prog=prog, description="Validate an answer file, plan an installation, or install a node."
     )
     parser.add_argument("--version", action="version", version=f"slipway {__version__}")

@@ -7,12 +7,12 @@ import sys
 from pathlib import Path
 
 from agent.commands.calls import add_node_option, call_operation
+from agent.commands.input_files import read_text_file
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
+from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
-from agent.core.errors import SlipwayError
 from agent.core.operation import Request
-from agent.core.text_encoding import decode_text
 from agent.disk_encryption import operations
 from agent.node.encryption.model import EncryptionStatus
 from agent.node.encryption.names import SEALED_RECOVERY_KEY
@@ -67,7 +67,8 @@ def _add_rebind_parser(actions: Subcommands) -> None:
     parser.add_argument("--unlock", choices=UNLOCK_MODES, help="new mode; default: the current one")
     parser.add_argument(
         "--tang",
-        action="append",
+        action=ListOption,
+        type=split_commas,
         default=[],
         metavar="URL=THUMBPRINT",
         help="a Tang server; repeat for each. The servers replace the current ones",
@@ -165,10 +166,4 @@ def rotate(options: argparse.Namespace) -> int:
 
 
 def _read(path: Path | None) -> str | None:
-    if path is None:
-        return None
-    content = sys.stdin.buffer.read() if str(path) == "-" else path.read_bytes()
-    try:
-        return decode_text(content).strip()
-    except UnicodeDecodeError:
-        raise SlipwayError("the file is not text", where=str(path)) from None
+    return None if path is None else read_text_file(path).strip()

@@ -19,6 +19,7 @@ from agent.commands.parsers import (
 from agent.configuration import Change
 from agent.core.caller import acting_as, current_caller
 from agent.core.cli_help import add_command
+from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.firewall import model, operations
@@ -90,9 +91,13 @@ def _add_settings(actions: Subcommands) -> None:
         "Change the policy of all nodes, and the addresses that may manage them.",
         "set --management 192.0.2.0/24",
     )
-    parser.add_argument("--policy", choices=POLICIES, help="action if no rule matches")
+    parser.add_argument(
+        "--policy", type=str.lower, choices=POLICIES, help="action if no rule matches"
+    )
     help = f"who may use SSH, the web UI and the API: {ADDRESSES_HELP}"
-    parser.add_argument("--management", type=_split, metavar="ADDRESSES", help=help)
+    parser.add_argument(
+        "--management", action=ListOption, type=_split, metavar="ADDRESSES", help=help
+    )
     parser.set_defaults(enabled=None)
     set_handler(parser, set_cluster, report="Changed the firewall's settings.")
 
@@ -141,9 +146,11 @@ def _add_guest(actions: Subcommands) -> None:
     parser.add_argument("name", metavar="GUEST", help="name of the VM or container")
     for way, word in (("in", "incoming"), ("out", "outgoing")):
         help = f"action for {word} traffic that no rule matches"
-        parser.add_argument(f"--policy-{way}", choices=POLICIES, help=help)
+        parser.add_argument(f"--policy-{way}", type=str.lower, choices=POLICIES, help=help)
     help = f"its only source addresses, or '' for all: {ADDRESSES_HELP}"
-    parser.add_argument("--addresses", type=_split, metavar="ADDRESSES", help=help)
+    parser.add_argument(
+        "--addresses", action=ListOption, type=_split, metavar="ADDRESSES", help=help
+    )
     for option, help in (
         ("--enabled", "filter this guest"),
         ("--mac-filter", "drop frames from other MAC addresses than its own"),
@@ -185,19 +192,27 @@ def _add_rules(actions: Subcommands) -> None:
 
 def _add_rule_options(parser: argparse.ArgumentParser) -> None:
     what = parser.add_mutually_exclusive_group(required=True)
-    what.add_argument("action", nargs="?", choices=get_args(model.Action), help="what to do")
+    what.add_argument(
+        "action", nargs="?", type=str.lower, choices=get_args(model.Action), help="what to do"
+    )
     what.add_argument("--use-group", metavar="GROUP", help="apply a security group's rules")
     _add_levels(parser, "node", "guest", "group")
-    parser.add_argument("--direction", choices=get_args(model.Direction), help="default: in")
-    parser.add_argument("--protocol", choices=get_args(model.Protocol), help="default: all")
+    parser.add_argument(
+        "--direction", type=str.lower, choices=get_args(model.Direction), help="default: in"
+    )
+    parser.add_argument(
+        "--protocol", type=str.lower, choices=get_args(model.Protocol), help="default: all"
+    )
     for option, metavar, help in (
-        ("--ports", "PORTS", "destination ports, such as 80,443,8000-8080"),
+        ("--ports", "PORTS", "destination ports, such as 80,https,8000-8080"),
         ("--source-ports", "PORTS", "source ports"),
         ("--source", "ADDRESSES", ADDRESSES_HELP),
         ("--destination", "ADDRESSES", ADDRESSES_HELP),
     ):
         # An empty value is an error, because the rule would otherwise match everything.
-        parser.add_argument(option, type=lambda text: text.split(","), metavar=metavar, help=help)
+        parser.add_argument(
+            option, action=ListOption, type=split_commas, metavar=metavar, help=help
+        )
     parser.add_argument("--interface", help="a node's interface, or a guest's NIC such as net0")
     parser.add_argument("--log", action="store_true", help="log matches to the kernel's log")
     parser.add_argument("--comment", metavar="TEXT", help="note for other administrators")
@@ -230,7 +245,7 @@ def _add_internal(actions: Subcommands) -> None:
 
 
 def _split(text: str) -> list[str]:
-    return text.split(",") if text else []
+    return split_commas(text) if text else []
 
 
 def _select(options: argparse.Namespace, *names: str) -> dict[str, Any]:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import argparse
 import re
 from collections.abc import Iterable
-from pathlib import Path
 from typing import Any
 
-from agent.core.bounded import read_bounded
+from agent.commands.input_files import read_text_file
+from agent.core.cli_options import ListOption
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.text_encoding import decode_text
+from agent.core.ssh_keys import check_public_key, list_key_lines
 from agent.guest_model.metadata import GuestMetadata
 
 MAX_KEY_FILE_BYTES = 256 * 1024
@@ -22,6 +22,7 @@ def add_metadata_options(parser: argparse.ArgumentParser) -> None:
     group = parser.add_argument_group("metadata")
     group.add_argument(
         "--tags",
+        action=ListOption,
         type=split_list,
         metavar="TAG,...",
         help="replace the tags; an empty value removes them",
@@ -77,14 +78,6 @@ def split_list(text: str) -> list[str]:
     return re.findall(r"[^,;\s]+", text)
 
 
-def read_text_file(name: str, limit: int) -> str:
-    """Read a text file of at most `limit` bytes, or with "-" standard input."""
-    try:
-        return decode_text(read_bounded(Path("/dev/stdin" if name == "-" else name), limit))
-    except UnicodeDecodeError:
-        raise SlipwayError("the file is not text", where=name, code=ErrorCode.INVALID) from None
-
-
 def read_password(name: str) -> str:
     """Return the password in a file. Raises SlipwayError."""
     if password := read_text_file(name, MAX_PASSWORD_FILE_BYTES).rstrip("\n"):
@@ -97,12 +90,16 @@ def read_ssh_keys(values: Iterable[str]) -> list[str]:
     keys = []
     for value in values:
         # A private key must not reach an error message as the name of a file.
-        is_key = "\n" in value or re.match(r"\s*(ssh|ecdsa|sk)-\S+\s", value)
-        text = value if is_key else read_text_file(value, MAX_KEY_FILE_BYTES)
-        found = re.findall(r"^[ \t]*([^#\s].*)", text, re.MULTILINE)
+        is_key = "\n" in value or re.search(r"(^|\s)(ssh|ecdsa|sk)-\S+\s", value)
+        found = list_key_lines(value if is_key else read_text_file(value, MAX_KEY_FILE_BYTES))
         if not found:
             raise SlipwayError("the file holds no SSH key", where=value, code=ErrorCode.INVALID)
-        keys += found
+        for number, line in found.items():
+            try:
+                keys.append(check_public_key(line))
+            except ValueError as error:
+                where = "--ssh-key" if is_key else f"--ssh-key {value}, line {number}"
+                raise SlipwayError(str(error), where=where, code=ErrorCode.INVALID) from None
     return list(dict.fromkeys(keys))
 
 

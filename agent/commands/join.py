@@ -9,6 +9,7 @@ import sys
 from agent.commands.calls import call_operation
 from agent.commands.parsers import Subcommands
 from agent.core.cli_help import add_command
+from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.membership import operations
@@ -32,7 +33,8 @@ def add_parser(commands: Subcommands) -> None:
     )
     parser.add_argument(
         "--link",
-        action="append",
+        action=ListOption,
+        type=split_commas,
         metavar="LINK",
         help="this node's IP address, network or interface for a Corosync link, once per link; "
         "default: the links in the node's configuration, or the management interface",

@@ -13,6 +13,7 @@ from agent.cluster import kit, kit_tables
 from agent.cluster.kit_files import write_kit
 from agent.commands.parsers import Subcommands
 from agent.core.cli_help import add_command
+from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
 from agent.core.errors import SlipwayError
@@ -36,6 +37,7 @@ def add_parser(commands: Subcommands) -> None:
     parser.add_argument(
         "--nodes",
         required=True,
+        action=ListOption,
         type=_words,
         help="comma-separated node names",
     )
@@ -118,4 +120,4 @@ def _assign_addresses(
 
 
 def _words(text: str) -> tuple[str, ...]:
-    return tuple(word.strip() for word in text.split(","))
+    return tuple(split_commas(text))

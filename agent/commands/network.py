@@ -14,6 +14,7 @@ from agent.commands.parsers import (
     add_json_option,
 )
 from agent.core.cli_help import add_command
+from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.guests.networking import DEFAULT_BRIDGE
@@ -96,7 +97,8 @@ def _add_settings(parser: argparse.ArgumentParser, *, is_new: bool) -> None:
     parser.add_argument(
         "--nodes",
         metavar="NODE,...",
-        type=lambda text: tuple(text.split(",")) if text else (),
+        action=ListOption,
+        type=lambda text: tuple(split_commas(text)) if text else (),
         help="limit the network to these nodes; '' means all nodes",
     )
 

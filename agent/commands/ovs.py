@@ -6,6 +6,7 @@ import argparse
 from pathlib import Path
 
 from agent.commands.calls import add_node_option, call_change, call_operation
+from agent.commands.input_files import read_text_file
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_dry_run_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -61,7 +62,7 @@ def show_settings(options: argparse.Namespace) -> int:
 
 def apply_settings(options: argparse.Namespace) -> int:
     """Replace the settings with those of a file."""
-    text = options.file.read_text(errors="replace")
+    text = read_text_file(options.file)
     request = operations.ApplyRequest(text=text, source=str(options.file), dry_run=options.explain)
     return call_change(options, operations.apply_settings, request)
 

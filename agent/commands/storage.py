@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import json
-import sys
 from dataclasses import asdict
 from pathlib import Path
 from typing import get_origin
@@ -12,6 +11,7 @@ from typing import get_origin
 from pydantic import SecretStr, ValidationError
 
 from agent.commands.calls import add_node_option, call_change, call_operation
+from agent.commands.input_files import read_text_file
 from agent.commands.parsers import (
     INTERNAL,
     Subcommands,
@@ -20,6 +20,7 @@ from agent.commands.parsers import (
     add_json_option,
 )
 from agent.core.cli_help import add_command
+from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
@@ -87,7 +88,10 @@ def add_parser(commands: Subcommands) -> None:
     )
     parser.add_argument("name", metavar="NAME", help="name of the storage")
     parser.add_argument(
-        "--nodes", metavar="NODE,...", help="limit the storage to these members; '' means all"
+        "--nodes",
+        action=ListOption,
+        metavar="NODE,...",
+        help="limit the storage to these members; '' means all",
     )
     parser.add_argument(
         "--secret-file",
@@ -108,7 +112,10 @@ def add_parser(commands: Subcommands) -> None:
     parser.add_argument("name", metavar="NAME", help="name of the storage")
     scope = parser.add_mutually_exclusive_group()
     scope.add_argument(
-        "--nodes", metavar="NODE,...", help="remove it from these members; default: this node"
+        "--nodes",
+        action=ListOption,
+        metavar="NODE,...",
+        help="remove it from these members; default: this node",
     )
     scope.add_argument("--all-nodes", action="store_true", help="remove it from all members")
     add_node_option(parser)
@@ -144,14 +151,15 @@ def _add_kind(kinds: Subcommands, kind: str) -> None:
         several = get_origin(field.annotation) is tuple
         word = name.removesuffix("s") if several else name
         words = [str(field.description)]
-        words += ["repeat the option for each"] if several else []
+        words += ["separate them by commas, or repeat the option"] if several else []
         words += [f"default: {field.default}"] if field.default and not field.is_required() else []
         parser.add_argument(
             f"--{word.replace('_', '-')}",
             dest=name,
             help="; ".join(words),
             required=field.is_required(),
-            action="append" if several else "store",
+            action=ListOption if several else "store",
+            type=split_commas if several else str,
         )
     if KINDS[kind].SECRET:
         parser.add_argument(
@@ -161,6 +169,7 @@ def _add_kind(kinds: Subcommands, kind: str) -> None:
         )
     parser.add_argument(
         "--nodes",
+        action=ListOption,
         metavar="NODE,...",
         help="limit the storage to these members; default: the member in --node, or else all",
     )
@@ -184,7 +193,7 @@ def add_storage(options: argparse.Namespace) -> int:
 
 
 def _parse_nodes(text: str | None) -> tuple[str, ...]:
-    return () if text is None else tuple(sorted({word.strip() for word in text.split(",")}))
+    return () if text is None else tuple(sorted(set(split_commas(text))))
 
 
 def parse_storage_options(options: argparse.Namespace) -> Storage:
@@ -209,7 +218,7 @@ def _read_secret(storage: Storage, path: Path | None) -> str:
 
 
 def _read_secret_file(path: Path) -> str:
-    text = sys.stdin.read() if str(path) == "-" else path.read_text()
+    text = read_text_file(path)
     secret = text.strip("\r\n")
     if not secret or not secret.isprintable():
         raise SlipwayError("the secret must be one line", where=str(path), code=ErrorCode.INVALID)

@@ -11,6 +11,7 @@ from pathlib import Path
 from agent.commands.calls import add_no_wait_option, call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
+from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.upgrade import operations
@@ -51,10 +52,11 @@ def add_parser(commands: Subcommands) -> None:
     parser.add_argument("--pause", action="store_true", help="wait for `resume` after one node")
     parser.add_argument(
         "--accept",
-        action="append",
+        action=ListOption,
+        type=_parse_checks,
         default=[],
-        choices=CHECK_NAMES,
-        help="continue even if this check fails",
+        metavar="CHECK,...",
+        help=f"continue even if these checks fail: {', '.join(CHECK_NAMES)}",
     )
     add_no_wait_option(parser)
     set_handler(parser, start_upgrade)
@@ -254,3 +256,11 @@ def prune_snapshots_and_old_kernels(_options: argparse.Namespace) -> int:
     """Delete expired rollback snapshots and old kernels. slipway-forget.service calls this."""
     call_operation(_options, operations.prune_rollback, Request())
     return 0
+
+
+def _parse_checks(text: str) -> list[str]:
+    names = split_commas(text)
+    if unknown := [name for name in names if name not in CHECK_NAMES]:
+        choices = ", ".join(CHECK_NAMES)
+        raise argparse.ArgumentTypeError(f"invalid choice: {unknown[0]!r} (choose from {choices})")
+    return names

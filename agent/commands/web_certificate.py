@@ -6,6 +6,7 @@ import argparse
 from pathlib import Path
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
+from agent.commands.input_files import read_pem_file
 from agent.commands.parsers import (
     Subcommands,
     add_command_group,
@@ -14,7 +15,6 @@ from agent.commands.parsers import (
 )
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest, Request
 from agent.web_certificate import operations
 from agent.web_certificate.model import HTTP_PORT
@@ -182,10 +182,4 @@ def delete_certificate(options: argparse.Namespace) -> int:
 
 
 def _read_pem(path: Path) -> str:
-    with path.open("rb") as stream:
-        data = stream.read(MAX_FILE_BYTES + 1)
-    if len(data) > MAX_FILE_BYTES:
-        raise SlipwayError(
-            "the file is larger than 256 KiB", where=str(path), code=ErrorCode.INVALID
-        )
-    return data.decode("ascii", errors="ignore")
+    return read_pem_file(path, MAX_FILE_BYTES)

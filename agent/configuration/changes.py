@@ -145,7 +145,20 @@ def _plan_updates(
         is_undo = is_readable and _undoes_unconfirmed_change(section, snapshot, new)
         seconds = section.confirm_within(old, new) if section.confirm_within and not is_undo else 0
         updates.append(Update(section, old, new, seconds))
+    _check_references(updates, snapshot)
     return updates
+
+
+def _check_references(updates: Collection[Update], snapshot: Snapshot) -> None:
+    changed = {each.section: each.new for each in updates}
+
+    def read(section: Section[Any]) -> Any:
+        return changed[section] if section in changed else read_with_own_settings(section, snapshot)
+
+    for each in updates:
+        check = each.section.check_references
+        if check and (reasons := list(check(each.old, each.new, read))):
+            raise RefusedChangeError(each.section.name, reasons)
 
 
 def _undoes_unconfirmed_change(section: Section[T], snapshot: Snapshot, new: T) -> bool:

@@ -15,6 +15,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import AGENT, Plan
 
 T = TypeVar("T")
+SectionReader = Callable[["Section[Any]"], Any]
 
 
 @dataclass(frozen=True)
@@ -67,6 +68,8 @@ class Section(Generic[T]):
         check: `check(old, new)` returns a sentence for each reason to refuse a change, or None; it
             may also raise SlipwayError. It runs on the node that makes the change, for every kind
             of change, including `slipway config apply` and `revert`.
+        check_references: `check_references(old, new, read)` is like `check`, for names that other
+            sections define. `read` returns a section's value as it is after the change.
         take_over: `take_over(value, node)` returns the value with the settings added that this node
             has in its own files. It runs once after the upgrade, and once after each join. It must
             be idempotent, and change nothing on the node.
@@ -84,6 +87,7 @@ class Section(Generic[T]):
     take_over: Callable[[T, str], T] | None = None
     records: ReleasedRecords[T] | None = None
     confirm_within: Callable[[T, T], int] | None = None
+    check_references: Callable[[T, T, SectionReader], Iterable[str]] | None = None
 
     @cached_property
     def adapter(self) -> TypeAdapter[T]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import tomllib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -18,10 +17,10 @@ from agent.configuration.values import dump_value
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.key_positions import KeyPath, find_key_positions, offset_to_line_and_column
 from agent.core.text_encoding import decode_text
+from agent.core.toml_errors import explain_toml_error
 
 MAX_FILE_BYTES = 512 << 10
 MAX_SHOWN_PROBLEMS = 40
-ERROR_POSITION = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)$")
 MESSAGES = {"missing": "is missing", "extra_forbidden": "is not a known key"}
 Problem = tuple[KeyPath, str]
 
@@ -85,11 +84,8 @@ class ConfigurationFile:
         except RecursionError:
             raise _make_error(self.name, [f"{self.name}:1:1: it is nested too deeply"]) from None
         except ValueError as error:
-            found = ERROR_POSITION.search(str(error))
-            end = offset_to_line_and_column(self.text, len(self.text))
-            line, column = found.groups() if found and found[1] else end
-            reason = ERROR_POSITION.sub("", str(error))
-            lines = [f"{self.name}:{line}:{column}: not valid TOML: {reason}"]
+            (line, column), message = explain_toml_error(error, self.text)
+            lines = [f"{self.name}:{line}:{column}: {message}"]
             raise _make_error(self.name, lines) from None
         return data
 

@@ -3,11 +3,21 @@
 from __future__ import annotations
 
 import re
+import socket
+import unicodedata
 from collections.abc import Iterator
-from ipaddress import ip_network
-from typing import Annotated, Literal, Self
+from contextlib import suppress
+from ipaddress import ip_address, ip_network, summarize_address_range
+from typing import Annotated, Any, Literal, Self
 
-from pydantic import AfterValidator, BeforeValidator, ConfigDict, Field, model_validator
+from pydantic import (
+    AfterValidator,
+    BeforeValidator,
+    ConfigDict,
+    Field,
+    field_validator,
+    model_validator,
+)
 
 from agent.core.field_types import PLAIN_NAME, Name, NodeName
 from agent.core.model import Model
@@ -41,14 +51,46 @@ def _check_address(text: str) -> str:
     return text if re.fullmatch(f"@{PLAIN_NAME}", text) else _check_network(text)
 
 
-def _check_port_range(value: object) -> str:
-    match = re.fullmatch(r"([1-9][0-9]{0,4})(?:-([1-9][0-9]{0,4}))?", str(value))
+def expand_address_range(word: str) -> list[str]:
+    """Return the networks of a range such as 192.0.2.10-192.0.2.20. Raises ValueError."""
+    try:
+        first, last = map(ip_address, word.split("-"))
+        return list(map(str, summarize_address_range(first, last)))
+    except (ValueError, TypeError):
+        raise ValueError(f"{word[:64]!r} is not a range such as 192.0.2.10-192.0.2.20") from None
+
+
+def _expand_ranges(words: object) -> object:
+    def expand(word: object) -> list[Any]:
+        if isinstance(word, str) and re.fullmatch(r"[0-9A-Fa-f:.]+-[0-9A-Fa-f:.]+", word):
+            return expand_address_range(word)
+        return [word]
+
+    return [x for word in words for x in expand(word)] if isinstance(words, list | tuple) else words
+
+
+def parse_port_range(value: object) -> str:
+    """Return FIRST or FIRST-LAST, also for Proxmox VE's 80:90 and ssh. Raises ValueError."""
+    text = "-".join(map(_look_up_service, str(value).split(":")))
+    match = re.fullmatch(r"([1-9][0-9]{0,4})(?:-([1-9][0-9]{0,4}))?", text)
     if not match or not int(match[1]) <= int(match[2] or match[1]) <= 65535:
-        raise ValueError("use a port from 1 to 65535, or a range such as 8000-8080")
+        raise ValueError("use a port from 1 to 65535, a service name, or a range such as 8000-8080")
     return match[0]
 
 
+def _look_up_service(word: str) -> str:
+    with suppress(OSError, ValueError):
+        return str(socket.getservbyname(word.lower())) if word[:1].isalpha() else word
+    return word
+
+
+def _lower(value: object) -> object:
+    return value.lower() if isinstance(value, str) else value
+
+
 def _check_comment(text: str) -> str:
+    # Word processors and web pages substitute other spaces, such as the no-break space.
+    text = "".join(" " if unicodedata.category(each) == "Zs" else each for each in text)
     if not text.isprintable():
         raise ValueError("a comment cannot contain line breaks or control characters")
     return text
@@ -61,13 +103,17 @@ def _check_guest_name(name: str) -> str:
 
 
 Network = Annotated[str, AfterValidator(_check_network)]
-Networks = Annotated[tuple[Network, ...], Field(max_length=MAX_ADDRESSES)]
+Networks = Annotated[
+    tuple[Network, ...], Field(max_length=MAX_ADDRESSES), BeforeValidator(_expand_ranges)
+]
 # IP addresses, networks, and the names of address sets in the form @NAME.
 Addresses = Annotated[
-    tuple[Annotated[str, AfterValidator(_check_address)], ...], Field(max_length=MAX_ADDRESSES)
+    tuple[Annotated[str, AfterValidator(_check_address)], ...],
+    Field(max_length=MAX_ADDRESSES),
+    BeforeValidator(_expand_ranges),
 ]
 Ports = Annotated[
-    tuple[Annotated[str, BeforeValidator(_check_port_range)], ...], Field(max_length=64)
+    tuple[Annotated[str, BeforeValidator(parse_port_range)], ...], Field(max_length=64)
 ]
 Comment = Annotated[str, Field(max_length=MAX_COMMENT_CHARACTERS), AfterValidator(_check_comment)]
 GuestName = Annotated[str, AfterValidator(_check_guest_name)]
@@ -104,6 +150,8 @@ class Rule(Table):
     enabled: bool = True
     comment: Comment = ""
     spellings: Spellings = {}
+
+    _ignore_case = field_validator("action", "direction", "protocol", mode="before")(_lower)
 
     @model_validator(mode="after")
     def _check(self) -> Self:

@@ -2,31 +2,18 @@
 
 from __future__ import annotations
 
-import re
 from typing import Annotated
 
 from pydantic import AfterValidator, Field
 
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.ssh_keys import check_public_key
 from agent.guests.containers import query
 
 DEFAULT_BRIDGE = "vmbr0"
 MAX_SSH_KEYS = 32
-_SSH_KEY = re.compile(
-    r"(ssh|ecdsa|sk)-[A-Za-z0-9@.-]+ AAAA[A-Za-z0-9+/]{40,3000}={0,2}( .{0,300})?"
-)
-
-
-def _check_ssh_key(key: str) -> str:
-    key = " ".join(key.split())
-    # The value is not quoted, because it may be a private key.
-    if not _SSH_KEY.fullmatch(key) or not key.isprintable():
-        raise ValueError("this is not an SSH public key, such as the line in ~/.ssh/id_ed25519.pub")
-    return key
-
-
 SshKeys = Annotated[
-    tuple[Annotated[str, AfterValidator(_check_ssh_key)], ...], Field(max_length=MAX_SSH_KEYS)
+    tuple[Annotated[str, AfterValidator(check_public_key)], ...], Field(max_length=MAX_SSH_KEYS)
 ]
 
 

@@ -881,6 +881,9 @@ NAMES = {
         "run": "run_monitoring",
         "show": "show_health",
     },
+    "agent.configuration.parsing": {
+        "ERROR_POSITION": "agent.core.toml_errors.TOML_ERROR_POSITION",
+    },
     "agent.core.command_plan": {
         "add_explain": "agent.commands.parsers.add_dry_run_option",
         "destroy": "destructive_command",
@@ -1152,6 +1155,9 @@ NAMES = {
         "VERY_LATE": "VERY_LATE_INTERVALS",
         "compose": "build_backup_status",
         "read": "read_backup_status",
+    },
+    "agent.guests.backup.transfer.running": {
+        "RESERVE_BYTES": "agent.storages.space.MAX_RESERVE_BYTES",
     },
     "agent.guests.containers.lvm": {
         "ACTIVE": "NO_ACTIVATION_SKIP",
@@ -1670,6 +1676,9 @@ NAMES = {
         "FOLDER": "STORE_DIR",
         "PARTIAL": "PARTIAL_DIR_NAME",
         "Store": "TemplateStore",
+    },
+    "agent.guests.vms.cloud_init": {
+        "USER_DATA_HEADERS": "agent.guests.vms.user_data.HEADERS",
     },
     "agent.health.certificates": {
         "COCKPIT": "COCKPIT_CERTIFICATE_DIR",
@@ -2666,14 +2675,17 @@ NAMES = {
         "respell": "normalize_values",
     },
     "installer.answers.parse": {
+        "ASCII_PUNCTUATION": "agent.core.toml_errors.ASCII_PUNCTUATION",
         "CONTROL": "CONTROL_CHARACTERS",
         "Document": "ParsedDocument",
         "LONG_KEY": "LONG_KEY_PATTERN",
         "LOOKALIKES": "LOOKALIKE_CATEGORIES",
+        "LOOKALIKE_CATEGORIES": "agent.core.toml_errors.LOOKALIKE_CATEGORIES",
         "MAXIMUM_BYTES": "MAX_ANSWER_BYTES",
         "MAXIMUM_DEPTH": "MAX_NESTING_DEPTH",
         "MAXIMUM_PARTS": "MAX_KEY_PARTS",
         "PLAIN": "ASCII_PUNCTUATION",
+        "TOML_ERROR_POSITION": "agent.core.toml_errors.TOML_ERROR_POSITION",
         "TOML_PLACE": "TOML_ERROR_POSITION",
         "TOO_DEEP": "TOO_DEEP_MESSAGE",
         "parse": "parse_document",

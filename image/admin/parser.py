@@ -11,6 +11,7 @@ from pathlib import Path
 
 from agent import __version__
 from agent.core.cli_help import add_command
+from agent.core.cli_options import CommandParser
 from image.admin import init
 from image.tryout import cli as tryout
 
@@ -127,7 +128,7 @@ def add_report_parsers(
 
 def make_parser() -> argparse.ArgumentParser:
     """Return the parser for `init` and for the commands that build.sh runs."""
-    parser = argparse.ArgumentParser(prog="slipway")
+    parser: argparse.ArgumentParser = CommandParser(prog="slipway")
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     init.add_parser(commands)
     build, trial = add_build_parser(commands), tryout.add_parser(commands)

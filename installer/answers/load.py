@@ -13,6 +13,7 @@ from pydantic_core import ErrorDetails
 
 from agent.core.bounded import TooLarge, read_bounded
 from agent.core.key_positions import DocumentFormat, KeyPath
+from agent.core.ssh_keys import SSH_KEY_PATTERN
 from installer.answers.error_messages import explain_validation_error, find_key_path
 from installer.answers.normalize import normalize_values
 from installer.answers.parse import (
@@ -24,7 +25,6 @@ from installer.answers.parse import (
 from installer.answers.problems import AnswerError, KeyValidationProblem
 from installer.answers.schema import Answer, answer_json_schema
 from installer.answers.schema_index import SchemaIndex
-from installer.answers.system import SSH_KEY_PATTERN
 
 # An invalid file can have hundreds of thousands of errors, and explaining each one is slow.
 MAX_EXPLAINED_ERRORS = 1000

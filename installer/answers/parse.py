@@ -19,6 +19,7 @@ from agent.core.key_positions import (
     offset_to_line_and_column,
 )
 from agent.core.text_encoding import decode_text
+from agent.core.toml_errors import explain_toml_error
 from installer.answers.problems import (
     MAX_SHOWN_PROBLEMS,
     AnswerError,
@@ -41,11 +42,6 @@ TOO_DEEP_MESSAGE = f"tables and lists are nested more than {MAX_NESTING_DEPTH} l
 MAXIMUM_INTEGER = 2**63 - 1
 # SSH keys and scripts may contain tabs and line breaks. No value needs other control characters.
 CONTROL_CHARACTERS = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f\ud800-\udfff]")
-# Unicode categories of the spaces, dashes, quotes and zero-width characters that word processors
-# and chat programs substitute for ASCII.
-LOOKALIKE_CATEGORIES = ("Zs", "Pd", "Pi", "Pf", "Ps", "Cf")
-ASCII_PUNCTUATION = " -([{"
-TOML_ERROR_POSITION = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)$")
 
 
 @dataclass(frozen=True)
@@ -127,31 +123,8 @@ def _parse_toml(text: str, name: str) -> object:
     except RecursionError:
         raise AnswerError(name, [_line(name, (1, 1), TOO_DEEP_MESSAGE)], 1) from None
     except ValueError as error:
-        reason = str(error)
-        found = TOML_ERROR_POSITION.search(reason)
-        place = offset_to_line_and_column(text, len(text))
-        if found and found[1]:
-            place = int(found[1]), int(found[2])
-        message = (
-            f"not valid TOML: {TOML_ERROR_POSITION.sub('', reason)}{_syntax_hint(text, place[0])}"
-        )
+        place, message = explain_toml_error(error, text)
         raise AnswerError(name, [_line(name, place, message)], 1) from None
-
-
-def _syntax_hint(text: str, line: int) -> str:
-    """Point out a Markdown fence or a lookalike character on a line with a syntax error."""
-    content = text.split("\n")[line - 1]
-    if content.lstrip().startswith("```"):
-        return '; "```" is a Markdown code fence: remove these lines'
-    odd = next(
-        (
-            x
-            for x in content
-            if unicodedata.category(x) in LOOKALIKE_CATEGORIES and x not in ASCII_PUNCTUATION
-        ),
-        "",
-    )
-    return f"; there is a {unicodedata.name(odd, 'strange character')} on this line" if odd else ""
 
 
 def _parse_json(text: str, name: str) -> object:

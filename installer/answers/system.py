@@ -20,6 +20,7 @@ from pydantic import (
 
 from agent.core.errors import SlipwayError
 from agent.core.field_types import Host, invalid_value_error
+from agent.core.ssh_keys import SSH_KEY_PATTERN, is_truncated, list_key_lines
 from agent.core.urls import split_credentials
 from installer.answers.addresses import FqdnString
 from installer.answers.network import FqdnFromDhcp
@@ -59,7 +60,6 @@ EMAIL_PATTERN = re.compile(
 )
 # The placeholder in the Proxmox format's example. Mail to it is never delivered.
 PLACEHOLDER_EMAIL = "mail@example.invalid"
-SSH_KEY_PATTERN = re.compile(r"(?:ssh|ecdsa|sk)-[a-z0-9@.-]+ +AAAA[A-Za-z0-9+/=]+")
 # The length of the last field of a crypt(3) hash, by method.
 HASH_LENGTHS = {
     "1": 22,
@@ -162,23 +162,11 @@ def _without_empty(value: Any) -> Any:
 def _ssh_key(value: str) -> str:
     if "\0" in value or not value.strip():
         raise invalid_value_error("one or more lines as in authorized_keys")
-    if any(_is_truncated(found[0]) for found in SSH_KEY_PATTERN.finditer(value)):
+    if "BEGIN SSH2 PUBLIC KEY" in value:
+        value = "\n".join(list_key_lines(value).values())
+    if any(is_truncated(found[0]) for found in SSH_KEY_PATTERN.finditer(value)):
         raise invalid_value_error("a complete SSH key; this one is truncated")
     return value.strip()
-
-
-def _is_truncated(key: str) -> bool:
-    # Importing cryptography takes as long as all other imports together.
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives.serialization import load_ssh_public_key
-
-    try:
-        load_ssh_public_key(key.encode())
-    except UnsupportedAlgorithm:
-        return False
-    except ValueError:
-        return True
-    return False
 
 
 def _parameter(value: str) -> str:

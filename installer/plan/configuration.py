@@ -27,6 +27,17 @@ def check_sections(answer: Answer, pools: Collection[str]) -> None:
                 where=f"answer file, storages.{key}",
                 hint="Choose another name.",
             )
+    targets = {*used, *answer.sections.get("backup-repositories", ())}
+    targets.update(key.partition("@")[0] for key in answer.sections.get("storages", ()))
+    # A node that joins a cluster may use the cluster's targets.
+    jobs = {} if answer.cluster.mode == "join" else answer.sections.get("backup-jobs", {})
+    for name, job in jobs.items():
+        if job["to"] not in targets and not job["to"].startswith("/"):
+            raise SlipwayError(
+                f"there is no storage or backup repository {job['to']}",
+                where=f"answer file, backup-jobs.{name}.to",
+                hint=f"Use an absolute path, or one of: {', '.join(sorted(targets))}",
+            )
     if len(_format_sections(answer).encode()) > MAX_FILE_BYTES:
         raise SlipwayError(
             f"these tables are larger than {MAX_FILE_BYTES >> 10} KiB together",

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import re
-import socket
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from ipaddress import ip_address, ip_network, summarize_address_range
+from ipaddress import ip_address, ip_network
 
 from agent.api.errors import ApiError, invalid
 from agent.api.firewall.places import naming_parameter
-from agent.firewall.model import MAX_COMMENT_CHARACTERS, Rule
+from agent.firewall.model import (
+    MAX_COMMENT_CHARACTERS,
+    Rule,
+    expand_address_range,
+    parse_port_range,
+)
 
 # The option for each field of a rule.
 OPTIONS = {
@@ -98,13 +102,10 @@ def _translate(options: Mapping[str, str]) -> Rule:
 
 
 def _parse_ports(option: str, text: str) -> tuple[str, ...]:
-    def to_number(word: str) -> str:
-        try:
-            return word if word.isdecimal() else str(socket.getservbyname(word))
-        except (OSError, ValueError):
-            raise invalid(option, "use ports, service names, or ranges such as 80:85") from None
-
-    return tuple("-".join(map(to_number, each.split(":"))) for each in _split(text))
+    try:
+        return tuple(map(parse_port_range, _split(text)))
+    except ValueError:
+        raise invalid(option, "use ports, service names, or ranges such as 80:85") from None
 
 
 def _parse_addresses(option: str, text: str) -> Iterator[str]:
@@ -113,11 +114,10 @@ def _parse_addresses(option: str, text: str) -> Iterator[str]:
             if name := re.fullmatch(r"\+(?:dc/|guest/)?(.+)", word):
                 yield f"@{name[1]}"
             elif "-" in word:
-                first, last = map(ip_address, word.split("-"))
-                yield from map(str, summarize_address_range(first, last))
+                yield from expand_address_range(word)
             else:
                 yield str(ip_network(word, strict=False) if "/" in word else ip_address(word))
-        except (ValueError, TypeError):
+        except ValueError:
             reason = "use addresses, networks, ranges or +IPSET; aliases are not supported"
             raise invalid(option, reason) from None
 

@@ -8,6 +8,7 @@ from typing import Any
 from agent.commands.guest_options import split_list
 from agent.commands.parsers import Subcommands, add_dry_run_option
 from agent.core.cli_help import add_command
+from agent.core.cli_options import ListOption, split_commas
 
 
 def add_container_command(
@@ -30,8 +31,14 @@ def add_dns_options(parser: argparse.ArgumentParser) -> None:
     """Add the options for the fields of DnsRequest."""
     add = parser.add_argument_group("DNS").add_argument
     text = "DNS servers; an empty value selects those of DHCP or of the node"
-    add("--nameservers", type=split_list, metavar="ADDRESS,...", help=text)
-    add("--search-domains", type=split_list, metavar="DOMAIN,...", help="DNS search domains")
+    add("--nameservers", action=ListOption, type=split_list, metavar="ADDRESS,...", help=text)
+    add(
+        "--search-domains",
+        action=ListOption,
+        type=split_list,
+        metavar="DOMAIN,...",
+        help="DNS search domains",
+    )
 
 
 def select_dns(options: argparse.Namespace) -> dict[str, Any]:
@@ -52,7 +59,8 @@ def add_nic_options(parser: argparse.ArgumentParser, default: str) -> None:
     group.add_argument("--interface", metavar="NAME", help="the NIC's name in the container")
     group.add_argument(
         "--ip",
-        action="append",
+        action=ListOption,
+        type=split_commas,
         default=[],
         metavar="ADDRESS",
         help="static IP address with prefix length, once each for IPv4 and IPv6, or dhcp, which a "
@@ -60,7 +68,8 @@ def add_nic_options(parser: argparse.ArgumentParser, default: str) -> None:
     )
     group.add_argument(
         "--gateway",
-        action="append",
+        action=ListOption,
+        type=split_commas,
         default=[],
         metavar="ADDRESS",
         help="default gateway, once each for IPv4 and IPv6",

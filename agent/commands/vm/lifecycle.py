@@ -10,6 +10,7 @@ from agent.commands.parsers import Subcommands
 from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.commands.vm.options import NONE, add_settings_options, resolve_image, select_settings
 from agent.core.cli_help import add_command
+from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.guests.containers.model import parse_size
 from agent.guests.vms import model, operations
@@ -79,7 +80,13 @@ def _add_create(actions: Subcommands) -> None:
     add = parser.add_argument
     add("--image", metavar="IMAGE", help="cloud image: debian/13, [STORAGE:]NAME, a URL or a path")
     add("--checksum", default="", metavar="DIGEST", help="the image's checksum; needed for a URL")
-    add("--disk", action="append", metavar="SIZE", help="size of a disk; repeatable, or none")
+    add(
+        "--disk",
+        action=ListOption,
+        type=split_commas,
+        metavar="SIZE",
+        help="size of a disk; repeatable, or none",
+    )
     add("--storage", default="local", metavar="STORAGE", help="for its disks; default: local")
     add("--bus", choices=("virtio", "scsi", "sata"), help="bus of its disks")
     add("--os", metavar="ID", help="its operating system, as in `virt-install --osinfo list`")

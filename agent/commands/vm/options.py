@@ -12,11 +12,12 @@ from agent.commands.guest_options import (
     add_metadata_options,
     read_password,
     read_ssh_keys,
-    read_text_file,
     select_metadata,
     split_list,
 )
+from agent.commands.input_files import read_text_file
 from agent.commands.vm.common import select_vm
+from agent.core.cli_options import ListOption, split_commas
 from agent.guest_model.cloud_init import MAX_RECORD_BYTES
 from agent.guest_model.hardware_change import PORTABLE_CPU
 from agent.guests.containers.model import parse_size
@@ -65,12 +66,28 @@ def _add_hardware_options(parser: argparse.ArgumentParser) -> None:
     )
     add("--nested", action=BooleanOptionalAction, help="let the guest run VMs")
     add("--numa", action=BooleanOptionalAction, help="give it one NUMA node for each socket")
-    add("--pin", metavar="CPUS", help="host CPUs for its vCPUs, such as 0-3,8; or none")
-    add("--numa-nodes", metavar="NODES", help="host NUMA nodes for its RAM, such as 0; or none")
+    add(
+        "--pin",
+        action=ListOption,
+        metavar="CPUS",
+        help="host CPUs for its vCPUs, such as 0-3,8; or none",
+    )
+    add(
+        "--numa-nodes",
+        action=ListOption,
+        metavar="NODES",
+        help="host NUMA nodes for its RAM, such as 0; or none",
+    )
     add("--hugepages", choices=("2M", "1G", NONE), help="back its RAM with reserved hugepages")
     add("--display", choices=("vnc", "spice", NONE), help="protocol of its screen")
-    add("--boot", type=split_list, metavar="KIND,...", help="boot order: disk, cdrom and network")
-    _add_list(add, "--iso", "ISO", "medium of a CD drive: [STORAGE:]NAME or a path")
+    add(
+        "--boot",
+        action=ListOption,
+        type=split_list,
+        metavar="KIND,...",
+        help="boot order: disk, cdrom and network",
+    )
+    _add_files(add, "--iso", "ISO", "medium of a CD drive: [STORAGE:]NAME or a path")
     _add_list(add, "--pci", "ADDRESS", "PCI device to pass through, such as 3b:00.0")
     _add_list(add, "--usb", "VENDOR:PRODUCT", "USB device to pass through, such as 046d:c52b")
 
@@ -115,13 +132,19 @@ def _add_cloud_init_options(parser: argparse.ArgumentParser) -> None:
     )
     add("--user", metavar="NAME", help="user to create instead of the image's default user")
     add("--password-file", metavar="FILE", help="file with the user's password, - or none")
-    _add_list(add, "--ssh-key", "KEY", "SSH public key, or a file of keys")
+    _add_files(add, "--ssh-key", "KEY", "SSH public key, or a file of keys")
     _add_list(add, "--nameserver", "ADDRESS", "DNS server")
     _add_list(add, "--search-domain", "DOMAIN", "DNS search domain")
     add("--user-data", metavar="FILE", help="file with your own user-data, - or none")
 
 
 def _add_list(add: Any, option: str, metavar: str, text: str) -> None:
+    words = f"{text}; repeatable, or none"
+    add(option, action=ListOption, type=split_commas, metavar=metavar, help=words)
+
+
+def _add_files(add: Any, option: str, metavar: str, text: str) -> None:
+    """These values may contain commas."""
     add(option, action="append", metavar=metavar, help=f"{text}; repeatable, or none")
 
 

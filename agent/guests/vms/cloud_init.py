@@ -12,14 +12,13 @@ from agent.guest_model.cloud_init import CloudInit, NicAddresses, read_cloud_ini
 from agent.guest_model.nics import list_nics
 from agent.guest_model.vm import Vm
 from agent.guests.vms.model import AddressChange, CloudInitChange
+from agent.guests.vms.user_data import check_user_data
 
 AUTOMATIC = ("dhcp", "dhcp6", "slaac")
 DHCP = NicAddresses(addresses=("dhcp",))
 # OpenSSL silently cuts longer passwords.
 MAX_PASSWORD_BYTES = 256
 PASSWORD_HASH = r"\$(1|2[aby]|5|6|y)(\$[./=A-Za-z0-9]{1,128}){2,4}"
-# cloud-init ignores user-data that begins otherwise.
-USER_DATA_HEADERS = ("#cloud-", "#!", "#include", "#part-handler", "## template:", "Content-Type:")
 
 
 def prepare_values(change: CloudInitChange, before: CloudInit | None = None) -> dict[str, Any]:
@@ -37,10 +36,8 @@ def prepare_values(change: CloudInitChange, before: CloudInit | None = None) -> 
             raise _invalid("the password's hash does not have the form of /etc/shadow")
     if change.user_data is not None:
         text = values["user_data"] = change.user_data.get_secret_value()
-        if text and not text.lstrip().startswith(USER_DATA_HEADERS):
-            raise _invalid(
-                "the user-data must begin with a line such as #cloud-config or #!/bin/sh"
-            )
+        if text:
+            check_user_data(text)
     if change.enabled is False and len(values) > 1:
         raise _invalid("cloud-init cannot be both removed and configured")
     return values

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from installer.answers.system import MIN_PASSWORD_LENGTH, SSH_KEY_PATTERN, is_valid_password
+from agent.core.ssh_keys import SSH_KEY_PATTERN
+from installer.answers.system import MIN_PASSWORD_LENGTH, is_valid_password
 from installer.session.protocol import ImportSshKeys, SetPassword
 from installer.ui.i18n import _
 from installer.ui.page import (

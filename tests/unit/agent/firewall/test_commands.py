@@ -298,3 +298,11 @@ def test_bad_input_changes_nothing(capsys, line, reason):
     before = read_section(SECTION)
     assert main(["firewall", *shlex.split(line)]) == 1
     assert reason in capsys.readouterr().err and read_section(SECTION) == before
+
+
+def test_a_rule_keeps_repeated_options_and_accepts_proxmox_forms(stations):
+    sources = "--source 198.51.100.7 --source 192.0.2.8-192.0.2.11"
+    firewall(f"rule add DROP {sources} --protocol TCP --ports 80:90,https --ports ssh")
+    (rule,) = read_section(SECTION).rule
+    assert (rule.action, rule.source) == ("drop", ("198.51.100.7", "192.0.2.8/30"))
+    assert rule.ports == ("80-90", "443", "22")

@@ -12,6 +12,7 @@ import pytest
 
 from agent.__main__ import dispatch
 from agent.core.operation import load_operations
+from agent.core.process import run
 from agent.dispatch import router
 from tests.places import TOP
 
@@ -50,8 +51,6 @@ def call_of_command(words, monkeypatch):
 
     monkeypatch.setattr(router, "submit", submit)
     monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(f"{SECRET}\n".encode())))
-    # The commands for guests open /dev/stdin instead.
-    monkeypatch.setattr("agent.commands.guest_options.read_bounded", lambda *_: SECRET.encode())
     with pytest.raises(Submitted) as submitted:
         dispatch([str(word) for word in words])
     return submitted.value.args[0]
@@ -94,3 +93,16 @@ def test_every_operation_that_the_page_names_exists():
     names = {name for source in sources for name in NAMED_OPERATION.findall(source)}
     assert {"acl.show", "pool.create", "api.enable"} <= names
     assert names - OPERATIONS.keys() == set()
+
+
+def test_a_size_shows_its_unit_and_more_memory_than_the_node_has_is_questioned():
+    script = f"""import {{ describeSize }} from "{TOP}/agent/page/core/form.js";
+import {{ memoryField }} from "{TOP}/agent/page/guest/fields.js";
+const field = memoryField({{ node: "node1", memory_bytes: 2 ** 36 }}, {{ value: 2 ** 37 }});
+console.log(JSON.stringify([
+    ["", "2048", "2048M"].map(text => describeSize(field, text)),
+    [2 ** 31, 2 ** 37, 2 ** 41].map(field.validate),
+]));"""
+    sizes, errors = json.loads(run(["node", "--input-type=module"], input=script).stdout)
+    assert sizes == ["In GiB, or with a unit: 512M, 4G", "= 2.0 TiB", "= 2.0 GiB"]
+    assert errors[:2] == [False, False] and "2.0 TiB, but node1 has 64" in errors[2]

@@ -124,3 +124,11 @@ def test_a_site_file_has_them_below_answer(tmp_path):
 def test_an_answer_file_has_a_table_for_every_section():
     fields = type(answer_with("")).model_fields.values()
     assert load_sections().keys() <= {field.alias for field in fields}
+
+
+def test_a_backup_job_needs_a_target_that_the_node_will_have():
+    job = '[backup-jobs.second]\non = "02:00"\nto = "{}"\n'
+    for target in ("share", "local", "/srv/backups"):
+        check_answer(load(tomllib.loads(f"{MINIMAL_TOML}{TABLES}{job.format(target)}")).answer)
+    with pytest.raises(SlipwayError, match="no storage or backup repository shaer"):
+        check_answer(load(tomllib.loads(MINIMAL_TOML + job.format("shaer"))).answer)

@@ -146,3 +146,30 @@ def test_spellings_are_merged_and_stay_text(definition):
     changed = MetadataRequest(spellings={"b": None, "c": ""}).apply_metadata(changed)
     assert read_spellings(changed) == {"a": text, "c": ""}
     assert read_metadata(changed) == read_metadata(definition)
+
+
+MIME = 'Content-Type: multipart/mixed; boundary="B"\n\n--B\nContent-Type: text/cloud-config\n\n'
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        ("#cloud-config\npackages:\n\t- secret\n", "not valid YAML: see line 3"),
+        ("#cloud-config\npackages: [secret\n", "not valid YAML"),
+        ("#cloud-config\nsecret\n", "keys with values"),
+        ("#cloud-config\nusers:\n\u00a0 - secret\n", "no-break space on line 3"),
+        (f"{MIME}a: [secret\n--B--\n", "part 1 of the user-data is not valid YAML"),
+    ],
+)
+def test_user_data_that_cloud_init_would_discard_is_refused(text, reason):
+    with pytest.raises(SlipwayError, match=reason) as refused:
+        cloud_init.prepare_values(CloudInitChange(user_data=text))
+    assert "secret" not in str(refused.value)
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["#cloud-config\n", "## template: jinja\n#cloud-config\na: {{ b }}", f"{MIME}a: b\n--B--"],
+)
+def test_valid_user_data_is_kept(text):
+    assert cloud_init.prepare_values(CloudInitChange(user_data=text))["user_data"] == text

@@ -1,0 +1,55 @@
+"""Options that never drop a value silently: a list collects repetitions, and any other warns."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from typing import Any
+
+
+class CommandParser(argparse.ArgumentParser):
+    """The parser of a program. Its subcommands' parsers have the same class."""
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self.given: dict[argparse.Action, object] = {}
+        for name in (None, "store"):
+            self.register("action", name, SingleOption)
+
+    def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
+        """Parse a command line, whatever earlier ones have given."""
+        self.given = {}
+        return super().parse_known_args(args, namespace)
+
+
+class SingleOption(argparse.Action):
+    """An option with one value. The last one counts, because scripts override defaults that way."""
+
+    def __call__(
+        self, parser: Any, namespace: argparse.Namespace, values: Any, option: str | None = None
+    ) -> None:
+        if parser.given.setdefault(self, values) != values:
+            print(f"warning: {option} takes one value, so only its last is used", file=sys.stderr)
+        setattr(namespace, self.dest, values)
+
+
+class ListOption(argparse.Action):
+    """An option whose values are separated by commas, given by repetition, or both.
+
+    Its `type` converts one occurrence to a list or a tuple. Without one, the result is text with
+    commas.
+    """
+
+    def __call__(
+        self, _parser: Any, namespace: argparse.Namespace, values: Any, _option: str | None = None
+    ) -> None:
+        earlier = getattr(namespace, self.dest)
+        if earlier and earlier is not self.default:
+            is_text = isinstance(values, str)
+            values = ",".join(filter(None, (earlier, values))) if is_text else earlier + values
+        setattr(namespace, self.dest, values)
+
+
+def split_commas(text: str) -> list[str]:
+    """Split an option's value. Empty items are kept, so that they are reported as invalid."""
+    return [word.strip() for word in text.split(",")]
