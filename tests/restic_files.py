@@ -36,6 +36,12 @@ def write_lock(folder: Path, node: str, time: datetime, *, exclusive: bool, pid:
     return _save(folder / "locks", _encrypt(lock, MASTER_KEY))
 
 
+def replace_snapshot(path: Path, record: object) -> None:
+    """Save a snapshot's record under its new ID, as another version of restic would."""
+    _save(path.parent, _encrypt(record, MASTER_KEY))
+    path.unlink()
+
+
 def _encrypt(value: object, key: bytes) -> bytes:
     nonce = os.urandom(16)
     cipher = Cipher(algorithms.AES(key[:32]), modes.CTR(nonce))

@@ -35,7 +35,9 @@ OPEN_FIELDS = {
     "guest_model.nics.NicChange": "mac bridge model vlan rate mtu connected queues",
     "guests.backup.operations.BackupRequest": "guests keep here forward notes",
     "guests.backup.operations.DeleteRequest": "guest time kind",
-    "guests.backup.operations.RestoreRequest": "guest time name storage number pool",
+    "guests.backup.operations.RestoreRequest": (
+        "guest time name storage number pool disk_storages size_bytes"
+    ),
     "guests.backup.repository.operations.ChangeBackupRequest": (
         "guest target time kind notes protected"
     ),

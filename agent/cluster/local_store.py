@@ -13,6 +13,8 @@ from agent.core.lock import file_lock
 
 # Holds the changes of a transaction until all of its files are written.
 JOURNAL = ".transaction"
+# The store of a standalone node's API tokens.
+LOCAL_API_TOKENS = Path("/var/lib/slipway/api-tokens")
 
 
 @dataclass(frozen=True)

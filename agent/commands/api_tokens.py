@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import json
 import time
+from pathlib import Path
 from typing import Any, get_args
 
 from agent.api.authentication import operations
@@ -72,6 +73,19 @@ def add_token_commands(commands: Subcommands) -> None:
     _add_token_arguments(parser)
     set_handler(parser, revoke_token, report="Revoked API token {name} of {user}.")
 
+    parser = add_command(
+        actions,
+        "restore",
+        "restore API tokens from a backup of the settings",
+        "Add the API tokens of a lost cluster or node, so that their secrets work again. Tokens "
+        "that exist or have expired are skipped.",
+        "slipway api token restore found",
+    )
+    parser.add_argument(
+        "folder", type=Path, metavar="FOLDER", help="directory with the decrypted settings"
+    )
+    set_handler(parser, restore_tokens)
+
 
 def _add_token_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name", metavar="NAME", help="name of the token")
@@ -121,6 +135,15 @@ def revoke_token(options: argparse.Namespace) -> int:
     """Revoke a token."""
     request = operations.TokenRequest(user=options.user, name=options.name)
     call_operation(options, operations.revoke_api_token, request)
+    return 0
+
+
+def restore_tokens(options: argparse.Namespace) -> int:
+    """Restore the tokens in a backup of the settings, and name each."""
+    request = operations.RestoreTokensRequest(folder=options.folder.absolute())
+    added = call_operation(options, operations.restore_api_tokens, request)
+    lines = [f"Restored API token {each.name} of {each.user}." for each in added]
+    print("\n".join(lines) or "No API token had to be restored.")
     return 0
 
 

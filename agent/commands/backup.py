@@ -11,6 +11,7 @@ from pydantic import SecretStr
 from agent.commands import backup_contents, backup_repository
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.guest_options import add_number_option, add_pool_option
+from agent.commands.input_files import read_pem_file
 from agent.commands.parsers import (
     Subcommands,
     add_command_group,
@@ -18,10 +19,12 @@ from agent.commands.parsers import (
     add_json_option,
 )
 from agent.core.cli_help import add_command
+from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.guests.backup import operations
 from agent.guests.backup.model import DEFAULT_RETENTION
+from agent.guests.containers.model import MIN_DISK_BYTES, parse_size
 from agent.guests.replacement.operations import ReplaceRequest, replace_guest
 
 TARGET_HELP = "backup target: a repository, a directory, or the name of a storage"
@@ -48,7 +51,7 @@ def add_parser(commands: Subcommands) -> None:
         actions,
         "list",
         "list the backups in a backup target",
-        "List the complete backups in a backup target, with their kind, time and guest.",
+        "List the backups in a backup target, with their kind, time and guest.",
         "slipway backup list --from nas",
     )
     _add_source(parser)
@@ -140,6 +143,19 @@ def _add_restore(actions: Subcommands) -> None:
     parser.add_argument("--as", dest="name", metavar="NAME", help="name of the restored guest")
     parser.add_argument(
         "--storage", metavar="POOL", help="storage for its disks; default: the node's own"
+    )
+    parser.add_argument(
+        "--disk-storage",
+        action=ListOption,
+        type=_parse_disk_storages,
+        metavar="DISK=POOL",
+        help="another storage for one disk of a VM, such as vdb=nas",
+    )
+    parser.add_argument(
+        "--size",
+        metavar="SIZE",
+        help="size of a container's root disk, such as 16G; default: as saved, or larger if its "
+        "files need that",
     )
     add_number_option(parser)
     add_pool_option(parser)
@@ -251,6 +267,13 @@ def _add_target(parser: argparse.ArgumentParser, *, required: bool = True) -> No
     add_dry_run_option(parser)
 
 
+def _parse_disk_storages(text: str) -> list[tuple[str, str]]:
+    pairs = [(disk, storage) for disk, _, storage in (x.partition("=") for x in split_commas(text))]
+    if not all(map(all, pairs)):
+        raise argparse.ArgumentTypeError(f"expected DISK=POOL, such as vdb=nas, not {text!r}")
+    return pairs
+
+
 def _positive(text: str) -> int:
     number = int(text)
     if number < 1:
@@ -274,7 +297,9 @@ def run_backup(options: argparse.Namespace) -> int:
 
 def set_encryption_certificate(options: argparse.Namespace) -> int:
     """Store the certificate that encrypts backups of settings."""
-    request = operations.CertificateRequest(certificate=SecretStr(options.certificate.read_text()))
+    request = operations.CertificateRequest(
+        certificate=SecretStr(read_pem_file(options.certificate))
+    )
     call_operation(options, operations.store_certificate, request)
     return 0
 
@@ -293,11 +318,12 @@ def print_recovery_commands(options: argparse.Namespace) -> int:
 
 
 def show_backups(options: argparse.Namespace) -> int:
-    """Show every complete backup."""
+    """Show the backups in a target."""
     request = operations.TargetRequest(target=options.place)
     for backup in call_operation(options, operations.list_target_backups, request):
-        remarks = ("protected" if backup.protected else "", backup.notes and repr(backup.notes))
-        print(f"{backup.kind:9}", backup.time, backup.guest, *filter(None, remarks), sep="  ")
+        remarks = [x for x in ("protected", "damaged", "unchecked") if getattr(backup, x)]
+        remarks += [repr(backup.notes)] if backup.notes else []
+        print(f"{backup.kind:9}", backup.time, backup.guest, *remarks, sep="  ")
     return 0
 
 
@@ -317,6 +343,7 @@ def show_backup_status(options: argparse.Namespace) -> int:
 
 def restore_guest(options: argparse.Namespace) -> int:
     """Restore a guest; it is not started."""
+    size = getattr(options, "size", None)
     request = operations.RestoreRequest(
         guest=options.guest,
         target=options.place,
@@ -325,6 +352,8 @@ def restore_guest(options: argparse.Namespace) -> int:
         storage=options.storage,
         number=getattr(options, "number", None),
         pool=getattr(options, "pool", None),
+        disk_storages=dict(getattr(options, "disk_storage", None) or ()),
+        size_bytes=parse_size(size, MIN_DISK_BYTES) if size else None,
         dry_run=options.explain,
     )
     return call_change(options, operations.restore_backup, request)

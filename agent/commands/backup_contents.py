@@ -49,9 +49,9 @@ def add_parsers(actions: Subcommands) -> None:
     parser = add_command(
         actions,
         "test",
-        "boot a VM's backup as a restore test",
-        "Restore a temporary copy of a VM from a repository, boot it without a network, and delete "
-        "it. The exit status is 1 unless it comes up.",
+        "boot a guest's backup as a restore test",
+        "Restore a temporary copy of a guest from a repository, boot it without a network, and "
+        "delete it. The exit status is 1 unless it comes up.",
         "slipway backup test web --from vault",
     )
     _add_backup(parser)
@@ -64,7 +64,7 @@ def add_parsers(actions: Subcommands) -> None:
         type=int,
         default=DEFAULT_SECONDS,
         metavar="SECONDS",
-        help=f"time that the VM has to come up; default: {DEFAULT_SECONDS}",
+        help=f"time that a VM has to come up; default: {DEFAULT_SECONDS}",
     )
     add_node_option(parser)
     add_no_wait_option(parser)

@@ -14,6 +14,7 @@ from typing import Any
 from pydantic import SecretStr
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
+from agent.commands.input_files import read_pem_file, read_text_file
 from agent.commands.parsers import (
     INTERNAL,
     Subcommands,
@@ -22,6 +23,7 @@ from agent.commands.parsers import (
     add_json_option,
 )
 from agent.core.cli_help import add_command
+from agent.core.cli_options import ListOption
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import TaskStarted, set_handler
 from agent.core.errors import ErrorCode, SlipwayError
@@ -44,10 +46,11 @@ OPTIONS = {
     "maintenance_node": "NODE",
     "verify_days": "N",
     "copy_to": "REPOSITORY",
-    "test_vms": "VM,VM",
+    "test_vms": "GUEST,GUEST",
     "test_days": "N",
     "test_storage": "STORAGE",
 }
+FLAGS = ("append_only", "read_only")
 LOCATION_HELP = (
     "/PATH, storage:STORAGE/DIRECTORY for NFS and SMB, sftp://USER@HOST//PATH, "
     "s3:https://HOST/BUCKET or rest:https://HOST/PATH"
@@ -255,10 +258,11 @@ def _add_settings(parser: argparse.ArgumentParser) -> None:
         return f"{text}; default: {field.default}" if field.default else text
 
     for key, placeholder in OPTIONS.items():
-        parser.add_argument(f"--{key.replace('_', '-')}", metavar=placeholder, help=describe(key))
-    parser.add_argument(
-        "--append-only", action=argparse.BooleanOptionalAction, help=describe("append_only")
-    )
+        option, action = f"--{key.replace('_', '-')}", ListOption if "," in placeholder else "store"
+        parser.add_argument(option, action=action, metavar=placeholder, help=describe(key))
+    for key in FLAGS:
+        option = f"--{key.replace('_', '-')}"
+        parser.add_argument(option, action=argparse.BooleanOptionalAction, help=describe(key))
     parser.add_argument(
         "--secret-file",
         type=Path,
@@ -270,18 +274,16 @@ def _add_settings(parser: argparse.ArgumentParser) -> None:
 
 
 def _collect_settings(options: argparse.Namespace) -> dict[str, Any]:
-    given = {
-        x: getattr(options, x) for x in (*OPTIONS, "location", "append_only", "ca_certificate")
-    }
+    given = {x: getattr(options, x, None) for x in (*OPTIONS, *FLAGS, "location", "ca_certificate")}
     if options.ca_certificate:
-        given["ca_certificate"] = Path(options.ca_certificate).read_text(errors="replace")
+        given["ca_certificate"] = read_pem_file(options.ca_certificate)
     return {key: None if x == "" else x for key, x in given.items() if x is not None}
 
 
 def _read_secret(path: Path | None) -> SecretStr | None:
     if path is None:
         return None
-    text = sys.stdin.read() if str(path) == "-" else path.read_text(errors="replace")
+    text = read_text_file(path)
     if not text.strip() or "\0" in text:
         raise SlipwayError("the file has no secret", where=str(path), code=ErrorCode.INVALID)
     return SecretStr(text.strip())
@@ -291,7 +293,7 @@ def read_key(path: Path | None) -> SecretStr | None:
     """Return a private key without its passphrase, which comes from the terminal or the input."""
     if path is None:
         return None
-    key, passphrase = path.read_text(errors="replace"), ""
+    key, passphrase = read_pem_file(path), ""
     if is_encrypted_key(key):
         prompt = f"Passphrase of {path}: "
         passphrase = getpass.getpass(prompt) if sys.stdin.isatty() else sys.stdin.readline()

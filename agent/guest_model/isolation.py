@@ -1,7 +1,8 @@
-"""The definition of a VM that runs beside its original, and reaches nothing. Pure."""
+"""The definition of a guest that runs beside its original, and reaches nothing. Pure."""
 
 from __future__ import annotations
 
+from agent.guest_model.container import ContainerConfig
 from agent.guest_model.document import remove_children, serialize
 from agent.guest_model.metadata import GuestMetadata, with_metadata
 from agent.guest_model.vm import Vm
@@ -22,3 +23,9 @@ def isolate(vm: Vm) -> Vm:
             graphics.attrib.pop(name, None)
         graphics.set("autoport", "yes")
     return with_metadata(Vm(serialize(root)), GuestMetadata(description=DESCRIPTION))
+
+
+def isolate_container(config: ContainerConfig) -> ContainerConfig:
+    """Remove the container's NICs, and what would keep it from starting or from being deleted."""
+    bare = config.without_lines(x.number for x in config.lines if x.key.startswith("lxc.net."))
+    return with_metadata(bare, GuestMetadata(description=DESCRIPTION))

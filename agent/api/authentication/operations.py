@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 import uuid
 from contextlib import suppress
+from pathlib import Path
 
 from pydantic import Field
 
@@ -26,6 +27,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.progress import warn
 from agent.dispatch import router
+from agent.guests.backup.disaster_recovery import read_saved_records
 
 # Each token enlarges the CIB, which Pacemaker copies at every change.
 MAX_TOKENS = 500
@@ -45,6 +47,12 @@ class CreateTokenRequest(TokenRequest):
     role: RoleName
     expires: int = Field(ge=0, lt=YEAR_10000)
     comment: str = Field("", max_length=200)
+
+
+class RestoreTokensRequest(Request):
+    """`folder` has the decrypted settings of a lost cluster or node."""
+
+    folder: Path
 
 
 class NewToken(LenientModel):
@@ -110,6 +118,20 @@ def revoke_api_token(request: TokenRequest) -> None:
         )
     record.delete(store)
     _notify_members("may still accept the token")
+
+
+@operation("api.token.restore", role=Role.ROOT, changes=True)
+def restore_api_tokens(request: RestoreTokensRequest) -> tuple[Token, ...]:
+    """Add the saved tokens that have not expired and do not exist, and return them."""
+    saved, store = TOKENS.read_all(read_saved_records(request.folder)), records.open_store()
+    added = [
+        each.token
+        for each in saved.values()
+        if not each.token.is_expired(time.time())
+        and find_record(each.token.user, each.token.name).create(store, each)
+    ]
+    _notify_members("may reject the tokens")
+    return tuple(added)
 
 
 @operation("api.token.reload", role=Role.ADMINISTRATOR, changes=False)

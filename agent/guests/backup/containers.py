@@ -48,7 +48,7 @@ from agent.guests.containers.plan import (
 from agent.guests.containers.record import is_disk_line, with_disks
 from agent.guests.containers.rootfs import plan_extract_backup, plan_write_files
 from agent.guests.containers.state import RUNNING, ContainerState, DiskState
-from agent.guests.containers.volumes import VolumeBackend, make_volume_backend
+from agent.guests.containers.volumes import VolumeBackend, guard_transfers, make_volume_backend
 from agent.guests.definitions.ha_containers import read_owned_container
 from agent.node import config as node_config
 from agent.storages.volumes.meters import meter_reading
@@ -260,8 +260,9 @@ def plan_container_restore(
         archive = find_archive(backup.path, disk.disk)
         reader = "tar" if archive.suffix == ".tar" else "zstd"
         commands += disk.volumes.create(disk.name, disk.disk.size_bytes)
-        for step in plan_extract_backup(archive, disk.path):
-            commands.append(meter_reading(step, f"restoring {name}", archive, reader))
+        own, extract, *adopt = plan_extract_backup(archive, disk.path)
+        extract = meter_reading(extract, f"restoring {name}", archive, reader)
+        commands += (own, *guard_transfers([extract], disk.volumes, archive), *adopt)
         if name != backup.guest and disk.disk.path == ROOT_PATH:
             commands.append(plan_write_files({"etc/hostname": f"{name}\n"}, disk.path))
         commands += plan_finish_disk(disk)

@@ -14,39 +14,55 @@ import tomllib
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import Literal
 from xml.etree import ElementTree
 
+from pydantic import ValidationError
+
+from agent.access.model import strip_identity
+from agent.access.references import read_definition
+from agent.access.section import SECTION as ACCESS
 from agent.cluster import local_daemons
 from agent.cluster.floating_ip import find_virtual_ip
+from agent.cluster.local_store import LOCAL_API_TOKENS, LocalRecordStore
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib, extract_records
 from agent.cluster.store.backend import RecordStore
-from agent.cluster.store.registry import BACKUP_CERTIFICATE
+from agent.cluster.store.registry import API_TOKENS, BACKUP_CERTIFICATE
 from agent.configuration import read_section
 from agent.configuration.backup import export_with_secrets
 from agent.configuration.model import load_sections
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path, write_atomically
+from agent.core.model import LenientModel
 from agent.core.process import run
+from agent.guest_model.disks import list_disks
+from agent.guest_model.excluded_disks import list_excluded_disks
+from agent.guest_model.parts import DeviceSource
+from agent.guest_model.vm import Vm
 from agent.guests.backup import executor
 from agent.guests.backup.files import check_inside_target
 from agent.guests.backup.model import is_backup_name, make_backup_name
 from agent.guests.backup.repository.section import SECTION as REPOSITORIES
-from agent.guests.backup.schedule import parse_schedules
+from agent.guests.backup.schedule import SCHEDULES, list_local_schedules, parse_schedules
 from agent.guests.definitions.model import (
     SUFFIXES,
     definition_copy_path,
+    make_guest_key,
     parse_claims,
     parse_guest_key,
 )
 from agent.guests.definitions.replication_records import parse_replication_jobs
 from agent.guests.ha.model import parse_cluster_properties, parse_ha_groups, parse_ha_resources
+from agent.guests.numbers import local as numbers
+from agent.guests.numbers.model import TABLE, NumberTable
 from agent.node import config, template_logins
 from agent.node.storage import GuestStorage
 from agent.storages import registry
-from agent.storages.disks import ZVOLS, list_vm_disks
-from agent.storages.guest_disks import is_storage_used_by_vm
+from agent.storages.disks import ZVOLS
+from agent.storages.guest_disks import is_stored_on
 from agent.storages.model import Iscsi
+from agent.storages.volumes.query import DEFAULT_STORAGE
 
 CERTIFICATE = Path("/etc/slipway/backup.crt")
 ARCHIVE_SUFFIX = ".cms"
@@ -54,8 +70,23 @@ NODE_CONFIG_PATH, STORAGES_DIR = Path("/etc/slipway/node.toml"), Path("/etc/slip
 DEFINITIONS_DIR = Path("/var/lib/slipway/definitions")
 CONFIGURATION_NAME = "configuration.toml"
 REPOSITORIES_NAME = "repositories.toml"
+LOCAL_STATE_NAME = "local.json"
 # These sections of the shared configuration are restored by their own commands.
 SEPARATE_SECTIONS = ("storages", "backup-jobs", REPOSITORIES.name)
+
+
+class LocalState(LenientModel):
+    """What a node keeps outside the CIB.
+
+    Attributes:
+        guests: The keys of a standalone node's guests.
+        records: Its own records: schedules, and on a standalone node numbers and API tokens.
+    """
+
+    schema_version: Literal[1] = 1
+    node: str = ""
+    guests: tuple[str, ...] = ()
+    records: dict[str, str] = {}
 
 
 def set_backup_encryption_cert(certificate: str, shared: RecordStore = Cib()) -> None:
@@ -116,13 +147,33 @@ def _files() -> dict[str, bytes]:
     found = {
         f"{path.parent.name}/{path.name}": path.read_bytes() for path in paths if path.is_file()
     }
+    state = LocalState(node=local_node_name(), records=_read_local_schedules())
     if local_daemons.is_cluster_configured():
         found["cib.xml"] = run(["cibadmin", "--query"]).stdout.encode()
+    else:
+        guests = _read_standalone_guests()
+        records = state.records | numbers.STORE.texts() | LocalRecordStore(LOCAL_API_TOKENS).texts()
+        state = LocalState(node=state.node, guests=tuple(guests), records=records)
+        found |= {
+            f"{DEFINITIONS_DIR.name}/{definition_copy_path(key).name}": text.encode()
+            for key, text in guests.items()
+        }
+    found[LOCAL_STATE_NAME] = state.model_dump_json().encode()
     if configuration := export_with_secrets(SEPARATE_SECTIONS):
         found[CONFIGURATION_NAME] = configuration.encode()
     if repositories := export_with_secrets(load_sections().keys() - {REPOSITORIES.name}):
         found[REPOSITORIES_NAME] = repositories.encode()
     return found
+
+
+def _read_local_schedules() -> dict[str, str]:
+    return {SCHEDULES[name].name: str(each) for name, each in list_local_schedules().items()}
+
+
+def _read_standalone_guests() -> dict[str, str]:
+    """Return each guest's definition by its key."""
+    keys = (make_guest_key(kind, name) for name, kind in executor.list_guests_to_back_up().items())
+    return {key: read_definition(key) or "" for key in keys}
 
 
 def _archive(files: Mapping[str, bytes]) -> bytes:
@@ -142,19 +193,47 @@ def build_recovery_commands(folder: Path, place: str) -> tuple[str, ...]:
         folder: The unpacked configuration backup.
         place: The target with the guests' backups, as the new nodes reach it.
     """
-    path, repository = folder / "cib.xml", read_section(REPOSITORIES).get(place)
+    repository = read_section(REPOSITORIES).get(place)
     # A repository's storage had to be added before the settings could be read.
     present = repository.storage if repository else ""
-    cib = ElementTree.fromstring(path.read_text()) if path.exists() else None
+    cib, state, texts = _read_cib(folder), _read_local_state(folder), read_saved_records(folder)
+    restorer = _GuestRestorer(folder, place, repository is not None, texts)
     return (
         "# on every node",
         *map(shlex.join, _storages(folder / STORAGES_DIR.name, present)),
         *_apply_configuration(folder / CONFIGURATION_NAME),
-        *(() if cib is None else _cluster(cib, folder, place)),
+        *(_standalone(state, restorer) if cib is None else _cluster(cib, restorer)),
         # This replaces the repository from which the guests are restored, which may be a copy.
         *_apply_configuration(folder / REPOSITORIES_NAME),
-        *(() if cib is None else _schedules(cib)),
+        *_schedules(texts),
+        *_tokens(texts, folder),
     )
+
+
+def read_saved_records(folder: Path) -> dict[str, str]:
+    """Return the records in an unpacked configuration backup. Raises SlipwayError."""
+    cib, state = _read_cib(folder), _read_local_state(folder)
+    if cib is None and not any(folder.glob(f"*/{NODE_CONFIG_PATH.name}")) and state is None:
+        raise SlipwayError(
+            "the directory has no decrypted settings", where=str(folder), code=ErrorCode.NOT_FOUND
+        )
+    shared = {} if cib is None else extract_records(parse_cluster_properties(cib))
+    return (state.records if state else {}) | dict(shared)
+
+
+def _read_cib(folder: Path) -> ElementTree.Element | None:
+    path = folder / "cib.xml"
+    return ElementTree.fromstring(path.read_text()) if path.exists() else None
+
+
+def _read_local_state(folder: Path) -> LocalState | None:
+    path = folder / LOCAL_STATE_NAME
+    try:
+        return LocalState.model_validate_json(path.read_bytes()) if path.exists() else None
+    except ValidationError:
+        raise SlipwayError(
+            "the file is damaged, or a later release has written it", where=str(path)
+        ) from None
 
 
 def _apply_configuration(path: Path) -> tuple[str, ...]:
@@ -176,27 +255,58 @@ def _storages(folder: Path, present: str) -> Iterator[Sequence[str]]:
         yield [*words, *(["--secret-file", str(secret)] if secret.exists() else [])]
 
 
-def _storage(key: str, folder: Path, *, from_repository: bool) -> Sequence[str]:
-    """Return the --storage option for a VM whose disks were not in the pool `local`.
+class _GuestRestorer:
+    """Builds the command that restores a guest with its number, pool and storages."""
 
-    HA needs disks that other members can reach, and replication needs ZFS volumes.
-    """
-    definition, pools = definition_copy_path(key, folder / DEFINITIONS_DIR.name), (
-        *executor.FILE_POOL_TYPES,
-        *executor.BLOCK_POOL_TYPES,
-    )
-    if parse_guest_key(key)[0] != "vm" or not definition.exists():
-        return ()
-    xml = definition.read_text()
-    storages = {**registry.load(folder / STORAGES_DIR.name), **_read_data_pools(folder)}
-    for name, storage in storages.items():
-        can_restore = not isinstance(storage, Iscsi) if from_repository else storage.POOL in pools
-        if can_restore and is_storage_used_by_vm(name, storage, xml):
-            return "--storage", name
-    # The saved settings are those of one node, and the VM's node may have another layout.
-    places = (disk.place for disk in list_vm_disks(xml, storages))
-    on_zfs = any(place.startswith((f"{ZVOLS}/", f"{config.ZFS_POOL}/")) for place in places)
-    return ("--storage", config.ZFS_POOL) if on_zfs else ()
+    def __init__(
+        self, folder: Path, place: str, from_repository: bool, texts: Mapping[str, str]
+    ) -> None:
+        self.place, self._folder, self._from_repository = place, folder, from_repository
+        self._numbers = {x.key: x.number for x in (TABLE.read(texts) or NumberTable()).entries}
+        self._storages = {**registry.load(folder / STORAGES_DIR.name), **_read_data_pools(folder)}
+        path = folder / CONFIGURATION_NAME
+        access = tomllib.loads(path.read_text()).get(ACCESS.name, {}) if path.exists() else {}
+        self._pools = {
+            strip_identity(guest): name
+            for name, pool in access.get("pools", {}).items()
+            for guest in pool.get("guests", ())
+        }
+
+    def format_command(self, key: str) -> str:
+        kind, name = parse_guest_key(key)
+        words = ["slipway", "backup", "restore", name, "--from", self.place]
+        words += self._place_disks(key)
+        words += ["--number", str(self._numbers[key])] if key in self._numbers else []
+        words += ["--pool", pool] if (pool := self._pools.get(f"{kind}/{name}")) else []
+        return shlex.join(words)
+
+    def _place_disks(self, key: str) -> Iterator[str]:
+        """Yield the options for a VM whose disks were not all in the pool `local`.
+
+        HA needs disks that other members can reach, and replication needs ZFS volumes.
+        """
+        path = definition_copy_path(key, self._folder / DEFINITIONS_DIR.name)
+        if parse_guest_key(key)[0] != "vm" or not path.exists():
+            return
+        vm = Vm(path.read_text())
+        excluded = list_excluded_disks(vm)
+        saved = (each for each in list_disks(vm) if each.target not in excluded)
+        places = {each.target: self._find_storage(each.source) for each in saved}
+        first = next(iter(places.values()), DEFAULT_STORAGE)
+        yield from ("--storage", first) if first != DEFAULT_STORAGE else ()
+        for target, storage in places.items():
+            yield from ("--disk-storage", f"{target}={storage}") if storage != first else ()
+
+    def _find_storage(self, source: DeviceSource) -> str:
+        pools = (*executor.FILE_POOL_TYPES, *executor.BLOCK_POOL_TYPES)
+        for name, storage in self._storages.items():
+            is_creatable = not isinstance(storage, Iscsi)
+            can_restore = is_creatable if self._from_repository else storage.POOL in pools
+            if can_restore and is_stored_on(name, storage, source):
+                return name
+        # The saved settings are those of one node, and the VM's node may have another layout.
+        on_zfs = str(source).startswith((f"{ZVOLS}/", f"{config.ZFS_POOL}/"))
+        return config.ZFS_POOL if on_zfs else DEFAULT_STORAGE
 
 
 def _read_data_pools(folder: Path) -> dict[str, GuestStorage]:
@@ -207,7 +317,17 @@ def _read_data_pools(folder: Path) -> dict[str, GuestStorage]:
         return {}
 
 
-def _cluster(cib: ElementTree.Element, folder: Path, place: str) -> Iterator[str]:
+def _standalone(state: LocalState | None, restorer: _GuestRestorer) -> Iterator[str]:
+    if state is None:
+        yield "# These settings predate Slipway 0.4.0, and lack the node's guests, schedules"
+        yield "# and API tokens. Create the schedules and tokens again, and restore each guest of:"
+        yield shlex.join(["slipway", "backup", "list", "--from", restorer.place])
+    elif state.guests:
+        yield f"# on {state.node}"
+        yield from map(restorer.format_command, sorted(state.guests))
+
+
+def _cluster(cib: ElementTree.Element, restorer: _GuestRestorer) -> Iterator[str]:
     """Yield the commands that restore each guest on its node, with replication and HA."""
     texts = extract_records(parse_cluster_properties(cib))
     owners, managed, copied = (
@@ -215,7 +335,6 @@ def _cluster(cib: ElementTree.Element, folder: Path, place: str) -> Iterator[str
         parse_ha_resources(cib),
         parse_replication_jobs(texts),
     )
-    from_repository = place in read_section(REPOSITORIES)
     yield "# on one node"
     address = find_virtual_ip(ElementTree.tostring(cib, encoding="unicode"))
     if managed or address:
@@ -230,8 +349,7 @@ def _cluster(cib: ElementTree.Element, folder: Path, place: str) -> Iterator[str
         yield f"# on {node}"
         for key in sorted(key for key, claim in owners.items() if claim.node == node):
             name = parse_guest_key(key)[1]
-            restore = ["slipway", "backup", "restore", name, "--from", place]
-            yield shlex.join([*restore, *_storage(key, folder, from_repository=from_repository)])
+            yield restorer.format_command(key)
             if job := copied.get(key):
                 every = ["--every", f"{max(job.every // 60, 1)}m"]
                 yield shlex.join(["slipway", "replicate", "add", name, *job.targets(node), *every])
@@ -242,7 +360,13 @@ def _cluster(cib: ElementTree.Element, folder: Path, place: str) -> Iterator[str
                 yield shlex.join(["slipway", "ha", "add", name, *options])
 
 
-def _schedules(cib: ElementTree.Element) -> Iterator[str]:
-    for name, made in parse_schedules(extract_records(parse_cluster_properties(cib))).items():
+def _tokens(texts: Mapping[str, str], folder: Path) -> Iterator[str]:
+    if API_TOKENS.list_keys(texts):
+        yield "# on one node; this also restores the API tokens that were revoked after the backup"
+        yield shlex.join(["slipway", "api", "token", "restore", str(folder)])
+
+
+def _schedules(texts: Mapping[str, str]) -> Iterator[str]:
+    for name, made in parse_schedules(texts).items():
         words = ["slipway", "backup", "schedule", name, *made.guests, "--on", made.calendar]
         yield shlex.join([*words, "--to", made.place, "--keep", str(made.keep)])

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Protocol
 from xml.etree import ElementTree
@@ -20,7 +21,18 @@ from agent.core.lock import file_lock
 from agent.core.operation import Plan, apply_plan
 from agent.core.process import run
 from agent.core.progress import report_note, warn
-from agent.guests.backup import containers, files, labels, local_guests, permissions, plan, vms
+from agent.guest_model.container import ContainerConfig
+from agent.guests.backup import (
+    container_sizes,
+    containers,
+    definition,
+    files,
+    labels,
+    local_guests,
+    permissions,
+    plan,
+    vms,
+)
 from agent.guests.backup.checksums import verify_checksums, with_checksums
 from agent.guests.backup.folders import make_unknown_storage_error
 from agent.guests.backup.holding import lock_folder_retention
@@ -53,6 +65,21 @@ UNKNOWN_GUEST = "there is no guest"
 LOCK = Path("/run/slipway-backup.lock")
 # The types of libvirt pools whose volumes are files, and those whose volumes are block devices.
 FILE_POOL_TYPES, BLOCK_POOL_TYPES = ("dir", "fs", "netfs"), ("zfs", "logical")
+
+
+@dataclass(frozen=True)
+class RestoreChanges:
+    """How a restored guest differs from its backup.
+
+    Attributes:
+        disk_storages: The storage of single disks of a VM, by their targets.
+        root_bytes: The size of a container's root disk.
+        edit: Changes a container's configuration.
+    """
+
+    disk_storages: Mapping[str, str] = field(default_factory=dict)
+    root_bytes: int | None = None
+    edit: Callable[[ContainerConfig], ContainerConfig] = lambda config: config
 
 
 def list_guests_to_back_up() -> dict[str, BackupKind]:
@@ -161,6 +188,7 @@ def restore_guest(
     dry_run: bool = False,
     number: int | None = None,
     pool: str | None = None,
+    changes: RestoreChanges = RestoreChanges(),
 ) -> Plan:
     """Restore `guest` as `name`. Raises SlipwayError if that name is in use.
 
@@ -172,8 +200,9 @@ def restore_guest(
     verify_checksums(backup.path, MAX_TEXT_BYTES)
     if (version := backup.path / schema_version.KEY).exists():
         schema_version.check_schema_version(files.read_text(version), backup.path)
+    planner = partial(_restore_vm, disk_storages=changes.disk_storages)
     return restore_backup(
-        backup, name, storage, _restore_vm, dry_run=dry_run, number=number, pool=pool
+        backup, name, storage, planner, dry_run=dry_run, number=number, pool=pool, changes=changes
     )
 
 
@@ -194,24 +223,30 @@ def restore_backup(
     dry_run: bool,
     number: int | None,
     pool: str | None,
+    changes: RestoreChanges = RestoreChanges(),
 ) -> Plan:
     """Restore a backup that has only regular files; see `restore_guest`."""
     with (
         lock_guest(check_name(name), "restore", skip=dry_run),
         reserving_number(number, backup.kind, name, dry_run=dry_run),
     ):
-        return _restore(backup, name, storage, pool, plan_vm, dry_run=dry_run)
+        _check_possible(backup, name, changes)
+        if backup.kind == "vm":
+            commands = plan_vm(backup, name, storage, dry_run=dry_run)
+        else:
+            commands = _restore_container(backup, name, storage, changes)
+        if not dry_run:
+            verify_checksums(backup.path)
+        with joining_pool(backup.kind, name, pool, dry_run=dry_run):
+            try:
+                return _apply(commands, dry_run=dry_run)
+            except CommandFailed as error:
+                if backup.kind == "vm" or not container_sizes.is_disk_full(error):
+                    raise
+            return _restore_to_larger_disks(backup, name, storage, changes)
 
 
-def _restore(
-    backup: Backup,
-    name: str,
-    storage: str | None,
-    pool: str | None,
-    plan_vm: VmPlanner,
-    *,
-    dry_run: bool,
-) -> Plan:
+def _check_possible(backup: Backup, name: str, changes: RestoreChanges) -> None:
     if name in local_guests.list_used_names():
         raise SlipwayError(
             f"a guest named {name} already exists",
@@ -219,16 +254,40 @@ def _restore(
             code=ErrorCode.CONFLICT,
         )
     check_guest_limit(make_guest_key(backup.kind, name))
-    if backup.kind == "vm":
-        commands = plan_vm(backup, name, storage, dry_run=dry_run)
-    else:
-        commands = _restore_container(backup, name, storage)
-    if not dry_run:
-        verify_checksums(backup.path)
-    if local_daemons.is_cluster_configured():
-        commands += (plan.SYNC_DEFINITIONS_COMMAND,)
-    with joining_pool(backup.kind, name, pool, dry_run=dry_run):
-        return apply_plan(map(_finish_if_creating, commands), dry_run=dry_run, undo=True)
+    if changes.root_bytes and backup.kind == "vm":
+        raise SlipwayError("--size applies only to containers", code=ErrorCode.INVALID)
+    if changes.disk_storages:
+        is_vm = backup.kind == "vm"
+        saved = definition.list_saved_disks(*files.read_definitions(backup.path)) if is_vm else ()
+        if unknown := changes.disk_storages.keys() - set(saved):
+            raise SlipwayError(
+                f"the backup has no disk {min(unknown)} of a VM",
+                hint=f"Its disks are: {', '.join(saved)}" if saved else None,
+                code=ErrorCode.INVALID,
+            )
+
+
+def _apply(commands: Sequence[Command], *, dry_run: bool) -> Plan:
+    publish = [plan.SYNC_DEFINITIONS_COMMAND] if local_daemons.is_cluster_configured() else []
+    return apply_plan(map(_finish_if_creating, (*commands, *publish)), dry_run=dry_run, undo=True)
+
+
+def _restore_to_larger_disks(
+    backup: Backup, name: str, storage: str | None, changes: RestoreChanges
+) -> Plan:
+    report_note(f"the files of {backup.guest} do not fit on its disks; trying larger ones")
+    try:
+        return _apply(
+            _restore_container(backup, name, storage, changes, has_failed=True), dry_run=False
+        )
+    except CommandFailed as error:
+        if not container_sizes.is_disk_full(error):
+            raise
+        raise SlipwayError(
+            f"the files of {backup.guest} do not fit on its disks",
+            hint="Choose a larger root disk with --size.",
+            code=ErrorCode.CONFLICT,
+        ) from error
 
 
 def _finish_if_creating(step: Command) -> Command:
@@ -242,12 +301,23 @@ def _finish_if_creating(step: Command) -> Command:
 
 
 def _restore_vm(
-    backup: Backup, name: str, storage: str | None, *, dry_run: bool
+    backup: Backup,
+    name: str,
+    storage: str | None,
+    *,
+    dry_run: bool,
+    disk_storages: Mapping[str, str],
 ) -> tuple[Command, ...]:
+    images, pool = _locate_storage(storage)
+    others = {target: _locate_storage(each) for target, each in disk_storages.items()}
+    folder = POOL_PATH if pool else images
+    return vms.plan_restore(backup, name, images, folder, pool, dry_run=dry_run, others=others)
+
+
+def _locate_storage(storage: str | None) -> tuple[Path, str]:
+    """Return a storage's directory, and its name if its volumes are devices."""
     images, devices = _pool(storage) if storage else (_images(), False)
-    if storage and devices:
-        return vms.plan_restore(backup, name, images, POOL_PATH, storage, dry_run=dry_run)
-    return vms.plan_restore(backup, name, images, images, dry_run=dry_run)
+    return images, storage if storage and devices else ""
 
 
 def _pool(name: str) -> tuple[Path, bool]:
@@ -282,7 +352,14 @@ def _images() -> Path:
     return storage.path if isinstance(storage, Directory) else POOL_PATH
 
 
-def _restore_container(backup: Backup, name: str, storage: str | None) -> tuple[Command, ...]:
+def _restore_container(
+    backup: Backup,
+    name: str,
+    storage: str | None,
+    changes: RestoreChanges,
+    *,
+    has_failed: bool = False,
+) -> tuple[Command, ...]:
     if containers_query.is_name_used(name if name == backup.guest else check_container_name(name)):
         raise SlipwayError(
             "the container's directory already exists",
@@ -303,13 +380,16 @@ def _restore_container(backup: Backup, name: str, storage: str | None) -> tuple[
         for disk in record.disks
         if disk.path and disk.backup
     ]
-    record = record.with_disks(disks)
+    record = container_sizes.choose_sizes(
+        record.with_disks(disks), backup.path, changes.root_bytes, has_failed=has_failed
+    )
     volumes = containers_query.read_volume_backend(record.storage)
     text, left = containers.restore_config(files.read_text(backup.path / CONFIG_FILE), name, record)
-    if left:
+    if left and not has_failed:
         lines = [f"  {line}" for line in left]
         for line in ("these configuration lines were not restored; review them:", *lines):
             warn(line)
     if name != backup.guest:
         text = containers.make_copy_config(text, containers_query.generate_mac)
+    text = changes.edit(ContainerConfig(text)).text
     return containers.plan_container_restore(backup, record, volumes, text, name=name)

@@ -25,14 +25,19 @@ from agent.core.progress import report_output, warn
 from agent.dispatch import router
 from agent.guests.backup import disaster_recovery, executor, failures, schedule, status
 from agent.guests.backup.folders import resolve_backup_target
+from agent.guests.backup.job_references import check_schedule_references
 from agent.guests.backup.model import DEFAULT_RETENTION, KEEP_ALL, BackupKind, list_all_backups
 from agent.guests.backup.permissions import RestoreScope
 from agent.guests.backup.plan import plan_delete_backup
 from agent.guests.backup.repository import access, editing, settings_backup, snapshots
 from agent.guests.backup.section import SECTION, BackupJob
 from agent.guests.backup.transfer import executor as transfer
+from agent.guests.containers.model import MIN_DISK_BYTES
 from agent.guests.definitions.owner import locate_guest
 from agent.guests.numbers.model import GuestNumber
+
+# A listing spends this long on checking backups. The next one continues the work.
+COUNTING_SECONDS = 20
 
 
 class BackupRequest(ChangeRequest):
@@ -58,7 +63,12 @@ class BackupRequest(ChangeRequest):
 
 
 class RestoreRequest(ChangeRequest):
-    """A backup to restore. The defaults are the newest one, its name, and the node's storage."""
+    """A backup to restore. The defaults are the newest one, its name, and the node's storage.
+
+    Attributes:
+        disk_storages: Other storages for single disks of a VM, by their targets.
+        size_bytes: The size of a container's root disk.
+    """
 
     guest: str
     target: str
@@ -67,6 +77,8 @@ class RestoreRequest(ChangeRequest):
     storage: str | None = None
     number: GuestNumber | None = None
     pool: PoolName | None = None
+    disk_storages: dict[str, str] = {}
+    size_bytes: Annotated[int, Field(ge=MIN_DISK_BYTES, lt=1 << 60, multiple_of=512)] | None = None
 
 
 class DeleteRequest(ChangeRequest):
@@ -121,13 +133,19 @@ class RemoveScheduleRequest(ChangeRequest):
 
 @dataclass(frozen=True)
 class ListedBackup:
-    """A row of `slipway backup list`. Only a repository reports notes and protection."""
+    """A row of `slipway backup list`. Only a repository reports more than the first three fields.
+
+    Attributes:
+        unchecked: restic has saved it again, and the listing had no time to count its contents.
+    """
 
     kind: BackupKind
     time: str
     guest: str
     notes: str = ""
     protected: bool = False
+    damaged: bool = False
+    unchecked: bool = False
 
 
 @dataclass(frozen=True)
@@ -262,16 +280,18 @@ def _record_result(target: str, tried: Sequence[str], failed: Mapping[str, str])
 def restore_backup(request: RestoreRequest) -> Plan:
     """Restore a guest; it is not started."""
     name = request.name or request.guest
+    changes = executor.RestoreChanges(request.disk_storages, request.size_bytes)
     if access.is_repository(request.target):
         restic = access.open_repository(request.target)
         return transfer.restore_guest(
             restic,
-            editing.find_backup(restic, request.guest, request.time),
+            editing.find_readable_backup(restic, request.guest, request.time),
             name,
             request.storage,
             dry_run=request.dry_run,
             number=request.number,
             pool=request.pool,
+            changes=changes,
         )
     return executor.restore_guest(
         request.guest,
@@ -282,6 +302,7 @@ def restore_backup(request: RestoreRequest) -> Plan:
         dry_run=request.dry_run,
         number=request.number,
         pool=request.pool,
+        changes=changes,
     )
 
 
@@ -301,11 +322,15 @@ def delete_backup(request: DeleteRequest) -> Plan:
 
 @operation("backup.list", role=Role.ADMINISTRATOR, changes=False)
 def list_target_backups(request: TargetRequest) -> tuple[ListedBackup, ...]:
-    """Return every complete backup in a target."""
+    """Return the backups in a target, without the remains of failed ones."""
     if access.is_repository(request.target):
-        saved = snapshots.list_repository_backups(access.open_repository(request.target))
+        restic = access.open_repository(request.target)
+        saved = snapshots.list_counted_snapshots(restic, seconds=COUNTING_SECONDS)
         return tuple(
-            ListedBackup(x.kind, x.time, x.guest, x.label.notes, x.protected) for x in saved
+            ListedBackup(
+                x.kind, x.time, x.guest, x.label.notes, x.protected, x.is_damaged, x.needs_count
+            )
+            for x in snapshots.select_backups(saved, with_damaged=True)
         )
     found = list_all_backups(resolve_backup_target(request.target))
     return tuple(ListedBackup(each.kind, each.time, each.guest) for each in found)
@@ -367,6 +392,7 @@ def save_schedule(request: ScheduleRequest) -> Plan:
             code=ErrorCode.INVALID,
         )
     new = schedule.BackupSchedule(request.keep, request.target, request.guests, request.calendar)
+    check_schedule_references(request.name, new, read_section)
     shared = local_daemons.is_cluster_configured()
     commands = schedule.plan_install_units(request.name, new, shared=shared)
     if shared:

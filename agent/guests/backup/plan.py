@@ -40,7 +40,10 @@ from agent.guests.backup.model import (
 )
 from agent.guests.backup.virtnbd import run_backup_tool, run_restore_tool
 from agent.node.hypervisor import QEMU_USER
+from agent.storages.space import UNKNOWN_SIZE, Destination, Space
 from agent.storages.volumes.meters import meter_reading
+from agent.storages.volumes.model import Image, estimate_image_data
+from agent.storages.volumes.query import read_storages
 
 # Holds the blocks that a VM overwrites during its backup, on the file system of the disks. AppArmor
 # lets QEMU use it (config-templates/package/etc/apparmor.d/local/abstractions/libvirt-qemu).
@@ -259,6 +262,7 @@ def plan_vm_restore(
     state: Mapping[str, bytes] | None = None,
     copies: Mapping[Path, Path] | None = None,
     autostart: bool = False,
+    folders: Mapping[str, Path] | None = None,
 ) -> tuple[Command, ...]:
     """Plan to restore a VM as `name`. Its disks become qcow2 files, or volumes of a pool.
 
@@ -269,24 +273,29 @@ def plan_vm_restore(
         volumes: The new volumes, by target.
         state: The UEFI variables and TPM state; by default, those in the backup.
         copies: The saved file for each new medium or boot file.
+        folders: `images` for single disks, by target.
     """
     state = read_firmware_state(backup.path, Vm(xml)) if state is None else state
     new = volumes or {}
-    folder = (SCRATCH_DIR if volumes else images) / f".restore-{name}"
-    # This is safe to delete: only one restore per name runs at a time, and it holds no VM's disk.
-    remove = destructive_command(*delete_tree_argv(folder), proofs=())
-    places = {target: restored_disk_path(images, name, target, new.get(target)) for target in disks}
+    homes = {target: (folders or {}).get(target, images) for target in disks}
+    work = {x: (SCRATCH_DIR if x in new else homes[x]) / f".restore-{name}" for x in disks}
+    # These are safe to delete: one restore per name runs at a time, and they hold no VM's disk.
+    temporary = work.values() or [images / f".restore-{name}"]
+    removals = {x: destructive_command(*delete_tree_argv(x), proofs=()) for x in temporary}
+    places = {x: restored_disk_path(homes[x], name, x, new.get(x)) for x in disks}
     restored = RestoredVm(xml, state, copies or {}, autostart)
     return (
-        remove,
-        plan_create_directory(folder, "0700"),
+        *removals.values(),
+        *(plan_create_directory(folder, "0700") for folder in removals),
         *(
             each
             for target, form in disks.items()
-            for each in _restore_disk(backup, target, form, folder, places[target], new.get(target))
+            for each in _restore_disk(
+                backup, target, form, work[target], places[target], new.get(target)
+            )
         ),
         *plan_define_vm(name, restored, next(map(str, places.values()), "")),
-        replace(remove, may_fail=True),
+        *(replace(each, may_fail=True) for each in removals.values()),
     )
 
 
@@ -317,7 +326,7 @@ def _restore_disk(
     if form == QCOW2_IMAGE_FORMAT:
         data, form = disk_image_path(backup.path, target), "qcow2"
     elif form == LEGACY_LZ4_FORMAT:
-        yield legacy_raw.plan_decompress(data, folder / target)
+        yield Destination.at(folder).guard(legacy_raw.plan_decompress(data, folder / target))
         data, form = folder / target, RAW
     elif form != RAW:
         yield from _restore_stream(backup.guest, data, folder)
@@ -327,14 +336,21 @@ def _restore_disk(
         yield plan_create_with_undo(
             "virsh", *create, undo=("virsh", "vol-delete", "--pool", volume.pool, volume.name)
         )
-        yield meter_reading(
-            command("qemu-img", "convert", "-n", "-f", form, "-O", RAW, data, disk), text, data
+        copy = command("qemu-img", "convert", "-n", "-f", form, "-O", RAW, data, disk)
+        destination = Destination(
+            f"storage {volume.pool}", functools.partial(_measure_pool, volume)
         )
-        return
-    yield meter_reading(
-        command("qemu-img", "convert", "-f", form, "-O", "qcow2", data, whole), text, data
-    )
-    yield plan_create_with_undo("ln", whole, disk, undo=("rm", disk))
+    else:
+        copy = command("qemu-img", "convert", "-f", form, "-O", "qcow2", data, whole)
+        destination = Destination.at(disk.parent)
+    estimate = functools.partial(estimate_image_data, Image(str(data), form))
+    yield destination.guard(meter_reading(copy, text, data), UNKNOWN_SIZE, estimate)
+    if not volume:
+        yield plan_create_with_undo("ln", whole, disk, undo=("rm", disk))
+
+
+def _measure_pool(volume: RestoreVolume) -> Space | None:
+    return read_storages().get_volume(volume.pool, volume.name).measure_space()
 
 
 def _restore_stream(guest: str, data: Path, folder: Path) -> Iterator[Command]:
@@ -348,7 +364,8 @@ def _restore_stream(guest: str, data: Path, folder: Path) -> Iterator[Command]:
     yield command("ln", "--symbolic", data, given / data.name)
     yield plan_write_file(given / DEFINITION_FILES["vm"], "<domain/>")
     metered = meter_reading(unpack_stream, f"unpacking {guest}: {data.name}", data)
-    yield replace(metered, guard=functools.partial(run_restore_tool, guest, folder))
+    unpack = replace(metered, guard=functools.partial(run_restore_tool, guest, folder))
+    yield Destination.at(folder).guard(unpack, UNKNOWN_SIZE, lambda: data.stat().st_size)
 
 
 def restored_disk_path(

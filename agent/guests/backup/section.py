@@ -6,7 +6,7 @@ member turns into units, or on a standalone node in the units themselves.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Annotated
 
@@ -14,9 +14,12 @@ from pydantic import Field, ValidationError
 
 from agent.cluster.store.records import Transaction
 from agent.configuration import NodeFiles, ReleasedRecords, Section
+from agent.configuration.model import SectionReader
 from agent.core.command_plan import run_plan
+from agent.core.errors import SlipwayError
 from agent.core.model import Model
 from agent.guests.backup import schedule
+from agent.guests.backup.job_references import check_schedule_references
 from agent.guests.backup.model import DEFAULT_RETENTION
 from agent.guests.backup.schedule import NAME_PATTERN, SAFE_TARGET_PATTERN, BackupSchedule
 
@@ -90,10 +93,20 @@ def check_jobs(old: BackupJobs, new: BackupJobs) -> None:
         schedule.render_units(name, changed, shared=True)
 
 
+def _check_references(old: BackupJobs, new: BackupJobs, read: SectionReader) -> Iterator[str]:
+    for name, changed in _select_changed(old, new).items():
+        try:
+            check_schedule_references(name, changed, read)
+        except SlipwayError as error:
+            where = f"{error.where}: " if error.where else ""
+            yield f"the job {name} has an invalid target: {where}{error.message}"
+
+
 SECTION = Section[BackupJobs](
     name="backup-jobs",
     type=dict[JobName, BackupJob],
     default={},
     check=check_jobs,
+    check_references=_check_references,
     records=ReleasedRecords(_read_records, _write_records, NodeFiles(_read_units, _write_units)),
 )

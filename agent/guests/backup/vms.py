@@ -91,7 +91,14 @@ def _find_media(vm: Vm) -> Iterator[tuple[str, Path]]:
 
 
 def plan_restore(
-    backup: Backup, name: str, images: Path, files: Path, pool: str = "", *, dry_run: bool = False
+    backup: Backup,
+    name: str,
+    images: Path,
+    files: Path,
+    pool: str = "",
+    *,
+    dry_run: bool = False,
+    others: Mapping[str, tuple[Path, str]] | None = None,
 ) -> tuple[Command, ...]:
     """Plan a restore, and warn about what the restored VM will lack. Raises SlipwayError.
 
@@ -100,17 +107,20 @@ def plan_restore(
         files: The directory for the VM's other files.
         pool: If given, the disks become volumes of this pool.
         dry_run: The plan will be shown, so it must contain no passwords.
+        others: `images` and `pool` for single disks, by their targets.
     """
     running, stored = backup_files.read_definitions(backup.path)
     disks, stem = _find_disks(backup, running, stored), avoid_container_snapshot_name(name)
+    stores = {target: (others or {}).get(target, (images, pool)) for target in disks}
     volumes = {
-        target: plan.RestoreVolume(pool, f"{stem}-{target}", _read_size(backup, target, form))
-        for target, form in disks.items()
-        if pool
+        target: plan.RestoreVolume(
+            own, f"{stem}-{target}", _read_size(backup, target, disks[target])
+        )
+        for target, (_, own) in stores.items()
+        if own
     }
-    places = {
-        each: plan.restored_disk_path(images, name, each, volumes.get(each)) for each in disks
-    }
+    folders = {target: folder for target, (folder, _) in stores.items()}
+    places = {x: plan.restored_disk_path(folders[x], name, x, volumes.get(x)) for x in disks}
     sources = {target: definition.make_disk_source(place) for target, place in places.items()}
     if taken := [str(path) for path in places.values() if path.exists()]:
         raise SlipwayError(
@@ -129,6 +139,7 @@ def plan_restore(
         state=new.state,
         copies=new.copies,
         autostart=new.autostart,
+        folders=folders,
     )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import secrets
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Annotated
@@ -11,22 +12,29 @@ from pydantic import Field
 
 from agent.core.caller import Role
 from agent.core.cancellation import raise_if_cancelled, uninterruptible
-from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.lock import file_lock
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.operation import Plan, Request, operation
 from agent.core.process import run
 from agent.core.progress import report_note, report_output
 from agent.core.wait import poll_until
+from agent.guest_model.container import ContainerConfig
 from agent.guest_model.disks import has_connected_agent
-from agent.guest_model.isolation import DESCRIPTION, isolate
+from agent.guest_model.isolation import DESCRIPTION, isolate, isolate_container
 from agent.guest_model.metadata import read_metadata
 from agent.guest_model.vm import Vm
 from agent.guests.backup import executor, files
-from agent.guests.backup.model import TEST_COPY_PATTERN
+from agent.guests.backup.model import TEST_COPY_PATTERN, Backup
 from agent.guests.backup.repository import access, editing, restore_tests
 from agent.guests.backup.transfer.mounts import mount_backup
 from agent.guests.backup.transfer.restoring import plan_vm_restore
+from agent.guests.container_lifecycle.model import ContainerRequest
+from agent.guests.container_lifecycle.operations import boot_container, remove_container
+from agent.guests.containers import lxc
+from agent.guests.containers import query as containers
+from agent.guests.containers.model import CONFIG_FILE
+from agent.guests.containers.state import RUNNING
 from agent.guests.vms.model import VmRequest
 from agent.guests.vms.operations import delete_stopped_vm
 from agent.node import hypervisor
@@ -34,11 +42,13 @@ from agent.node import hypervisor
 LOCK = Path("/run/slipway/restore-test.lock")
 DEFAULT_SECONDS = 300
 POLL_SECONDS = 1.0
+# A container has come up if its init runs for this long.
+CONTAINER_SECONDS = 10
 PING = '{"execute": "guest-ping"}'
 
 
 class RestoreTestRequest(Request):
-    """A VM's backup in a repository. `timeout` is the seconds that the copy has to come up."""
+    """A guest's backup in a repository. `timeout` is the seconds that the copy has to come up."""
 
     guest: str
     target: str
@@ -75,45 +85,85 @@ def _delete_copies() -> None:
         if read_metadata(vm).description == DESCRIPTION:
             run(["virsh", "destroy", "--domain", vm.name], check=False)
             delete_stopped_vm(VmRequest(name=vm.name))
+    for name in filter(TEST_COPY_PATTERN.fullmatch, containers.list_containers()):
+        text = containers.read_configuration(name)
+        # An interrupted restore has written no configuration.
+        if not text or read_metadata(ContainerConfig(text)).description == DESCRIPTION:
+            run(lxc.plan_lxc_stop(name, force=True).argv, check=False)
+            remove_container(ContainerRequest(name=name))
 
 
 def _boot_copy(request: RestoreTestRequest, storage: str | None) -> None:
     restic = access.open_repository(request.target)
-    backup = editing.find_backup(restic, request.guest, request.time)
-    if backup.kind != "vm":
-        raise SlipwayError(
-            f"{backup.guest} is a container, and only the backup of a VM can be booted as a test",
-            hint=f"Run: slipway backup restore {backup.guest} --from {restic.name} --as NEW_NAME",
-            code=ErrorCode.INVALID,
-        )
-    name, subject = (
-        f"restore-test-{secrets.token_hex(4)}",
-        f"backup {backup.time} of {backup.guest}",
-    )
+    backup = editing.find_readable_backup(restic, request.guest, request.time)
+    name = f"restore-test-{secrets.token_hex(4)}"
+    subject = f"backup {backup.time} of {backup.guest}"
+    planner = partial(plan_vm_restore, edit=isolate)
+    changes = executor.RestoreChanges(edit=isolate_container)
     try:
         with mount_backup(restic, backup) as mounted:
-            saved = files.read_definitions(mounted.path)[0]
-            _check_memory(saved)
-            planner = partial(plan_vm_restore, edit=isolate)
+            memory, boot = _prepare_boot(mounted)
+            _check_memory(memory)
             executor.restore_backup(
-                mounted, name, storage, planner, dry_run=False, number=None, pool=None
+                mounted,
+                name,
+                storage,
+                planner,
+                dry_run=False,
+                number=None,
+                pool=None,
+                changes=changes,
             )
         raise_if_cancelled()
         report_note(f"Booting the {subject} as {name}, without a network")
-        _check_memory(saved)
-        had_agent = has_connected_agent(saved)
-        run(["virsh", "start", "--domain", name])
-        look = partial(_find_sign_of_life, name, subject, needs_agent=had_agent)
-        if not (sign := poll_until(bool, look, request.timeout, POLL_SECONDS)):
-            lack = "its guest agent has not answered" if had_agent else "it has written to no disk"
-            raise SlipwayError(
-                f"the {subject} has not come up: {lack} within {request.timeout} seconds",
-                hint="To examine it, restore it with --as, and open its console.",
-            )
+        _check_memory(memory)
+        sign = boot(name, subject, request.timeout)
     finally:
         with uninterruptible():
             _delete_copies()
     report_output(f"The {subject} has come up: {sign}.")
+
+
+def _prepare_boot(backup: Backup) -> tuple[int, Callable[[str, str, int], str]]:
+    """Return the bytes of RAM that the copy may use, and the function that boots it."""
+    if backup.kind == "container":
+        values = lxc.parse_config_values(files.read_text(backup.path / CONFIG_FILE))
+        try:
+            limit = lxc.parse_settings(values).memory_bytes
+        except (ValueError, ZeroDivisionError):
+            raise SlipwayError("the container's saved limits are invalid") from None
+        return limit, _boot_container
+    saved = files.read_definitions(backup.path)[0]
+    # libvirt writes every definition with KiB.
+    memory = int(saved.copy_root().findtext("memory", "0")) << 10
+    return memory, partial(_boot_vm, had_agent=has_connected_agent(saved))
+
+
+def _boot_vm(name: str, subject: str, timeout: int, *, had_agent: bool) -> str:
+    run(["virsh", "start", "--domain", name])
+    look = partial(_find_sign_of_life, name, subject, needs_agent=had_agent)
+    if sign := poll_until(bool, look, timeout, POLL_SECONDS):
+        return sign
+    lack = "its guest agent has not answered" if had_agent else "it has written to no disk"
+    raise _make_boot_error(subject, f"{lack} within {timeout} seconds")
+
+
+def _boot_container(name: str, subject: str, timeout: int) -> str:
+    try:
+        boot_container(ContainerRequest(name=name))
+    except CommandFailed as error:
+        raise _make_boot_error(subject, f"the container does not start: {error.output}") from None
+    seconds = min(timeout, CONTAINER_SECONDS)
+    if poll_until(bool, lambda: containers.read_state(name) != RUNNING, seconds, POLL_SECONDS):
+        raise _make_boot_error(subject, "the container has stopped")
+    return f"its init has run for {seconds} seconds"
+
+
+def _make_boot_error(subject: str, reason: str) -> SlipwayError:
+    return SlipwayError(
+        f"the {subject} has not come up: {reason}",
+        hint="To examine it, restore it with --as, and open its console.",
+    )
 
 
 def read_available_bytes() -> int:
@@ -121,10 +171,8 @@ def read_available_bytes() -> int:
     return int(Path("/proc/meminfo").read_text().partition("MemAvailable:")[2].split()[0]) << 10
 
 
-def _check_memory(vm: Vm) -> None:
+def _check_memory(needed: int) -> None:
     """A test must not make the kernel kill a guest."""
-    # libvirt writes every definition with KiB.
-    needed = int(vm.copy_root().findtext("memory", "0")) << 10
     available = read_available_bytes()
     if needed > available:
         raise SlipwayError(

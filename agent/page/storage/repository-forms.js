@@ -48,7 +48,7 @@ function maintenanceFields({ members, others }, old, isAppendOnly) {
         number("verify_days", "Days to verify all data", { value: old.verify_days ?? 30, max: 250, advanced: true, help: "0 disables the verification." }),
         number("bandwidth_mib", "Bandwidth limit in MiB/s", { placeholder: "None", advanced: true }),
         {
-            name: "test_vms", label: "VMs for restore tests", value: old.test_vms?.join(", "), placeholder: "None", advanced: true,
+            name: "test_vms", label: "Guests for restore tests", value: old.test_vms?.join(", "), placeholder: "None", advanced: true,
             help: "The newest backup of each is booted as a temporary copy without a network.",
         },
         number("test_days", "Days between restore tests", { value: old.test_days ?? 7, min: 1, max: 366, advanced: true }),

@@ -9,7 +9,7 @@ from agent.core.progress import report_note
 from agent.guests.backup.repository.access import make_options
 from agent.guests.backup.repository.restic import LOCKED, Restic, ResticError
 from agent.guests.backup.repository.retention import select_uncopied
-from agent.guests.backup.repository.snapshots import MAX_IDS, list_snapshots
+from agent.guests.backup.repository.snapshots import MAX_IDS, list_counted_snapshots
 
 # After this many backups have failed, the cause is not in single backups.
 MAX_FAILURES = 20
@@ -17,11 +17,16 @@ MAX_FAILURES = 20
 
 def copy_backups(source: Restic, target: Restic) -> int:
     """Copy the backups that the target lacks, and return their number. Raises SlipwayError."""
-    both = replace(target, options=make_options(source.settings, target.settings))
+    target.check_writable()
+    # For `copy`, restic's --no-lock applies only to the source.
+    options = (*make_options(source.settings, target.settings), *source.choose_reading_options())
+    both = replace(target, options=options)
     variables = _make_source_variables(source)
 
     def list_missing() -> list[str]:
-        found = select_uncopied(list_snapshots(source), list_snapshots(target), target.settings)
+        found = select_uncopied(
+            list_counted_snapshots(source), list_counted_snapshots(target), target.settings
+        )
         return [each.id for each in found]
 
     missing = list_missing()

@@ -106,7 +106,7 @@ def _exists(restic: Restic, is_generated: bool) -> bool:
     try:
         restic.check_access()
     except ResticError as error:
-        if error.status == NO_REPOSITORY:
+        if error.status == NO_REPOSITORY and not restic.settings.read_only:
             return False
         if error.status != WRONG_PASSWORD or not is_generated:
             raise

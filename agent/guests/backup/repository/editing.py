@@ -6,6 +6,7 @@ import shlex
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan
+from agent.core.progress import warn
 from agent.guests.backup import permissions
 from agent.guests.backup.model import BackupKind, select_backup
 from agent.guests.backup.repository import snapshots
@@ -19,10 +20,42 @@ WAIT_SECONDS = 20
 def find_backup(
     restic: Restic, guest: str, time: str | None, kind: BackupKind | None = None
 ) -> RepositoryBackup:
-    """Return one of the caller's backups, by default the newest. Raises SlipwayError."""
-    listed = snapshots.list_repository_backups(restic)
+    """Return one of the caller's backups, even a damaged one. Raises SlipwayError."""
+    return select_backup(_list_own_backups(restic, guest, kind), guest, time)
+
+
+def find_readable_backup(restic: Restic, guest: str, time: str | None) -> RepositoryBackup:
+    """Return one of the caller's backups, by default the newest intact one.
+
+    Raises SlipwayError, also if data has been removed from it.
+    """
+    counted: set[str] = set()
+    while True:
+        listed = _list_own_backups(restic, guest, None)
+        intact = [each for each in listed if not each.is_damaged]
+        backup = select_backup(listed if time else intact or listed, guest, time)
+        if not backup.needs_count or backup.id in counted:
+            break
+        counted.add(backup.id)
+        snapshots.list_counted_snapshots(restic, lambda each: each.id in counted)
+    if backup.is_cut:
+        raise SlipwayError(
+            f"the backup {backup.time} of {guest} is damaged: data has been removed from it",
+            hint=f"Choose another one with --time; see: slipway backup list --from {restic.name}",
+            code=ErrorCode.CONFLICT,
+        )
+    for each in listed if time is None else [backup]:
+        if each.is_damaged and each.time >= backup.time:
+            warn(f"the backup {each.time} of {guest} is damaged; reading {backup.time}")
+    return backup
+
+
+def _list_own_backups(
+    restic: Restic, guest: str, kind: BackupKind | None
+) -> list[RepositoryBackup]:
+    listed = snapshots.select_backups(snapshots.list_snapshots(restic), with_damaged=True)
     named = [each for each in listed if each.guest == guest and kind in (None, each.kind)]
-    return select_backup(permissions.select_own_backups(named), guest, time)
+    return permissions.select_own_backups(named)
 
 
 def delete_backup(restic: Restic, backup: RepositoryBackup, *, dry_run: bool) -> Plan:
@@ -63,7 +96,8 @@ def change_backup(
 
 
 def check_writable(restic: Restic) -> None:
-    """Raise SlipwayError for an append-only repository."""
+    """Raise SlipwayError for a repository that is append-only or read-only."""
+    restic.check_writable()
     if restic.settings.append_only:
         raise SlipwayError(
             "it is append-only, so nodes cannot change or delete its data",

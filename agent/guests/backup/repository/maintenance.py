@@ -100,9 +100,10 @@ def _copy_backups(source: Restic) -> None:
 def _apply_retention(restic: Restic, *, started: int, always_prune: bool) -> None:
     state = read_state(restic.name)
     # In a damaged repository, an older backup may be the only intact one.
-    if restic.settings.append_only or state.damage:
+    if restic.settings.append_only or restic.settings.read_only or state.damage:
         return
-    expired = retention.select_expired(snapshots.list_snapshots(restic), restic.settings)
+    restic.check_writable()
+    expired = retention.select_expired(snapshots.list_counted_snapshots(restic), restic.settings)
     if restic.settings.copy_to and state.copied < started:
         report_note(f"{restic.name}: no backup expires until the off-site copy succeeds")
         expired = [each for each in expired if not each.is_complete]

@@ -94,6 +94,7 @@ class Repository(Model):
     )
     region: str = Field("", pattern=r"^[A-Za-z0-9-]*$", description="Region of an S3 bucket")
     append_only: bool = Field(False, description="The server rejects deletions by the nodes")
+    read_only: bool = Field(False, description="The nodes only read it, and never lock it")
     bandwidth_mib: Count = Field(0, description="Limit for each transfer in MiB/s; 0 for none")
     keep_last: Count = Field(0, description="Number of newest backups to keep of each guest")
     keep_daily: Count = Field(0, description="Number of days for which a backup is kept")
@@ -111,9 +112,9 @@ class Repository(Model):
     )
     copy_to: Name | None = Field(None, description="Repository that gets a copy of each backup")
     test_vms: Annotated[tuple[VmName, ...], BeforeValidator(_split_names)] = Field(
-        (), max_length=100, description="VMs whose newest backup is booted as a restore test"
+        (), max_length=100, description="Guests whose newest backup is booted as a restore test"
     )
-    test_days: int = Field(7, ge=1, le=366, description="Days between the restore tests of a VM")
+    test_days: int = Field(7, ge=1, le=366, description="Days between the restore tests of a guest")
     test_storage: str | None = Field(
         None,
         pattern=r"^[A-Za-z0-9_][A-Za-z0-9_.+-]*$",

@@ -7,6 +7,8 @@ command lines can be logged and shown in dry runs. The environment must never be
 from __future__ import annotations
 
 import json
+import math
+import os
 import re
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
@@ -16,8 +18,9 @@ from pathlib import Path
 from typing import Any
 
 from agent.core.errors import CommandTimeout, ErrorCode, SlipwayError
-from agent.core.process import ERROR_CHARACTERS, Argument, ProcessResult, run
-from agent.core.progress import report_note
+from agent.core.process import ERROR_CHARACTERS, Argument, ProcessResult, run, start_program
+from agent.core.progress import report_note, warn
+from agent.core.wait import poll_until
 from agent.guests.backup.repository.model import Repository
 
 CACHE_DIR = Path("/var/cache/slipway/restic")
@@ -29,6 +32,8 @@ SSH_OPTION = "--option=sftp.args="
 LOCK_RETRY = "--retry-lock=30s"
 # restic itself would retry a failing server for 15 minutes.
 QUERY_SECONDS, PROBE_SECONDS = 120, 10
+LOCK_FAILURE = re.compile(r"Save\(<lock/.*|unable to create lock in backend: (?!.*locked).*")
+POLL_SECONDS = 0.02
 # `unlock` sends SIGHUP to the process ID in each lock of its own host, and that ID may now be that
 # of a VM. Under a host name that no lock has, it goes by a lock's age alone.
 AS_ANOTHER_HOST = ("unshare", "--uts", "sh", "-c", 'hostname unlock.invalid && exec "$@"', "sh")
@@ -181,7 +186,53 @@ class Restic:
 
     def wait_until_free(self) -> None:
         """Wait until no maintenance has locked the repository. Raises SlipwayError."""
+        self.check_writable()
         self.run("list", "keys")
+
+    def check_writable(self) -> None:
+        """Raise SlipwayError if writes are known to fail. restic would retry for 15 minutes."""
+        if self._is_read_only():
+            option = "--no-read-only" if self.settings.read_only else "--read-only"
+            raise SlipwayError(
+                "it is read-only",
+                where=f"repository {self.name}",
+                hint="Make its location writable, or change its setting: "
+                f"slipway backup repository set {self.name} {option}",
+                code=ErrorCode.FORBIDDEN,
+            )
+
+    def choose_reading_options(self) -> tuple[str, ...]:
+        """Wait like `wait_until_free`, and return the options for a command that only reads.
+
+        Such a command locks the repository if it can, so that nothing is deleted meanwhile.
+        """
+        if self.settings.read_only:
+            return ("--no-lock",)
+        status, reason = (
+            (1, "its file system is read-only") if self._is_read_only() else self._lock()
+        )
+        if reason:
+            warn(f"no lock can be written in {self.name}, so it is read without one: {reason}")
+            return ("--no-lock",)
+        if status:
+            self.wait_until_free()
+        return ()
+
+    def _is_read_only(self) -> bool:
+        is_local = not self.settings.server and os.path.exists(self.address)
+        return self.settings.read_only or (is_local and not os.access(self.address, os.W_OK))
+
+    def _lock(self) -> tuple[int, str]:
+        """Take and release a lock. Return restic's status, and why it could not write the lock."""
+        with start_program(self.argv("list", "keys"), self.environment()) as program:
+
+            def find_failure() -> str:
+                found = LOCK_FAILURE.search(program.read_errors())
+                return found[0].rpartition(": ")[2] or found[0] if found else ""
+
+            poll_until(bool, lambda: program.has_exited or find_failure(), math.inf, POLL_SECONDS)
+            status = program.wait().status if program.has_exited else 1
+            return status, find_failure() if status else ""
 
 
 def parse_messages(output: str) -> Iterator[dict[str, Any]]:

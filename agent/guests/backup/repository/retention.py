@@ -8,7 +8,7 @@ from datetime import datetime
 
 from agent.guests.backup.model import TIME_FORMAT
 from agent.guests.backup.repository.model import Repository
-from agent.guests.backup.repository.snapshots import REPAIRED_TAG, Snapshot
+from agent.guests.backup.repository.snapshots import Snapshot
 
 # For each count, in the order in which they apply, the format of a period's name.
 PERIODS = {
@@ -22,15 +22,16 @@ PERIODS = {
 def select_expired(snapshots: Iterable[Snapshot], settings: Repository) -> list[Snapshot]:
     """Return the remains of failed backups, and the backups that no count keeps.
 
-    Incomplete and protected snapshots do not count, so they never displace a backup.
+    Only a snapshot that is known to be complete and is not protected counts, so that no other
+    displaces a backup.
     """
     expired, groups = [], defaultdict(list)
     for each in sorted(snapshots, key=lambda each: each.time, reverse=True):
-        if each.is_complete and not each.protected:
+        if each.is_complete and not each.needs_count and not each.protected:
             # Another pool's user can give a new container the name and MAC of a deleted one.
             pool = each.tags.get("pool") if each.group.startswith("container/") else None
             groups[each.group, pool].append(each)
-        elif not each.is_complete and REPAIRED_TAG not in each.tags:
+        elif each.has_failed:
             expired.append(each)
     for group in groups.values() if settings.has_retention else ():
         kept = _select_kept(group, settings)

@@ -34,13 +34,15 @@ USER_PREFIX = "slipway-sealed-"
 def seal_password(restic: Restic) -> bool:
     """Seal the password for the current certificate, unless that is done. Raises SlipwayError.
 
-    Returns False if there is no certificate.
+    Returns False if there is no certificate, or if the repository cannot be written.
     """
     certificate = disaster_recovery.CERTIFICATE
     if not certificate.exists():
         return False
     user = USER_PREFIX + hashlib.sha256(certificate.read_bytes()).hexdigest()[:16]
     if not any(each["userName"] == user for each in restic.query("key", "list")):
+        if restic.choose_reading_options():
+            return False
         password = restic.settings.password.get_secret_value()
         encrypt = ["openssl", "cms", "-encrypt", "-binary", "-aes-256-gcm", "-outform", "PEM"]
         sealed = "".join(run([*encrypt, certificate], input=password).stdout.splitlines()[1:-1])

@@ -20,6 +20,7 @@ FILE_NAME = f"settings{disaster_recovery.ARCHIVE_SUFFIX}"
 
 def back_up_settings(restic: Restic) -> None:
     """Save the settings, encrypted for the backup certificate. Raises SlipwayError."""
+    restic.check_writable()
     group = GROUP_PREFIX + local_node_name()
     with TemporaryDirectory() as folder:
         disaster_recovery.write_encrypted_settings(Path(folder, FILE_NAME))
@@ -46,7 +47,9 @@ def extract_settings(restic: Restic, key: str, time: str | None, folder: Path) -
     newest = matching[-1]
     with TemporaryDirectory() as temporary:
         encrypted = Path(temporary, FILE_NAME)
-        restic.run("dump", f"--target={encrypted}", newest.id, FILE_NAME)
+        restic.run(
+            "dump", *restic.choose_reading_options(), f"--target={encrypted}", newest.id, FILE_NAME
+        )
         try:
             data = keys.decrypt_with_key(encrypted.read_bytes(), key)
         except CommandFailed:

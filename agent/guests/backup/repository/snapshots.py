@@ -1,16 +1,20 @@
 """The snapshots of a repository, and the tags that make one a backup.
 
 restic saves a snapshot even if it could not read some files. The tag `files` therefore states how
-many files the snapshot must have, and only a snapshot with that many is a backup.
+many files the snapshot must have, and only a snapshot with that many is a backup. restic's summary
+states how many it has. Old versions of restic drop the summary, and `restic repair snapshots` keeps
+it although it removes data, so the contents of a snapshot that restic has saved again are counted.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
+from time import monotonic
 from typing import Any
 from urllib.parse import quote, unquote
 
@@ -18,7 +22,7 @@ from pydantic import ValidationError
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import Argument
-from agent.core.progress import report_progress, warn
+from agent.core.progress import report_note, report_progress, warn
 from agent.guests.backup.labels import BackupLabel
 from agent.guests.backup.model import (
     KINDS,
@@ -27,10 +31,13 @@ from agent.guests.backup.model import (
     is_backup_name,
     make_backup_name,
 )
+from agent.guests.backup.repository import counting
+from agent.guests.backup.repository.counting import Contents
 from agent.guests.backup.repository.restic import (
     INCOMPLETE,
     LOCK_WAIT_SECONDS,
     Restic,
+    ResticError,
     describe_errors,
     parse_messages,
 )
@@ -54,6 +61,11 @@ class Snapshot:
         time: The backup's name. It is unique in its group, and a copy has the same.
         tags: The value of each tag; "" for a tag without one.
         clock: The time of the node's clock at the backup, in the format of `time`.
+        is_complete: It has all data, as far as is known. See `needs_count`.
+        is_cut: It was a backup, but data has been removed from it.
+        is_damaged: It is cut, or `restic repair snapshots` has found it to lack data.
+        needs_count: restic has saved it again, and its contents have not been counted yet.
+        tree: The ID of its contents.
     """
 
     id: str
@@ -62,6 +74,16 @@ class Snapshot:
     tags: Mapping[str, str]
     is_complete: bool
     clock: str = ""
+    is_cut: bool = False
+    is_damaged: bool = False
+    needs_count: bool = False
+    tree: str = ""
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether it is proven to be the remains of a failed backup, and may be deleted."""
+        is_kept = self.is_damaged or self.protected or REPAIRED_TAG in self.tags
+        return not (self.is_complete or is_kept)
 
     @property
     def made(self) -> str:
@@ -76,11 +98,12 @@ class Snapshot:
 
 @dataclass(frozen=True)
 class RepositoryBackup:
-    """A complete backup of a guest; see `agent.guests.backup.model.Backup`.
+    """A backup of a guest; see `agent.guests.backup.model.Backup`.
 
     Attributes:
         id: The snapshot's ID, which changes with its notes or its protection.
         size_bytes: The size of the guest's saved data before deduplication.
+        is_damaged, is_cut, needs_count: See `Snapshot`.
     """
 
     kind: BackupKind
@@ -91,6 +114,9 @@ class RepositoryBackup:
     label: BackupLabel = BackupLabel()
     protected: bool = False
     size_bytes: int = 0
+    is_damaged: bool = False
+    is_cut: bool = False
+    needs_count: bool = False
 
 
 def format_tag(key: str, value: object) -> str:
@@ -98,41 +124,81 @@ def format_tag(key: str, value: object) -> str:
     return f"{key}={quote(str(value), safe='')}"
 
 
-def parse_snapshot(entry: Mapping[str, Any]) -> Snapshot | None:
+def parse_snapshot(entry: Mapping[str, Any], counted: Contents | None = None) -> Snapshot | None:
     """Parse an entry of `restic snapshots --json`. Returns None for a foreign snapshot."""
     words, summary = entry.get("tags") or (), entry.get("summary") or {}
     tags = {key: unquote(value) for key, _, value in (word.partition("=") for word in words)}
     if FORMAT_TAG not in words or not is_backup_name(tags.get("time", "")):
         return None
-    tags["size"] = str(summary.get("total_bytes_processed", 0))
-    has_all_files = tags.get("files") == str(summary.get("total_files_processed"))
-    is_complete = has_all_files and REPAIRED_TAG not in tags
+    size = summary.get("total_bytes_processed", counted.size_bytes if counted else 0)
+    tags["size"] = str(size)
+    has_failed = bool(summary) and tags.get("files") != str(summary.get("total_files_processed"))
+    is_short = counted and (tags.get("files"), size) != (str(counted.files), counted.size_bytes)
+    is_cut = REPAIRED_TAG in tags or (bool(is_short) and not has_failed)
+    is_complete = not (has_failed or is_cut)
     clock = ""
     with suppress(KeyError, ValueError, OverflowError):
         clock = datetime.fromisoformat(entry["time"]).astimezone(UTC).strftime(TIME_FORMAT)
-    return Snapshot(entry["id"], entry.get("hostname", ""), tags["time"], tags, is_complete, clock)
+    return Snapshot(
+        *(entry["id"], entry.get("hostname", ""), tags["time"], tags, is_complete, clock),
+        is_cut=is_cut,
+        is_damaged=is_cut or (has_failed and PROTECTED_TAG in tags),
+        needs_count=is_complete and not counted and ("original" in entry or not summary),
+        tree=entry.get("tree", ""),
+    )
 
 
 def list_snapshots(restic: Restic) -> list[Snapshot]:
     """Return Slipway's snapshots, complete or not, oldest first. Raises SlipwayError."""
-    found = filter(None, map(parse_snapshot, restic.query("snapshots") or ()))
-    return sorted(found, key=lambda each: (each.time, each.id))
+    entries = restic.query("snapshots") or ()
+    parsed = (parse_snapshot(each, counting.recall(each.get("tree", ""))) for each in entries)
+    found = sorted(filter(None, parsed), key=lambda each: (each.time, each.id))
+    # Without --forget, a repair keeps the damaged snapshot beside the one that it has cut.
+    repaired = {(each.group, each.time) for each in found if REPAIRED_TAG in each.tags}
+    return [
+        replace(x, is_complete=False, is_damaged=True) if (x.group, x.time) in repaired else x
+        for x in found
+    ]
 
 
-def select_backups(snapshots: Iterable[Snapshot]) -> list[RepositoryBackup]:
+def list_counted_snapshots(
+    restic: Restic,
+    is_wanted: Callable[[Snapshot], bool] = lambda _snapshot: True,
+    seconds: float = math.inf,
+) -> list[Snapshot]:
+    """Like `list_snapshots`, but first count the wanted snapshots that need it, newest first.
+
+    No count begins after `seconds`. A snapshot that cannot be read keeps `needs_count`.
+    """
+    deadline, found = monotonic() + seconds, list_snapshots(restic)
+    trees = {x.tree: x.id for x in reversed(found) if x.needs_count and is_wanted(x)}
+    if len(trees) > 1:
+        report_note(f"checking {len(trees)} backups in {restic.name} that restic has saved again")
+    for tree, snapshot in trees.items():
+        if monotonic() < deadline:
+            with suppress(ResticError):
+                counting.remember(tree, counting.count_contents(restic, snapshot))
+    return list_snapshots(restic) if trees else found
+
+
+def select_backups(
+    snapshots: Iterable[Snapshot], *, with_damaged: bool = False
+) -> list[RepositoryBackup]:
     """Return the complete backups of guests, sorted by guest and then oldest first."""
-    found = []
-    for each in snapshots:
+    found = {}
+    # Of two snapshots of one backup, the better one comes last.
+    for each in sorted(snapshots, key=lambda each: (each.is_complete, not each.is_cut)):
         word, guest, owner = (*each.group.split("/", 2), "", "")[:3]
         kind = next((kind for kind in KINDS if kind == word), None)
-        if kind and each.is_complete:
-            label, size = _parse_label(each.tags), int(each.tags["size"])
-            found.append(
-                RepositoryBackup(
-                    kind, guest, each.time, owner, each.id, label, each.protected, size
-                )
+        if kind and (each.is_complete or with_damaged and each.is_damaged):
+            found[each.group, each.time] = RepositoryBackup(
+                *(kind, guest, each.time, owner, each.id, _parse_label(each.tags), each.protected),
+                size_bytes=int(each.tags["size"]),
+                is_damaged=each.is_damaged,
+                is_cut=each.is_cut,
+                needs_count=each.needs_count,
             )
-    return sorted(found, key=lambda each: (KINDS.index(each.kind), each.guest, each.time))
+    return sorted(found.values(), key=lambda each: (KINDS.index(each.kind), each.guest, each.time))
 
 
 def _parse_label(tags: Mapping[str, str]) -> BackupLabel:
@@ -204,12 +270,15 @@ def create_snapshot(
 
     status = restic.run(*arguments, accept=[INCOMPLETE], cwd=cwd, on_line=receive, wait=wait).status
     saved = restic.query("snapshots", summary["snapshot_id"]) if "snapshot_id" in summary else ()
-    if not any(each and each.is_complete for each in map(parse_snapshot, saved)):
+    made = next(filter(None, map(parse_snapshot, saved)), None)
+    if not (made and made.is_complete):
         raise SlipwayError(
             "the backup is incomplete, because some data could not be read",
             where=f"repository {restic.name}",
             hint=describe_errors("\n".join(errors)) or None,
         )
+    # Its copies have the same tree.
+    counting.remember(made.tree, Contents(int(made.tags["files"]), int(made.tags["size"])))
     if status == INCOMPLETE:
         warn(f"data that the repository {restic.name} had lost was saved again")
     return summary

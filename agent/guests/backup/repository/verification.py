@@ -19,7 +19,11 @@ from agent.core.errors import SlipwayError
 from agent.core.progress import report_note
 from agent.guests.backup.repository import restic as restic_module
 from agent.guests.backup.repository.restic import Restic, ResticError, describe_errors
-from agent.guests.backup.repository.snapshots import Snapshot, delete_snapshots, list_snapshots
+from agent.guests.backup.repository.snapshots import (
+    Snapshot,
+    delete_snapshots,
+    list_counted_snapshots,
+)
 from agent.guests.backup.repository.state import MAX_TEXT_CHARACTERS, update_state
 
 VERDICT = "Fatal: repository contains errors"
@@ -66,12 +70,20 @@ def verify_all(restic: Restic) -> None:
 def find_damage(restic: Restic, *options: str) -> Damage | None:
     """Check the structure, and read the data that the options select. Raises SlipwayError."""
     damage = _check(restic, *options)
-    if not damage or damage.packs:
-        return damage
-    # A failed request, or a deletion or a prune by another host, also counts as an error.
-    with suppress(ResticError):
-        restic.wait_until_free()
-    return _check(restic, *options)
+    if damage and not damage.packs:
+        # A failed request, or a deletion or a prune by another host, also counts as an error.
+        with suppress(ResticError):
+            restic.choose_reading_options()
+        damage = _check(restic, *options)
+    return damage or _find_cut_backups(restic)
+
+
+def _find_cut_backups(restic: Restic) -> Damage | None:
+    """restic's own check is content once `restic repair snapshots` has cut the damage out."""
+    cut = [each for each in list_counted_snapshots(restic) if each.is_cut]
+    names = ", ".join(f"{' '.join(each.group.split('/')[:2])} {each.time}" for each in cut)
+    text = f"data was removed from these backups: {names}"
+    return Damage(text[:MAX_TEXT_CHARACTERS], ()) if cut else None
 
 
 def _check(restic: Restic, *options: str) -> Damage | None:
@@ -153,4 +165,6 @@ def _list_damaged(restic: Restic) -> list[Snapshot]:
     output = restic.run("repair", "snapshots", "--dry-run").stdout
     reports = re.split(r"(?m)^snapshot (?=[0-9a-f]{8} of )", output)[1:]
     ids = tuple(each[:8] for each in reports if re.search(r"(?m)^would (save|delete)", each))
-    return [each for each in list_snapshots(restic) if each.id.startswith(ids)]
+    return [
+        each for each in list_counted_snapshots(restic) if each.is_cut or each.id.startswith(ids)
+    ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import stat
 from bisect import bisect_right
 from collections import deque
@@ -20,6 +21,7 @@ from agent.guests.backup.checksums import DamagedBackupError
 from agent.guests.backup.definition import TARGET_PATTERN
 from agent.guests.backup.transfer import layout
 from agent.guests.backup.transfer.layout import SEGMENT_BYTES, DiskIndex, DiskLayout
+from agent.storages import space
 from agent.storages.volumes.model import Image
 from agent.storages.volumes.nbd import open_image
 
@@ -57,6 +59,20 @@ class SavedDisk:
         if len(data) != length:
             raise DamagedBackupError("a segment has the wrong size", where)
         return data
+
+    def estimate_data(self) -> int:
+        """Return the bytes that a copy needs at least. Raises OSError."""
+        present = list(self.layout.list_segments())
+
+        def read(offset: int, length: int) -> bytes:
+            index, start = divmod(offset, SEGMENT_BYTES)
+            path = self.folder.joinpath(*layout.name_segment(present[index]))
+            if path.parent.is_symlink() or not stat.S_ISREG(path.lstat().st_mode):
+                return b""
+            with path.open("rb", buffering=0) as file:
+                return os.pread(file.fileno(), length, start)
+
+        return space.estimate_data(self.layout.data_bytes, read)
 
     def copy_to(self, image: Image, text: str) -> None:
         """Write the disk to an image that reads as zeros. Raises SlipwayError."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from pathlib import Path
 
 from agent.core.command_plan import Command, run_plan
@@ -56,9 +57,18 @@ def restore_guest(
     dry_run: bool = False,
     number: int | None = None,
     pool: str | None = None,
+    changes: executor.RestoreChanges = executor.RestoreChanges(),
 ) -> Plan:
     """Restore a backup as `name`; see `agent.guests.backup.executor.restore_guest`."""
+    planner = partial(plan_vm_restore, disk_storages=changes.disk_storages)
     with mount_backup(restic, backup) as mounted:
         return executor.restore_backup(
-            mounted, name, storage, plan_vm_restore, dry_run=dry_run, number=number, pool=pool
+            mounted,
+            name,
+            storage,
+            planner,
+            dry_run=dry_run,
+            number=number,
+            pool=pool,
+            changes=changes,
         )

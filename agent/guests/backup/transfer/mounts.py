@@ -70,17 +70,12 @@ def _remove(holder: Path) -> None:
 def mount_repository(restic: Restic) -> Iterator[Path]:
     """Yield a directory with each snapshot by its ID. Raises SlipwayError.
 
-    The repository is locked meanwhile, so that nothing in it is deleted.
+    If the repository can be written, it is locked meanwhile, so that nothing in it is deleted.
     """
-    restic.wait_until_free()
+    locking = restic.choose_reading_options() or (f"--retry-lock={LOCK_WAIT_SECONDS}s",)
     with make_mount_point() as path:
-        options: tuple[str, ...] = (
-            f"--retry-lock={LOCK_WAIT_SECONDS}s",
-            "--owner-root",
-            "--path-template=%I",
-        )
         # The unprivileged tar that restores a container examines the open archive.
-        options += ("--allow-other",)
+        options = (*locking, "--owner-root", "--path-template=%I", "--allow-other")
         # The lock of an orphan would never become stale.
         argv = ("setpriv", "--pdeathsig=INT", *restic.argv("mount", *options, path))
         with start_program(argv, restic.environment()) as program:

@@ -33,7 +33,7 @@ class ExtractRequest(FilesRequest):
 
 def _mount(request: FilesRequest) -> AbstractContextManager[Backup]:
     restic = access.open_repository(request.target)
-    return mount_backup(restic, editing.find_backup(restic, request.guest, request.time))
+    return mount_backup(restic, editing.find_readable_backup(restic, request.guest, request.time))
 
 
 def _normalize(path: str) -> PurePosixPath:

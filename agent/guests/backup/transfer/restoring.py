@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -25,10 +25,12 @@ def plan_vm_restore(
     *,
     dry_run: bool,
     edit: Callable[[Vm], Vm] = lambda vm: vm,
+    disk_storages: Mapping[str, str] | None = None,
 ) -> tuple[Command, ...]:
     """Plan a restore, and warn about what the restored VM will lack. Raises SlipwayError.
 
-    `edit` changes the definition before libvirt gets it.
+    `edit` changes the definition before libvirt gets it. `disk_storages` has other storages for
+    single disks, by their targets.
     """
     saved, storages = read_saved_disks(backup.path), read_storages()
     storage = storage or DEFAULT_STORAGE
@@ -38,10 +40,13 @@ def plan_vm_restore(
         if target not in saved:
             raise SlipwayError(f"the backup lacks the disk {target}")
         taken = [each.source for each in volumes.values()]
-        volume = volumes[target] = storages.name_volume(storage, f"{name}-{target}", taken=taken)
+        own = (disk_storages or {}).get(target, storage)
+        volume = volumes[target] = storages.name_volume(own, f"{name}-{target}", taken=taken)
         copy = partial(saved[target].copy_to, volume.image, f"restoring {backup.guest}: {target}")
         commands += volume.plan_allocate(saved[target].layout.size)
-        commands.append(Command((":", "restore", target, "to", str(volume)), call=copy))
+        step = Command((":", "restore", target, "to", str(volume)), call=copy)
+        size = saved[target].layout.data_bytes
+        commands.append(volume.destination.guard(step, size, saved[target].estimate_data))
     folder = Path(storages.get_active_pool(storage).path or POOL_PATH)
     sources = {target: volume.source for target, volume in volumes.items()}
     restored = vms.prepare_restored_vm(backup, name, sources, folder, dry_run=dry_run)

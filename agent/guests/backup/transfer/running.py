@@ -24,6 +24,7 @@ from agent.guests.backup.transfer.tracking import start_tracking
 from agent.guests.backup.virtnbd import WARNING_CONSEQUENCES
 from agent.node import hypervisor
 from agent.node.qemu_monitor import call_monitor
+from agent.storages.space import Space
 from agent.storages.volumes.nbd import connect_to_export
 
 # Ends the job of the VM $1 if it has the socket $2, and deletes the files that begin with $3.
@@ -48,8 +49,6 @@ IN_OWN_UNIT = (
     "--description=Slipway: backup job",
 )
 SYSTEMD_DIR = Path("/run/systemd/system")
-# The job is aborted when less than this, and less than a twentieth of the file system, is free.
-RESERVE_BYTES = 2 << 30
 SPACE_CHECK_SECONDS = 0.5
 
 
@@ -119,7 +118,7 @@ def _is_space_low() -> bool:
     """The VM's own writes would fail if the blocks that they replace could not be saved."""
     with suppress(OSError):
         total, _, free = shutil.disk_usage(SCRATCH_DIR)
-        return free < min(RESERVE_BYTES, total // 20)
+        return Space(total, free).spare < 0
     return False
 
 

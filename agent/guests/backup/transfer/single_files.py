@@ -1,7 +1,7 @@
 """Lists and extracts single files of a mounted backup, without mounting a guest's file system.
 
 A guest controls its file systems, so they are parsed by a program that has no privileges and no
-network: grub-fstest for a VM's disks, and a script for a container's archives.
+network: grub-fstest, debugfs and xfs_db for a VM's disks, and a script for a container's archives.
 """
 
 from __future__ import annotations
@@ -10,16 +10,19 @@ import os
 import re
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Generator, Iterable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager
-from functools import lru_cache
+from dataclasses import replace
+from functools import lru_cache, partial
 from pathlib import Path, PurePosixPath
+from typing import BinaryIO
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import ERROR_CHARACTERS, Argument, start_program
 from agent.core.progress import Meter, metering
 from agent.guests.backup.containers import find_archive
 from agent.guests.backup.model import Backup
+from agent.guests.backup.transfer import unwritten
 from agent.guests.backup.transfer.disks import SavedDisk, read_saved_disks
 from agent.guests.backup.transfer.layout import SEGMENT_BYTES
 from agent.guests.backup.transfer.view import File, View, mount_view
@@ -56,6 +59,13 @@ CHUNK_BYTES, MAX_LISTING_BYTES = 1 << 20, 16 << 20
 CACHED_SEGMENTS = 16
 # In `ls -l` of GRUB, the size or DIR, the time if the file system has one, and the name.
 GRUB_ENTRY = re.compile(r"(?:DIR|\d+|\?+) +(?:\d{14} )?(.+)")
+GRUB_FILE_SYSTEM = re.compile(r"Filesystem type ([^\s,]+).* - Total size (\d+)", re.DOTALL)
+UNIX_FILE_SYSTEMS: dict[str, type[unwritten.UnixFileSystem]] = {
+    "ext*": unwritten.Ext,
+    "xfs": unwritten.Xfs,
+}
+# No disk has this target.
+DEVICE_FILE = "_device"
 
 
 def list_directory(backup: Backup, path: PurePosixPath) -> list[str]:
@@ -78,9 +88,20 @@ def extract_file(backup: Backup, path: PurePosixPath, output: Path) -> None:
             meter = Meter(f"extracting {path.name}", lambda: (output.stat().st_size, 0))
             with metering(meter), closing(reader.read(path)) as chunks:
                 file.writelines(chunks)
+            _keep_only(file, reader.list_written(path, file.tell()))
     except BaseException:
         output.unlink()
         raise
+
+
+def _keep_only(file: BinaryIO, written: unwritten.Ranges) -> None:
+    """Overwrite the other parts of a file, which is open at its end, with zeros."""
+    size, position = file.tell(), 0
+    for start, end in (*written, (size, size)):
+        file.seek(min(position, size))
+        for offset in range(position, min(start, size), CHUNK_BYTES):
+            file.write(bytes(min(CHUNK_BYTES, start - offset, size - offset)))
+        position = max(position, end)
 
 
 class _Reader(ABC):
@@ -97,6 +118,13 @@ class _Reader(ABC):
     def read(self, path: PurePosixPath) -> Generator[bytes]:
         """Yield the content of a file."""
 
+    def list_written(self, path: PurePosixPath, size: int) -> unwritten.Ranges:
+        """Return the parts of a file of this size for which `read` yields the right bytes.
+
+        The other parts are zeros.
+        """
+        return unwritten.EVERYTHING
+
     def _run(self, path: PurePosixPath, *argv: Argument) -> Generator[bytes]:
         with start_program([*UNPRIVILEGED, *argv]) as parser:
             yield from iter(lambda: parser.read(CHUNK_BYTES), b"")
@@ -107,13 +135,16 @@ class _Reader(ABC):
             reason = " ".join(result.stderr[-ERROR_CHARACTERS:].split())
             raise _make_path_error(path, "".join(filter(str.isprintable, reason)))
 
-    def _run_for_lines(self, path: PurePosixPath, *argv: Argument) -> Sequence[str]:
+    def _run_for_text(self, path: PurePosixPath, *argv: Argument) -> str:
         text = b""
         with closing(self._run(path, *argv)) as chunks:
             for chunk in chunks:
                 if len(text := text + chunk) > MAX_LISTING_BYTES:
                     raise _make_path_error(path, "the directory has too many entries")
-        lines = text.decode(errors="replace").split("\n")
+        return text.decode(errors="replace")
+
+    def _run_for_lines(self, path: PurePosixPath, *argv: Argument) -> Sequence[str]:
+        lines = self._run_for_text(path, *argv).split("\n")
         return ["".join(x if x.isprintable() else "?" for x in line) for line in lines if line]
 
 
@@ -162,11 +193,49 @@ class _VmReader(_Reader):
     def read(self, path: PurePosixPath) -> Generator[bytes]:
         return self._run(path, *self._grub, "cat", self._locate(path))
 
+    def list_written(self, path: PurePosixPath, size: int) -> unwritten.Ranges:
+        device, inside = self._split(path)
+        description = self._run_for_text(path, *self._grub, "ls", device)
+        found = GRUB_FILE_SYSTEM.search(description)
+        try:
+            if not found or found[1] == "exfat":
+                raise unwritten.UnknownLayoutError("Slipway has no tool for its file system")
+            if found[1] == "ntfs":
+                with closing(self._run(path, *self._grub, "cat", f"{device}/$MFT")) as table:
+                    return unwritten.list_written_on_ntfs(table, inside.name, size)
+            if kind := UNIX_FILE_SYSTEMS.get(found[1]):
+                file = self._present_device(path, device, int(found[2]) << 10)
+                return kind(file, partial(self._run_for_text, path)).list_written(inside)
+        except unwritten.UnknownLayoutError as error:
+            raise SlipwayError(
+                f"it is unknown which parts of {path} hold data: {error.message}",
+                hint="To get the file, restore the guest with --as.",
+            ) from None
+        return unwritten.EVERYTHING
+
+    def _present_device(self, path: PurePosixPath, device: str, size: int) -> Path:
+        """Only GRUB knows where the blocks of a partition, logical volume or array are."""
+
+        def read_segment(segment: int) -> bytes:
+            start = segment * SEGMENT_BYTES
+            blocks = f"{device}{start // 512}+{min(SEGMENT_BYTES, size - start) // 512}"
+            return b"".join(self._run(path, *self._grub, "cat", blocks))
+
+        self._view.add_file(
+            DEVICE_FILE, replace(_present_segments(size, read_segment), is_nested=True)
+        )
+        return self._folder / DEVICE_FILE
+
     def _locate(self, path: PurePosixPath) -> str:
+        device, inside = self._split(path)
+        return f"{device}{inside}"
+
+    def _split(self, path: PurePosixPath) -> tuple[str, PurePosixPath]:
+        """Return GRUB's name of the device, and the path in its file system."""
         devices, (name, *rest) = self._list_devices(), path.parts[1:] or ("",)
         if name not in devices:
             raise _make_path_error(path, f"a path begins with one of /{', /'.join(devices)}")
-        return f"({devices[name]})/{'/'.join(rest)}"
+        return f"({devices[name]})", PurePosixPath("/", *rest)
 
     def _list_devices(self) -> dict[str, str]:
         """Return GRUB's name of each device by ours, such as "loop0,gpt2" by "vda2"."""
@@ -205,14 +274,17 @@ def _open_reader(backup: Backup) -> Iterator[_Reader]:
 
 
 def _present_disk(disk: SavedDisk) -> File:
-    read_segment, size = lru_cache(CACHED_SEGMENTS)(disk.read_segment), disk.layout.size
+    return _present_segments(disk.layout.size, disk.read_segment)
+
+
+def _present_segments(size: int, read_segment: Callable[[int], bytes]) -> File:
+    read_cached = lru_cache(CACHED_SEGMENTS)(read_segment)
 
     def read(offset: int, length: int) -> bytes:
-        data, end = b"", min(offset + length, size)
-        while offset + len(data) < end:
-            segment, start = divmod(offset + len(data), SEGMENT_BYTES)
-            data += read_segment(segment)[start : start + end - offset - len(data)]
-        return data
+        end, parts = min(offset + length, size), []
+        for start in range(offset - offset % SEGMENT_BYTES, end, SEGMENT_BYTES):
+            parts.append(read_cached(start // SEGMENT_BYTES)[max(offset - start, 0) : end - start])
+        return b"".join(parts)
 
     return File(size, read)
 

@@ -40,10 +40,14 @@ STOP_SECONDS = 10
 
 @dataclass(frozen=True)
 class File:
-    """A file. `read` takes an offset and a length. A stream has the size 0, and ends with b""."""
+    """A file. `read` takes an offset and a length. A stream has the size 0, and ends with b"".
+
+    With `is_nested`, `read` runs a program that uses other files of the same view.
+    """
 
     size: int
     read: Callable[[int, int], bytes | memoryview]
+    is_nested: bool = False
 
     @classmethod
     def of(cls, content: bytes | bytearray) -> File:
@@ -83,6 +87,11 @@ class View(pyfuse3.Operations):
         self._last_file, self._is_ending = entries.get(max(plain, default="")), False
         self._open: dict[int, File] = {}
         self._handles = count(1)
+
+    def add_file(self, name: str, file: File) -> None:
+        """Add a file to the top directory, also while it is mounted."""
+        self._entries.append(file)
+        self._names.append(name)
 
     def _split(self, inode: int) -> tuple[File | SegmentedDisk | None, int, int]:
         top = inode >> 40
@@ -166,7 +175,10 @@ class View(pyfuse3.Operations):
 
     async def read(self, handle: int, offset: int, length: int) -> bytes | memoryview:
         with self._reporting():
-            return self._open[handle].read(offset, length)
+            file = self._open[handle]
+            if file.is_nested:
+                return await trio.to_thread.run_sync(file.read, offset, length)
+            return file.read(offset, length)
 
     async def release(self, handle: int) -> None:
         del self._open[handle]

@@ -10,8 +10,9 @@ from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.guests.backup import schedule, section
 from agent.guests.backup.section import SECTION, BackupJob
+from agent.node import hypervisor
 
-NIGHTLY = BackupJob(on="02:00", to="nas", keep=3, guests=("web", "db"))
+NIGHTLY = BackupJob(on="02:00", to="/srv/nas", keep=3, guests=("web", "db"))
 
 
 def read_schedules(members):
@@ -25,7 +26,7 @@ def test_the_released_records_hold_the_value(members):
     change_section(SECTION, lambda _: {"nightly": NIGHTLY})
     assert read_schedules(members) == {
         "schedule-damaged": "0|a b||daily",
-        "schedule-nightly": "3|nas|web,db|02:00",
+        "schedule-nightly": "3|/srv/nas|web,db|02:00",
     }
 
 
@@ -49,4 +50,11 @@ def test_a_standalone_node_has_the_value_in_its_units(members, monkeypatch, tmp_
     assert schedule.list_local_schedules() == {"nightly": NIGHTLY.to_schedule()}
     members.standalone = set()
     change_section(SECTION, lambda same: same)
+    assert read_schedules(members) == {}
+
+
+def test_a_job_for_an_unknown_target_is_refused(members, monkeypatch):
+    monkeypatch.setattr(hypervisor, "list_pools", list)
+    with pytest.raises(SlipwayError, match="nightly has an invalid target: .*no storage nsa"):
+        change_section(SECTION, lambda _: {"nightly": NIGHTLY.model_copy(update={"to": "nsa"})})
     assert read_schedules(members) == {}

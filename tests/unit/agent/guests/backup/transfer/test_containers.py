@@ -1,12 +1,16 @@
 """Containers are backed up to a real repository and restored from it."""
 
+import json
 import os
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 from agent.guests.containers.model import LXC_DIR
+from agent.guests.restore_test import operations as restore_test
 from agent.node import config
 from tests.unit.agent.guests.backup import test_containers as folders
 from tests.unit.agent.guests.backup.transfer.guests import (
@@ -56,3 +60,45 @@ def test_an_archive_that_fails_at_its_end_is_no_backup(mail, disks, vault):
     finally:
         (PROGRAMS / "tar").unlink()
     assert list_times() == [] and folders.leftovers(disks) == []
+
+
+@pytest.mark.parametrize("is_repository", [True, False])
+def test_a_container_whose_files_share_their_data_gets_a_larger_disk(
+    mail, disks, vault, tmp_path, messages, is_repository
+):
+    record = LXC_DIR / "mail/slipway.json"
+    record.write_text(json.dumps(json.loads(record.read_text()) | {"disk_bytes": 16 << 20}))
+    run(["btrfs", "quota", "enable", disks])
+    (mail / "0").write_bytes(os.urandom(1 << 16) * 96)
+    for number in range(1, 4):
+        run(["cp", "--reflink=always", mail / "0", mail / str(number)])
+    run(["chown", f"{folders.ROOT}:{folders.ROOT}", *(mail / str(x) for x in range(4))])
+    before = folders.files(mail)
+    back_up("mail", target := "vault" if is_repository else str(tmp_path))
+    folders.remove(disks)
+    restore("mail", target=target)
+    assert folders.files(mail) == before
+    assert json.loads(record.read_text())["disk_bytes"] > 24 << 20
+    assert any("instead of 16 MiB" in each for each in messages)
+    folders.remove(disks)
+    restore("mail", target=target, size_bytes=1 << 30)
+    assert json.loads(record.read_text())["disk_bytes"] == 1 << 30
+
+
+def test_the_restore_test_boots_a_container_without_a_network(mail, disks, vault):
+    back_up("mail")
+    (reachable := Path("/var/lib/test-disks")).mkdir()
+    mount(str(disks), reachable, flags=MS_BIND)
+    config.PATH.write_text(folders.SETTINGS.format(reachable))
+    booted = []
+
+    def boot(request):
+        booted.append((LXC_DIR / request.name / "config").read_text())
+        assert (disks / f"container-{request.name}/letter").read_text() == "Dear reader"
+
+    with patch.object(restore_test, "boot_container", boot):
+        with pytest.raises(SlipwayError, match="has not come up: the container has stopped"):
+            restore_test.boot_backup(restore_test.RestoreTestRequest(guest="mail", target="vault"))
+    assert len(booted) == 1 and "lxc.net." not in booted[0]
+    assert [x.name for x in disks.glob("container-*")] == ["container-mail"]
+    assert not list(LXC_DIR.glob("restore-test-*"))

@@ -2,6 +2,7 @@
 
 import os
 import re
+import subprocess
 
 import pytest
 
@@ -72,3 +73,52 @@ def test_the_manual_rebuilds_a_disk_with_restic_alone(vault, tmp_path):
     )
     run(["qemu-img", "compare", IMAGES / "web.vda", tmp_path / "vda.raw"])
     assert (tmp_path / "vda.raw").stat().st_size == 1032 * MIB + 512
+
+
+def make_preallocated_ext4(disk, head):
+    (tree := disk.with_name("tree") / "srv").mkdir(parents=True)
+    (tree / "db").write_bytes(head)
+    run(["mkfs.ext4", "-q", "-b", "4096", "-E", "nodiscard", "-d", tree.parent, disk])
+    requests = f"fallocate /srv/db 0 511\nsif /srv/db size {2 * MIB}\nsymlink link srv/db\n"
+    run(["debugfs", "-w", "-f", "-", disk], input=requests)
+    return "link"
+
+
+def make_preallocated_xfs(disk, head):
+    """A prototype file reserves blocks; the start of the file is not written."""
+    disk.with_name("proto").write_text(f"boot\n0 0\nd--755 0 0\ndb r--644 0 0 {2 * MIB}\n$\n")
+    run(["mkfs.xfs", "-qfK", "-p", disk.with_name("proto"), disk])
+    size = f"write core.size {2 * MIB}"
+    run(["xfs_db", "-x", "-c", "path /db", "-c", size, disk])
+    return "db"
+
+
+def make_preallocated_ntfs(disk, head):
+    disk.with_name("head").write_bytes(head)
+    run(["mkfs.ntfs", "-qFQ", disk])
+    run(["ntfscp", disk, disk.with_name("head"), "db"])
+    run(["ntfsfallocate", "-l", str(2 * MIB), disk, "db"])
+    return "db"
+
+
+@pytest.mark.parametrize(
+    ("make", "mib", "head"),
+    [
+        (make_preallocated_ext4, 16, b"data" * 2048),
+        (make_preallocated_xfs, 300, b""),
+        (make_preallocated_ntfs, 16, b"data" * 2048),
+    ],
+    ids=["ext4", "XFS", "NTFS"],
+)
+def test_preallocated_blocks_are_extracted_as_zeros(tmp_path, make, mib, head):
+    with (disk := tmp_path / "disk").open("wb") as file:
+        file.write(b"a deleted file.\n" * MIB)
+        file.truncate(mib * MIB)
+    path = make(disk, head)
+    assert b"deleted" in subprocess.check_output(["grub-fstest", disk, "cat", f"(loop0)/{path}"])
+    run(["cp", "--sparse=always", disk, IMAGES / "system"])
+    define("web", DISK.format("raw", IMAGES / "system", "vda", ""))
+    back_up("web")
+    extract("web", f"/vda/{path}", output := tmp_path / "output")
+    assert output.stat().st_size == 2 * MIB
+    assert output.read_bytes().rstrip(b"\0")[: len(head) + 16] == head
