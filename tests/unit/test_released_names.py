@@ -15,7 +15,7 @@ from image.__main__ import main as image
 from installer.__main__ import main as installer
 from tests.places import DATA
 
-each_release = pytest.mark.parametrize("release", ["0.1.0", "0.2.0"])
+each_release = pytest.mark.parametrize("release", ["0.1.0", "0.2.0", "0.3.0"])
 PROGRAMS = {"agent": slipway, "image": image, "installer": installer}
 
 
@@ -40,7 +40,8 @@ def _problem(module, name, words):
     if inspect.isclass(found):
         taken = {*dir(found), *inspect.get_annotations(found), *_fields(found)}
         return f"has no {sorted(set(words) - taken)}" if set(words) - taken else ""
-    parameters = inspect.signature(found).parameters.values()
+    # An operation is an object that calls its function.
+    parameters = inspect.signature(getattr(found, "function", found)).parameters.values()
     needed = {each.name for each in parameters if each.default is each.empty and each.kind < 2}
     missing = set(words) - {each.name for each in parameters}
     return f"does not take {missing}, needs {needed - set(words)}" * bool(
