@@ -152,7 +152,8 @@ def _explain_exclusion(disk: Disk, layout: DiskLayout, machine: list[Disk]) -> s
     if not (is_internal(disk) or is_wanted):
         is_fabric = disk.attachment == "fabric"
         return FABRIC_REASON.format(bus=disk.bus) if is_fabric else REMOVABLE_REASON
-    if other := find_other_path(disk, machine):
+    # Local twins stay candidates and are refused, so that a rule does not take a data disk instead.
+    if disk.attachment == "fabric" and (other := find_other_path(disk, machine)):
         return f"has the same serial number as {other.path}, so it may be one of several paths"
     return ""
 

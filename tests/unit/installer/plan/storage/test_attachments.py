@@ -71,6 +71,12 @@ def test_an_inventory_of_an_earlier_release_gets_the_attachment():
     assert Disk.model_validate(saved).attachment == "usb"
 
 
+def test_local_disks_with_one_serial_number_do_not_send_a_rule_to_the_data_disk():
+    disks = [probe(name, KINDS[0], "5001", 128) for name in ("sda", "sdb")]
+    disks.append(probe("sdc", KINDS[0], "5002", 8000))
+    assert choose(disks, select={"size": ">= 100G", "count": 1, "sort": "smallest"}) == []
+
+
 def make_server(rng):
     """Return disks, and the kind of each by its name. Some have several paths."""
     disks, kinds = [], {}
