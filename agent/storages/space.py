@@ -5,9 +5,11 @@ A write is refused if its data is known not to fit, and stopped when only the re
 
 from __future__ import annotations
 
+import json
 import math
 import os
 import random
+import re
 import shutil
 import threading
 import time
@@ -22,11 +24,10 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.core.progress import format_bytes
 from agent.node import hypervisor
-from agent.storages import mounts, thin
+from agent.storages import mounts, registry, thin
+from agent.storages.model import Rbd
 
 MAX_RESERVE_BYTES, RESERVE_DIVISOR = 2 << 30, 20
-# Data is assumed to shrink at most this much on a storage that compresses.
-COMPRESSION_RATIO = 3
 # The space is measured again before the fastest disks could have used it up.
 FASTEST_BYTES_PER_SECOND = 4 << 30
 SHORTEST_PAUSE, LONGEST_PAUSE = 0.002, 10.0
@@ -44,11 +45,17 @@ class StorageFullError(SlipwayError):
 
 @dataclass(frozen=True)
 class Space:
-    """The capacity and the free space of a storage, in bytes."""
+    """The capacity and the free space of a storage, in bytes.
+
+    Attributes:
+        compresses: Any amount of data may fit.
+        growth: The bytes by which it grows automatically.
+    """
 
     total: int
     free: int
     compresses: bool = False
+    growth: int = 0
 
     @property
     def reserve(self) -> int:
@@ -62,7 +69,7 @@ class Space:
 
     def can_hold(self, size: int) -> bool:
         """Return whether this much data may fit."""
-        return size <= self.spare * (COMPRESSION_RATIO if self.compresses else 1)
+        return self.spare >= 0 and (self.compresses or size <= self.spare + self.growth)
 
 
 @dataclass(frozen=True)
@@ -90,10 +97,10 @@ class Destination:
             with suppress(SlipwayError, OSError):
                 size = estimate()
         if not space.can_hold(size):
-            needed = (
-                f"at least {_format(size)} are needed, but " if size and space.spare > 0 else ""
-            )
-            raise self._make_error(f"{needed}only {_format(space.free)} are free", space)
+            reason = f"only {_format(space.spare)} are free beyond the reserve"
+            if size and space.spare > 0:
+                reason = f"at least {_format(size)} are needed, but {reason}"
+            raise self._make_error(reason, space)
 
     def guard(
         self, step: Command, size: int = 0, estimate: Callable[[], int] | None = None
@@ -150,7 +157,7 @@ class Destination:
             f"there is not enough space: {reason}",
             where=self.name,
             hint=f"{_format(space.reserve)} stay free for the running guests. Free some space, or "
-            "choose another storage; see: slipway storage list",
+            "choose another storage.",
         )
 
 
@@ -164,14 +171,20 @@ def measure_folder(folder: Path) -> Space:
     point, source, kind, options = mounts.find_mount(folder)
     found = [Space(total, free, compresses=kind == "zfs" or "compress" in options)]
     if source.startswith(thin.MAPPER) and (pool := thin.read_mounted_pool_usage().get(point)):
-        found.append(Space(pool.data, pool.data - pool.data_used))
+        found.append(_measure_thin(pool))
     return min(found, key=lambda each: each.spare)
 
 
 def measure_thin_pool(group: str, pool: str) -> Space:
     """Measure an LVM thin pool. Raises SlipwayError."""
-    usage = thin.read_pool_usage(group, pool)
-    return Space(usage.data, usage.data - usage.data_used)
+    return _measure_thin(thin.read_pool_usage(group, pool))
+
+
+def _measure_thin(pool: thin.ThinUsage) -> Space:
+    """A pool does not count the data that is still in the page cache."""
+    unwritten = re.findall(r"(?m)^(?:Dirty|Writeback): +(\d+)", Path("/proc/meminfo").read_text())
+    cached = sum(map(int, unwritten)) << 10
+    return Space(pool.data, pool.data - pool.data_used - cached, growth=pool.group_free)
 
 
 def measure_dataset(dataset: str) -> Space:
@@ -182,14 +195,21 @@ def measure_dataset(dataset: str) -> Space:
 
 
 def measure_network_pool(name: str) -> Space | None:
-    """Measure a pool of Ceph or GlusterFS. Raises SlipwayError."""
-    run(["virsh", "pool-refresh", "--pool", name], check=False, timeout=QUERY_SECONDS)
-    for pool in hypervisor.list_pools():
-        if pool.name == name and pool.capacity_bytes:
-            # These are Ceph's raw figures, and it stops its recovery at 90 %.
-            unusable = pool.capacity_bytes // 10 if pool.kind == "rbd" else 0
-            return Space(pool.capacity_bytes, pool.available_bytes - unusable)
-    return None
+    """Measure a pool of Ceph or GlusterFS. Raises SlipwayError.
+
+    Without Ceph's tools, the figures are those of libvirt's last refresh. Another one would open
+    every volume, and deactivate the pool if it failed.
+    """
+    storage = registry.load().get(name)
+    if isinstance(storage, Rbd) and shutil.which("ceph"):
+        login = ("--id", storage.username, "--keyfile", registry.secret_path(name))
+        argv = ["ceph", "--conf=/dev/null", "-m", ",".join(storage.monitors), *login]
+        pools = json.loads(run([*argv, "df", "--format=json"], timeout=QUERY_SECONDS).stdout)
+        # max_avail allows for the copies, and for the disk that will be full first.
+        stats = {each["name"]: each["stats"] for each in pools["pools"]}[storage.pool]
+        return Space(stats["stored"] + stats["max_avail"], stats["max_avail"])
+    pool = next((x for x in hypervisor.list_pools() if x.name == name and x.capacity_bytes), None)
+    return Space(pool.capacity_bytes, pool.available_bytes) if pool else None
 
 
 def estimate_data(size: int, read: Callable[[int, int], bytes | bytearray]) -> int:

@@ -16,7 +16,10 @@ from agent.storages.mounts import TABLE, read_mount_sources
 # The profile in /etc/lvm/profile that sets the threshold at which dmeventd extends a pool.
 PROFILE = "slipway"
 MAPPER = "/dev/mapper/"
-FIELDS = "lv_dm_path,lv_name,vg_name,pool_lv,lv_size,data_percent,lv_metadata_size,metadata_percent"
+FIELDS = (
+    "lv_dm_path,lv_name,vg_name,pool_lv,lv_size,data_percent,lv_metadata_size,metadata_percent,"
+    "vg_free"
+)
 
 
 @dataclass(frozen=True)
@@ -27,6 +30,7 @@ class ThinUsage:
     data_used: int
     metadata: int
     metadata_used: int
+    group_free: int = 0
 
 
 def read_mounted_pool_usage(table: Path = TABLE) -> dict[Path, ThinUsage]:
@@ -66,6 +70,7 @@ def _parse_usage(pool: dict[str, Any]) -> ThinUsage:
     data, metadata = int(pool["lv_size"]), int(pool["lv_metadata_size"])
     return ThinUsage(
         data=data,
+        group_free=int(pool.get("vg_free", 0)),
         data_used=round(data * float(pool["data_percent"]) / 100),
         metadata=metadata,
         metadata_used=round(metadata * float(pool["metadata_percent"]) / 100),
