@@ -191,6 +191,8 @@ def _add_rules(actions: Subcommands) -> None:
 
 
 def _add_rule_options(parser: argparse.ArgumentParser) -> None:
+    # A rule for only the last of two guests or protocols would let the other's traffic pass.
+    parser.set_defaults(refuses_repeats=True)
     what = parser.add_mutually_exclusive_group(required=True)
     what.add_argument(
         "action", nargs="?", type=str.lower, choices=get_args(model.Action), help="what to do"

@@ -23,12 +23,17 @@ class CommandParser(argparse.ArgumentParser):
 
 
 class SingleOption(argparse.Action):
-    """An option with one value. The last one counts, because scripts override defaults that way."""
+    """An option with one value. The last one counts, because scripts override defaults that way.
+
+    A command with the default `refuses_repeats` rejects a second value instead.
+    """
 
     def __call__(
         self, parser: Any, namespace: argparse.Namespace, values: Any, option: str | None = None
     ) -> None:
         if parser.given.setdefault(self, values) != values:
+            if parser.get_default("refuses_repeats"):
+                raise argparse.ArgumentError(self, "takes one value, but is given twice")
             print(f"warning: {option} takes one value, so only its last is used", file=sys.stderr)
         setattr(namespace, self.dest, values)
 

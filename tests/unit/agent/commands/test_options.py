@@ -60,3 +60,9 @@ def test_a_second_value_of_another_option_wins_with_a_warning(capsys, second, is
     words = ["vm", "set", "web", "--memory", "2G", "--memory", second]
     assert make_parser("vm").parse_args(words).memory == second
     assert ("--memory takes one value" in capsys.readouterr().err) == is_warned
+
+
+def test_a_firewall_rule_for_two_protocols_is_refused(capsys):
+    with pytest.raises(SystemExit):
+        make_parser().parse_args("firewall rule add drop --protocol tcp --protocol udp".split())
+    assert "--protocol: takes one value" in capsys.readouterr().err
