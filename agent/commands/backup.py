@@ -21,6 +21,7 @@ from agent.commands.parsers import (
 from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.guests.backup import operations
 from agent.guests.backup.model import DEFAULT_RETENTION
@@ -274,6 +275,10 @@ def _parse_disk_storages(text: str) -> list[tuple[str, str]]:
     return pairs
 
 
+def _list_guests(options: argparse.Namespace) -> tuple[str, ...]:
+    return tuple(name for word in options.guests for name in split_commas(word))
+
+
 def _positive(text: str) -> int:
     number = int(text)
     if number < 1:
@@ -285,7 +290,7 @@ def run_backup(options: argparse.Namespace) -> int:
     """Back up guests. Raises SlipwayError if any guest's backup failed."""
     request = operations.BackupRequest(
         target=options.place,
-        guests=tuple(options.guests),
+        guests=_list_guests(options),
         keep=options.keep,
         all=options.all,
         cluster=options.cluster,
@@ -343,7 +348,9 @@ def show_backup_status(options: argparse.Namespace) -> int:
 
 def restore_guest(options: argparse.Namespace) -> int:
     """Restore a guest; it is not started."""
-    size = getattr(options, "size", None)
+    size, pairs = getattr(options, "size", None), getattr(options, "disk_storage", None) or ()
+    if len(dict(pairs)) < len(set(pairs)):
+        raise SlipwayError("--disk-storage names two storages for one disk", code=ErrorCode.INVALID)
     request = operations.RestoreRequest(
         guest=options.guest,
         target=options.place,
@@ -352,7 +359,7 @@ def restore_guest(options: argparse.Namespace) -> int:
         storage=options.storage,
         number=getattr(options, "number", None),
         pool=getattr(options, "pool", None),
-        disk_storages=dict(getattr(options, "disk_storage", None) or ()),
+        disk_storages=dict(pairs),
         size_bytes=parse_size(size, MIN_DISK_BYTES) if size else None,
         dry_run=options.explain,
     )
@@ -388,7 +395,7 @@ def change_schedule(options: argparse.Namespace) -> int:
         name=options.name,
         calendar=options.on or "",
         target=options.place or "",
-        guests=tuple(options.guests),
+        guests=_list_guests(options),
         keep=options.keep,
         dry_run=options.explain,
     )

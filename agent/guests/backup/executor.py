@@ -262,7 +262,7 @@ def _check_possible(backup: Backup, name: str, changes: RestoreChanges) -> None:
         if unknown := changes.disk_storages.keys() - set(saved):
             raise SlipwayError(
                 f"the backup has no disk {min(unknown)} of a VM",
-                hint=f"Its disks are: {', '.join(saved)}" if saved else None,
+                hint=f"Its disks are: {', '.join(saved)}" if saved else "Use --storage.",
                 code=ErrorCode.INVALID,
             )
 
@@ -275,19 +275,26 @@ def _apply(commands: Sequence[Command], *, dry_run: bool) -> Plan:
 def _restore_to_larger_disks(
     backup: Backup, name: str, storage: str | None, changes: RestoreChanges
 ) -> Plan:
-    report_note(f"the files of {backup.guest} do not fit on its disks; trying larger ones")
+    hint = "Choose a larger root disk with --size."
+    error = SlipwayError(
+        f"the files of {backup.guest} do not fit on its disks",
+        hint=(
+            f"{hint} Without it, the size is chosen automatically." if changes.root_bytes else hint
+        ),
+        code=ErrorCode.CONFLICT,
+    )
+    record = containers_query.read_metadata(backup.path)
+    if changes.root_bytes and sum(bool(x.path and x.backup) for x in record.disks) == 1:
+        raise error
+    report_note(f"{error.message}; trying larger ones")
     try:
         return _apply(
             _restore_container(backup, name, storage, changes, has_failed=True), dry_run=False
         )
-    except CommandFailed as error:
-        if not container_sizes.is_disk_full(error):
+    except CommandFailed as failure:
+        if not container_sizes.is_disk_full(failure):
             raise
-        raise SlipwayError(
-            f"the files of {backup.guest} do not fit on its disks",
-            hint="Choose a larger root disk with --size.",
-            code=ErrorCode.CONFLICT,
-        ) from error
+        raise error from failure
 
 
 def _finish_if_creating(step: Command) -> Command:

@@ -45,7 +45,9 @@ class ReplaceRequest(ChangeRequest):
 def _find_backup(request: ReplaceRequest) -> tuple[NamedBackup, BackupLabel]:
     if access.is_repository(request.target):
         restic = access.open_repository(request.target)
-        saved = editing.find_readable_backup(restic, request.guest, request.time)
+        # The present disks are deleted, so only the user may choose an older backup.
+        time = request.time or editing.find_backup(restic, request.guest, None).time
+        saved = editing.find_readable_backup(restic, request.guest, time)
         return saved, saved.label
     backup = executor.find_backup(
         request.guest, resolve_backup_target(request.target), request.time

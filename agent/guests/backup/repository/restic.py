@@ -11,7 +11,7 @@ import math
 import os
 import re
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -32,7 +32,10 @@ SSH_OPTION = "--option=sftp.args="
 LOCK_RETRY = "--retry-lock=30s"
 # restic itself would retry a failing server for 15 minutes.
 QUERY_SECONDS, PROBE_SECONDS = 120, 10
-LOCK_FAILURE = re.compile(r"Save\(<lock/.*|unable to create lock in backend: (?!.*locked).*")
+LOCK_FAILURE = re.compile(r"\w+\(<lock/.*|unable to create lock in backend: (?!.*locked).*")
+# Any other failure may pass, so restic gets some time to retry.
+REFUSAL = re.compile(r"read-only|no space|quota|denied|forbidden|insufficient stor", re.IGNORECASE)
+LOCK_RETRY_SECONDS = 30
 POLL_SECONDS = 0.02
 # `unlock` sends SIGHUP to the process ID in each lock of its own host, and that ID may now be that
 # of a VM. Under a host name that no lock has, it goes by a lock's age alone.
@@ -57,6 +60,11 @@ class ResticError(SlipwayError):
             WRONG_PASSWORD: ("the password is wrong", None, ErrorCode.INVALID),
         }
         message, hint, code = known.get(status, (f"restic {command} failed", output, None))
+        if "no space left on device" in output and "cache" not in output:
+            message = f"restic {command} failed: no space left on device"
+            hint = (
+                "Free a few MiB on its file system, and then delete backups. Restores still work."
+            )
         super().__init__(message, where=f"repository {name}", hint=hint, code=code)
         self.status = status
 
@@ -208,9 +216,12 @@ class Restic:
         """
         if self.settings.read_only:
             return ("--no-lock",)
-        status, reason = (
-            (1, "its file system is read-only") if self._is_read_only() else self._lock()
-        )
+        status, reason = 1, "its file system is read-only"
+        if not self._is_read_only():
+            status, reason = self._write_locks(self.argv("list", "keys"))
+        # A replica that was taken during a prune keeps that lock for good.
+        if status == LOCKED and self._write_locks((*AS_ANOTHER_HOST, *self.argv("unlock")))[0]:
+            reason = "a stale lock cannot be removed"
         if reason:
             warn(f"no lock can be written in {self.name}, so it is read without one: {reason}")
             return ("--no-lock",)
@@ -222,17 +233,22 @@ class Restic:
         is_local = not self.settings.server and os.path.exists(self.address)
         return self.settings.read_only or (is_local and not os.access(self.address, os.W_OK))
 
-    def _lock(self) -> tuple[int, str]:
-        """Take and release a lock. Return restic's status, and why it could not write the lock."""
-        with start_program(self.argv("list", "keys"), self.environment()) as program:
+    def _write_locks(self, argv: Sequence[Argument]) -> tuple[int, str]:
+        """Run restic. Return its status, and why it could not write or remove a lock."""
+        patience = time.monotonic() + LOCK_RETRY_SECONDS
+        with start_program(argv, self.environment()) as program:
 
             def find_failure() -> str:
-                found = LOCK_FAILURE.search(program.read_errors())
-                return found[0].rpartition(": ")[2] or found[0] if found else ""
+                return "".join(LOCK_FAILURE.findall(program.read_errors())[-1:])
 
-            poll_until(bool, lambda: program.has_exited or find_failure(), math.inf, POLL_SECONDS)
+            def has_ended() -> bool:
+                failure = find_failure()
+                is_lasting = failure and (REFUSAL.search(failure) or time.monotonic() > patience)
+                return program.has_exited or bool(is_lasting)
+
+            poll_until(bool, has_ended, math.inf, POLL_SECONDS)
             status = program.wait().status if program.has_exited else 1
-            return status, find_failure() if status else ""
+            return status, find_failure().rpartition(": ")[2] if status else ""
 
 
 def parse_messages(output: str) -> Iterator[dict[str, Any]]:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from agent.configuration import Section
 from agent.core.field_types import Name
+from agent.dispatch.operations import READ_ONLY_REPOSITORIES, list_members_without
 from agent.guests.backup.repository.model import Repositories, Repository
 
 
@@ -21,6 +22,10 @@ def check_repositories(_old: Repositories, new: Repositories) -> Iterator[str]:
             yield f"{name} and its copy {each.copy_to} must have the same login"
         if (first := names.setdefault(each.location, name)) != name:
             yield f"the repositories {first} and {name} have the same location"
+    # Slipway 0.3.0 would reject the whole section, and make no backups.
+    if any(each.read_only for each in new.values()):
+        for node in list_members_without(READ_ONLY_REPOSITORIES):
+            yield f"{node} must be upgraded before a repository can be read-only"
 
 
 def _have_conflicting_logins(source: Repository, copy: Repository) -> bool:

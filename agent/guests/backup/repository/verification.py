@@ -81,7 +81,7 @@ def find_damage(restic: Restic, *options: str) -> Damage | None:
 def _find_cut_backups(restic: Restic) -> Damage | None:
     """restic's own check is content once `restic repair snapshots` has cut the damage out."""
     cut = [each for each in list_counted_snapshots(restic) if each.is_cut]
-    names = ", ".join(f"{' '.join(each.group.split('/')[:2])} {each.time}" for each in cut)
+    names = ", ".join(sorted({f"{' '.join(x.group.split('/')[:2])} {x.time}" for x in cut}))
     text = f"data was removed from these backups: {names}"
     return Damage(text[:MAX_TEXT_CHARACTERS], ()) if cut else None
 

@@ -19,7 +19,7 @@ from typing import BinaryIO
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import ERROR_CHARACTERS, Argument, start_program
-from agent.core.progress import Meter, metering
+from agent.core.progress import Meter, metering, warn
 from agent.guests.backup.containers import find_archive
 from agent.guests.backup.model import Backup
 from agent.guests.backup.transfer import unwritten
@@ -64,6 +64,10 @@ UNIX_FILE_SYSTEMS: dict[str, type[unwritten.UnixFileSystem]] = {
     "ext*": unwritten.Ext,
     "xfs": unwritten.Xfs,
 }
+UNWRITTEN_WARNING = (
+    "parts of the file are not written, and are extracted as zeros. If the VM was not frozen for "
+    "the backup, its journal may have data for them; a restore with --as replays the journal"
+)
 # No disk has this target.
 DEVICE_FILE = "_device"
 
@@ -88,20 +92,22 @@ def extract_file(backup: Backup, path: PurePosixPath, output: Path) -> None:
             meter = Meter(f"extracting {path.name}", lambda: (output.stat().st_size, 0))
             with metering(meter), closing(reader.read(path)) as chunks:
                 file.writelines(chunks)
-            _keep_only(file, reader.list_written(path, file.tell()))
+            if _keep_only(file, reader.list_written(path, file.tell())):
+                warn(UNWRITTEN_WARNING)
     except BaseException:
         output.unlink()
         raise
 
 
-def _keep_only(file: BinaryIO, written: unwritten.Ranges) -> None:
-    """Overwrite the other parts of a file, which is open at its end, with zeros."""
-    size, position = file.tell(), 0
+def _keep_only(file: BinaryIO, written: unwritten.Ranges) -> bool:
+    """Overwrite the other parts of a file, which is open at its end. Return whether it has any."""
+    size, position, zeros = file.tell(), 0, 0
     for start, end in (*written, (size, size)):
         file.seek(min(position, size))
         for offset in range(position, min(start, size), CHUNK_BYTES):
-            file.write(bytes(min(CHUNK_BYTES, start - offset, size - offset)))
+            zeros += file.write(bytes(min(CHUNK_BYTES, start - offset, size - offset)))
         position = max(position, end)
+    return zeros > 0
 
 
 class _Reader(ABC):
@@ -234,7 +240,9 @@ class _VmReader(_Reader):
         """Return GRUB's name of the device, and the path in its file system."""
         devices, (name, *rest) = self._list_devices(), path.parts[1:] or ("",)
         if name not in devices:
-            raise _make_path_error(path, f"a path begins with one of /{', /'.join(devices)}")
+            raise _make_path_error(
+                path, f"a path begins with one of /{', /'.join(sorted(devices))}"
+            )
         return f"({devices[name]})", PurePosixPath("/", *rest)
 
     def _list_devices(self) -> dict[str, str]:

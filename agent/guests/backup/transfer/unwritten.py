@@ -7,6 +7,7 @@ drivers for ext4, XFS and NTFS return the old contents of those blocks instead.
 from __future__ import annotations
 
 import re
+import stat
 import struct
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator
@@ -48,15 +49,15 @@ class UnixFileSystem(ABC):
         inode, names, links = root, list(path.parts), 0
         while names and links <= MAX_LINKS:
             name = names.pop(0)
-            found = (root, False) if name.startswith("/") else self._list(inode).get(name)
+            found = root if name.startswith("/") else self._list(inode).get(name)
             if found is None:
                 break
-            if found[1]:
-                names[:0], links = PurePosixPath(self._read_link(found[0])).parts, links + 1
+            if self._is_link(found):
+                names[:0], links = PurePosixPath(self._read_link(found)).parts, links + 1
             elif not names:
-                return found[0]
+                return found
             else:
-                inode = found[0]
+                inode = found
         raise UnknownLayoutError("the file system's own tool does not find it")
 
     def _search(self, pattern: str, text: str) -> str:
@@ -69,8 +70,12 @@ class UnixFileSystem(ABC):
         """Return the root directory's inode, and the size of a block."""
 
     @abstractmethod
-    def _list(self, directory: int) -> dict[str, tuple[int, bool]]:
-        """Return each entry's inode, and whether it is a symbolic link."""
+    def _list(self, directory: int) -> dict[str, int]:
+        """Return each entry's inode."""
+
+    @abstractmethod
+    def _is_link(self, inode: int) -> bool:
+        """Return whether an inode is a symbolic link."""
 
     @abstractmethod
     def _read_link(self, inode: int) -> str:
@@ -91,11 +96,14 @@ class Ext(UnixFileSystem):
     def _read_geometry(self) -> tuple[int, int]:
         return 2, int(self._search(r"^Block size: +(\d+)", self._ask("stats -h")))
 
-    def _list(self, directory: int) -> dict[str, tuple[int, bool]]:
+    def _list(self, directory: int) -> dict[str, int]:
         rows = re.findall(
-            r"(?m)^/([1-9]\d*)/(\d+)/\d+/\d+/([^/]+)/", self._ask(f"ls -p <{directory}>")
+            r"(?m)^/([1-9]\d*)/\d+/-?\d+/-?\d+/([^/]+)/", self._ask(f"ls -p <{directory}>")
         )
-        return {name: (int(inode), mode.startswith("12")) for inode, mode, name in rows}
+        return {name: int(inode) for inode, name in rows}
+
+    def _is_link(self, inode: int) -> bool:
+        return self._search(r"Type: (\w+)", self._ask(f"stat <{inode}>")) == "symlink"
 
     def _read_link(self, inode: int) -> str:
         short = re.search(r'(?m)^Fast link dest: "(.*)"$', self._ask(f"stat <{inode}>"))
@@ -122,10 +130,15 @@ class Xfs(UnixFileSystem):
         root, size = (self._search(rf"^{name} = (\d+)", text) for name in ("rootino", "blocksize"))
         return int(root), int(size)
 
-    def _list(self, directory: int) -> dict[str, tuple[int, bool]]:
-        row = r"(?m)^\d+ +(\d+) +(\w+) +0x[0-9a-f]+ +\d+ (.+) \(good\)$"
+    def _list(self, directory: int) -> dict[str, int]:
+        row = r"(?m)^\d+ +(\d+) +\w+ +0x[0-9a-f]+ +\d+ (.+) \(good\)$"
         rows = re.findall(row, self._ask(f"inode {directory}", "ls"))
-        return {name: (int(inode), kind == "symlink") for inode, kind, name in rows}
+        return {name: int(inode) for inode, name in rows}
+
+    def _is_link(self, inode: int) -> bool:
+        # The directories of older file systems do not state their entries' types.
+        mode = self._search(r"mode = (\d+)", self._ask(f"inode {inode}", "print core.mode"))
+        return stat.S_ISLNK(int(mode, 8))
 
     def _read_link(self, inode: int) -> str:
         return self._search(r'^u3?\.symlink = "(.*)"$', self._ask(f"inode {inode}", "print"))

@@ -214,3 +214,15 @@ def test_the_directory_of_a_schedule_is_verified_monthly(slipway, tmp_path, monk
     slipway("backup", "delete", "web", day(1), "--from", tmp_path / "place")
     assert list_alerts() == []
     assert "1 of 1 backups" in slipway("backup", "verify", "--from", tmp_path / "place", status=1)
+
+
+def test_only_a_lasting_failure_makes_a_reader_go_without_a_lock(slipway):
+    slipway.add("vault")
+    retry = 'echo "Save(<lock/1a2b>) returned error, retrying after 1s: {}" >&2'
+    vault = access.open_repository("vault")
+    stand_in("restic", retry.format("503 Service Unavailable") + "; sleep 0.2")
+    assert vault.choose_reading_options() == ()
+    stand_in("restic", retry.format("403 Forbidden") + "; exec sleep 600")
+    assert vault.choose_reading_options() == ("--no-lock",)
+    stand_in("restic", f'case "$*" in *unlock) exit 1 ;; *) exit {restic.LOCKED} ;; esac')
+    assert vault.choose_reading_options() == ("--no-lock",)

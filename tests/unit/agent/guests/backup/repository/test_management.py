@@ -12,7 +12,7 @@ import pytest
 from agent.configuration import paths
 from agent.core.process import run
 from agent.guests.backup import disaster_recovery, schedule
-from agent.guests.backup.repository import access, creation
+from agent.guests.backup.repository import access, creation, section
 from agent.node.storage import Directory
 from agent.storages import registry
 from tests.unit.agent.guests.backup.repository.conftest import PASSWORD, day, list_times, save
@@ -136,3 +136,9 @@ def test_the_key_and_a_copy_recover_the_settings(slipway, key, tmp_path, monkeyp
     assert access.open_repository("offsite").query("snapshots")
     records = slipway.read_records()
     assert PASSWORD not in records and key.read_text().splitlines()[2] not in records
+
+
+def test_no_repository_becomes_read_only_while_a_member_could_not_read_that(slipway, monkeypatch):
+    slipway.add("vault")
+    monkeypatch.setattr(section, "list_members_without", lambda _feature: ["node2"])
+    assert "node2 must be upgraded" in slipway.repository("set", "vault", "--read-only", status=1)

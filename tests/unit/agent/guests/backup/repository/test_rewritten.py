@@ -8,6 +8,7 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.guests.backup.repository import access, editing, restic
+from agent.guests.replacement import operations as replacement
 from tests.restic_files import replace_snapshot
 from tests.unit.agent.guests.backup.repository.conftest import day, list_times, save
 from tests.unit.agent.guests.backup.repository.test_maintenance import (
@@ -76,6 +77,6 @@ def test_a_backup_that_restic_has_repaired_is_shown_as_damaged(slipway, options)
     assert list_alerts() == [("danger", "repository/vault/damage")]
     if options:
         with pytest.raises(SlipwayError, match="is damaged"):
-            editing.find_readable_backup(vault, "mail", day(2))
+            replacement._find_backup(replacement.ReplaceRequest(guest="mail", target="vault"))
     slipway.repository("repair", "vault", "--delete-damaged")
     assert list_times("vault") == [day(1), day(1)] and list_alerts() == []

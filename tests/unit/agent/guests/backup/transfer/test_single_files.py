@@ -122,3 +122,19 @@ def test_preallocated_blocks_are_extracted_as_zeros(tmp_path, make, mib, head):
     extract("web", f"/vda/{path}", output := tmp_path / "output")
     assert output.stat().st_size == 2 * MIB
     assert output.read_bytes().rstrip(b"\0")[: len(head) + 16] == head
+
+
+def test_a_link_is_followed_on_an_old_xfs_and_in_a_directory_of_nfsnobody(tmp_path):
+    (tmp_path / "text").write_text("Dear reader")
+    entries = f"letter ---644 0 0 {tmp_path}/text\nlink l--777 0 0 letter"
+    (tmp_path / "proto").write_text(f"boot\n0 0\nd--755 0 0\n{entries}\n$\n")
+    run(["truncate", "--size=300M", xfs := IMAGES / "xfs", ext := IMAGES / "ext"])
+    run(["mkfs.xfs", "-q", "-m", "crc=0", "-n", "ftype=0", "-p", tmp_path / "proto", xfs])
+    run(["mkfs.ext4", "-q", ext, "4M"])
+    requests = f"write {tmp_path}/text letter\nsif letter uid 4294967294\nsymlink link letter\n"
+    run(["debugfs", "-w", "-f", "-", ext], input=requests)
+    define("web", DISK.format("raw", xfs, "vda", "") + DISK.format("raw", ext, "vdb", ""))
+    back_up("web")
+    for disk in ("vda", "vdb"):
+        extract("web", f"/{disk}/link", tmp_path / disk)
+        assert (tmp_path / disk).read_text() == "Dear reader"
