@@ -30,6 +30,8 @@ usage: ./build.sh [COMMAND] [OPTIONS]
   bench api               measure the REST API with 1,000 guests and a dead node
   bench backup            compare full backups, plain restic and repositories
   bench build             measure a cold build beside the bare tools
+  bench commands [GUESTS ...]
+                          compare everyday commands with the bare tools
   bench import            measure the extraction of a Proxmox VE backup
   bench serve|guests      measure the netboot server, or a cluster with 1,000 guests
   bench storage           compare writes to Ceph with writes to a local disk
@@ -186,6 +188,9 @@ serve measures the netboot server with simulated servers. guests measures three 
 namespaces with 100 and 1,000 guests, after a build. build measures a cold build
 without ZFS beside the bare tools; 'build zfs' compiles OpenZFS with and without debug
 information. All need a checkout.
+
+'bench commands [GUESTS ...]' compares everyday commands with the bare tools, on three
+nodes in namespaces. The default numbers of guests are 10 and 1000.
 
 'bench cluster [SIZE ...] [--minutes N]' forms clusters in namespaces, from a kit
 and by joining. The default sizes are 3, 8, 16, and the most that fit into RAM.
@@ -473,8 +478,8 @@ parse_arguments() {
     done
     case $command in
     bench)
-        [[ ${arguments[0]-} == cluster || ${arguments[*]-} =~ ^(api|backup|storage|ui|serve|guests|import|build( zfs)?)$ ]] ||
-            fail "the benchmarks are: ./build.sh bench api, ./build.sh bench backup, ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench import, ./build.sh bench serve, ./build.sh bench storage, ./build.sh bench ui, and ./build.sh bench guests"
+        [[ ${arguments[0]-} =~ ^(cluster|commands)$ || ${arguments[*]-} =~ ^(api|backup|storage|ui|serve|guests|import|build( zfs)?)$ ]] ||
+            fail "the benchmarks are: ./build.sh bench api, ./build.sh bench backup, ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench commands, ./build.sh bench import, ./build.sh bench serve, ./build.sh bench storage, ./build.sh bench ui, and ./build.sh bench guests"
         ;;
     clean)
         [[ " ${arguments[*]-}" =~ ^(\ (--all|--yes)?)+$ ]] ||

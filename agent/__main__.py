@@ -7,7 +7,8 @@ import importlib
 import os
 import shlex
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 
 from agent import __version__
 from agent.core.caller import acting_as, identify_process
@@ -26,6 +27,7 @@ COMMANDS = {
     "events": "agent.commands.events",
     "usage": "agent.commands.usage",
     "task": "agent.commands.task",
+    "reconcile": "agent.commands.reconcile",
     "cluster": "agent.commands.cluster",
     "config": "agent.commands.config",
     "ha": "agent.commands.ha",
@@ -76,16 +78,22 @@ def make_parser(command: str = "") -> argparse.ArgumentParser:
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("--version", action="version", version=f"slipway {__version__}")
+    parser.set_defaults(preload_commands=_preload_commands)
     subparsers = parser.add_subparsers(required=True, metavar="COMMAND")
     for module in [COMMANDS[command]] if command in COMMANDS else COMMANDS.values():
         importlib.import_module(module).add_parser(subparsers)
     return parser
 
 
-def main(arguments: Sequence[str] | None = None) -> int:
-    """Run one command and return its exit status; 1 after an error, 130 after Ctrl-C."""
+def main(
+    arguments: Sequence[str] | None = None, parser: argparse.ArgumentParser | None = None
+) -> int:
+    """Run one command and return its exit status; 1 after an error, 130 after Ctrl-C.
+
+    The node's service passes the parser that it has built in advance.
+    """
     try:
-        return dispatch(arguments)
+        return dispatch(arguments, parser)
     except SlipwayError as error:
         print(f"slipway: {error}", file=sys.stderr)
     except OSError as error:
@@ -96,12 +104,14 @@ def main(arguments: Sequence[str] | None = None) -> int:
     return 1
 
 
-def dispatch(arguments: Sequence[str] | None = None) -> int:
+def dispatch(
+    arguments: Sequence[str] | None = None, parser: argparse.ArgumentParser | None = None
+) -> int:
     """Run one command and return its exit status. Raises what the command raises."""
     words = sys.argv[1:] if arguments is None else arguments
     if "_ARGCOMPLETE" in os.environ:
         words = os.environ.get("COMP_LINE", "").split()[1:]
-    parser = make_parser(words[0] if words else "")
+    parser = parser or make_parser(words[0] if words else "")
     if "_ARGCOMPLETE" in os.environ:
         _complete(parser)
     options = parser.parse_args(arguments)
@@ -113,6 +123,11 @@ def dispatch(arguments: Sequence[str] | None = None) -> int:
             return 0
 
 
+def _preload_commands() -> Callable[[], int]:
+    """Import all commands. Returns the function with which the service's workers run one."""
+    return partial(main, None, make_parser())
+
+
 def _describe_command(words: Sequence[str], options: argparse.Namespace) -> str:
     """Return the command line for the audit log, or "" if it may contain a secret."""
     return "" if getattr(options, "takes_secret", False) else shlex.join(("slipway", *words))
@@ -122,7 +137,7 @@ def _complete(parser: argparse.ArgumentParser) -> None:
     """Print the completions for the shell's command line, and exit."""
     import argcomplete
 
-    argcomplete.autocomplete(parser)
+    argcomplete.autocomplete(parser, exit_method=sys.exit)
 
 
 if __name__ == "__main__":

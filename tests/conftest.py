@@ -10,8 +10,8 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from agent.core import process
+from agent.core.spawning import Spawning
 from tests.places import INTEGRATION_FOLDERS
-from tests.spawning import Spawning
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -53,8 +53,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    """Unit tests and their fixtures start programs without forking pytest; see spawning.py."""
+    """Tests replace the starter of programs, or change it, so each gets a new one."""
     with pytest.MonkeyPatch.context() as patched:
-        if not item.get_closest_marker("lab"):
-            patched.setattr(process, "sh", Spawning())
+        patched.setattr(process, "sh", Spawning())
         return (yield)

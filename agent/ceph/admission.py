@@ -20,11 +20,11 @@ from agent.cluster.store.registry import CEPH_ADMISSIONS
 from agent.core.errors import OperatorRequiredError
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
+from agent.node.hypervisor import RUNNING_VMS
 
 # The fenced members at this boot's last admission. While they are the same, nothing is to be done.
 ADMITTED = Path("/run/slipway/ceph/admitted")
 LOCK = Path("/run/slipway/ceph/admission.lock")
-RUNNING_VMS = Path("/run/libvirt/qemu")
 MAPPED_IMAGES = Path("/sys/bus/rbd/devices")
 
 

@@ -17,7 +17,7 @@ from agent.ceph.model import (
 from agent.cluster.network import hosts
 from agent.core import ports
 from agent.core.errors import OperatorRequiredError
-from agent.core.files import write_atomically
+from agent.core.files import write_atomically, write_if_changed
 from agent.core.host import read_ram_bytes
 from agent.core.process import run
 from agent.core.template import render
@@ -66,14 +66,13 @@ def format_monitor_hosts(cluster: CephCluster) -> list[str]:
 
 
 def write_node_files(members: Members, cluster: CephCluster, node: CephNode) -> None:
-    """Write the files, and load the rules if they have changed. Raises SlipwayError or OSError."""
+    """Write the files, and load the rules. Raises SlipwayError or OSError."""
     check_config_is_managed()
     peers = [each.address for each in members.nodes.values()]
     peers += [cluster.external] if cluster.external else []
     rules = render_rules(node.address, peers)
-    if _read(RULES) != rules:
-        run(["nft", "--file", "-"], input=rules)
-        write_atomically(RULES, rules)
+    run(["nft", "--file", "-"], input=rules)
+    write_if_changed(RULES, rules)
     _write_hosts(format_monitor_hosts(cluster))
     memory = plan_memory(read_ram_bytes(), len(node.disks))
     text = render_config(cluster, members.own, node.address, memory)

@@ -1,6 +1,6 @@
 """Brings this node's part of Ceph into line with its settings and the cluster's records.
 
-slipway-ceph.service runs this after each change of the records and after each fencing. Every step
+Its reconciler runs this after each change of the records, and after each fencing. Every step
 can be interrupted and repeated.
 """
 
@@ -23,16 +23,15 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.registry import CEPH_ADMISSIONS, CEPH_ERRORS
 from agent.core.caller import acting_as
 from agent.core.errors import SlipwayError, TransientError
+from agent.core.hints import request_run
 from agent.core.lock import file_lock
 from agent.core.obstacle import describe_error_with_remedy
-from agent.core.process import run
 from agent.dispatch import router
 from agent.dispatch.member_calls import THIS_MEMBER
 from agent.node import ceph as node_ceph
 from agent.node import ceph_packages
 from agent.storages import connection
 
-TIMER = "slipway-ceph.timer"
 LOCK = Path("/run/slipway/ceph/sync.lock")
 # An error must fit into a CIB attribute and a line of output.
 ERROR_CHARACTERS = 400
@@ -46,16 +45,17 @@ def lock_node() -> AbstractContextManager[None]:
 def synchronize() -> list[str]:
     """Do what can be done now, and return what is being waited for. Raises SlipwayError, OSError.
 
-    The retry timer runs for as long as anything is left to do.
+    The reconciler retries for as long as anything is left to do.
     """
-    with lock_node():
-        waiting = []
-        if local_daemons.is_cluster_configured():
-            run(["systemctl", "start", "--no-block", TIMER])
-            waiting = _publishing_errors(_synchronize_member)
-        if not waiting:
-            run(["systemctl", "stop", "--no-block", TIMER])
-        return waiting
+    waiting = None
+    try:
+        with lock_node():
+            is_member = local_daemons.is_cluster_configured()
+            waiting = _publishing_errors(_synchronize_member) if is_member else []
+            return waiting
+    finally:
+        if waiting != []:
+            request_run("ceph")
 
 
 def _publishing_errors(work: Callable[[], list[str]]) -> list[str]:

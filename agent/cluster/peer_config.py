@@ -1,53 +1,48 @@
 """Keep /etc/hosts, the firewall, csync2 and chrony in step with the cluster's members.
 
-pcs distributes corosync.conf, the list of members, after every change. slipway-members.path watches
-that file. It also watches the records on which the firewall depends: the join tokens, for a /32 or
-/128 link, and the members' addresses on the networks for migration and replication.
+pcs distributes corosync.conf, the list of members, after every change. The firewall also depends on
+records: the join tokens, for a /32 or /128 link, and the members' addresses on the networks for
+migration and replication.
 """
 
 from __future__ import annotations
 
 import time
 from collections.abc import Collection
-from pathlib import Path
 
 from agent.cluster.clock import peers
 from agent.cluster.names import local_node_name
-from agent.cluster.network import csync2, firewall, hosts
+from agent.cluster.network import csync2, firewall, hosts, tunnel
 from agent.cluster.network.links import read_local_addresses, read_local_routes
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.corosync_conf import CorosyncConf
-from agent.cluster.store.registry import TRANSFER_ADDRESSES
+from agent.cluster.store.digests import read_digests
+from agent.cluster.store.registry import TRANSFER_ADDRESSES, Watcher
 from agent.cluster.trust.records import TrustRecords
 from agent.core.errors import CommandFailed, TransientError
+from agent.core.process import run
 from agent.node.systemd import Systemd
-
-UNIT = "slipway-members.path"
-LOOKS = 20
-# note-records replaces this file when those records change.
-TOKENS = Path("/run/slipway/records/tokens")
 
 
 def refresh_peer_config(systemd: Systemd | None = None) -> None:
     """Update the configuration files for the current members.
 
-    Repeats until the inputs are stable, because systemd misses changes while the service runs.
     Raises Retry while this node lacks its cluster addresses, OSError or SlipwayError.
     """
-    seen = _read_inputs()
-    for _ in range(LOOKS):
-        if seen[0] is None:
-            return
-        _apply(seen[0], systemd or Systemd())
-        before, seen = seen, _read_inputs()
-        if seen == before:
-            return
-    raise TransientError("the cluster's members keep changing")
+    if conf := corosync_conf.read_corosync_conf():
+        _apply(conf, systemd or Systemd())
 
 
-def _read_inputs() -> tuple[CorosyncConf | None, bytes]:
-    return corosync_conf.read_corosync_conf(), TOKENS.read_bytes() if TOKENS.exists() else b""
+def reconcile_members() -> None:
+    """Update the files, and load the rules again, which another program may have deleted."""
+    # pcsd does not flush these files. After a power loss, a node with the old key could not rejoin.
+    run(["sync", corosync_conf.PATH, csync2.SHARED_SECRET], check=False)
+    systemd = Systemd()
+    refresh_peer_config(systemd)
+    for unit, rules in ((firewall.UNIT, firewall.PATH), (tunnel.UNIT, tunnel.REDIRECT)):
+        if systemd.is_active(unit) and rules.exists():
+            run(["nft", "--file", rules])
 
 
 def _apply(conf: CorosyncConf, systemd: Systemd) -> None:
@@ -74,8 +69,7 @@ def _apply(conf: CorosyncConf, systemd: Systemd) -> None:
 
 def read_transfer_addresses(members: Collection[str]) -> list[str]:
     """Return the members' addresses for migration and replication; none until Pacemaker runs."""
-    noted = TOKENS.read_text() if TOKENS.exists() else ""
-    if f"slipway-{TRANSFER_ADDRESSES.prefix}" not in noted:
+    if not TRANSFER_ADDRESSES.list_keys(read_digests(Watcher.TOKENS)):
         return []
     try:
         published = TRANSFER_ADDRESSES.read_all(Cib().texts())

@@ -97,7 +97,7 @@ def reconcile_credentials(
 ) -> None:
     """Do the pending work until none is left. Raises SlipwayError; Retry is transient.
 
-    This loops because systemd does not restart the service for changes made while it runs.
+    Each step can make another one necessary.
     """
     stop_waiting_for_absent_nodes(shared)
     if libvirt.link_certificates(folder):

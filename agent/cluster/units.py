@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from agent.cluster import peer_config
 from agent.cluster.network import firewall, tunnel
 from agent.core.process import run
 from agent.node.systemd import Systemd
@@ -19,20 +18,11 @@ STOP_SECONDS = 120
 # These run only on members.
 SERVICES = (
     firewall.UNIT,
-    peer_config.UNIT,
     "slipway-member.socket",
     "slipway-signer.socket",
     "slipway-enrolment.socket",
-    "slipway-api.service",
     "slipway-template-server.socket",
-    "slipway-second-factors.path",
-    "slipway-second-factors.timer",
-    "slipway-records.path",
-    "slipway-certificates.path",
-    "slipway-certificates.timer",
     "csync2.socket",
-    "slipway-guests.path",
-    "slipway-guests.timer",
 )
 
 

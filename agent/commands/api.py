@@ -60,7 +60,9 @@ def add_parser(commands: Subcommands) -> None:
 
 
 def _add_service_parsers(actions: Subcommands) -> None:
-    description = "Offer this node's operations and status. slipway-api.service runs this."
+    description = (
+        "Run this node's commands, operations and reconcilers. slipway-api.service runs this."
+    )
     parser = add_command(actions, "serve", INTERNAL, description, "slipway api serve")
     set_handler(parser, serve_api)
 
@@ -91,12 +93,12 @@ def print_status(options: argparse.Namespace) -> int:
     return 0 if status.is_applied else NOT_APPLIED_STATUS
 
 
-def serve_api(_options: argparse.Namespace) -> int:
+def serve_api(options: argparse.Namespace) -> int:
     """Serve until the process is terminated."""
     # Imported late, because workstations build the manual pages without uvicorn.
-    from agent.service.server import serve
+    from agent.service.resident import run_service
 
-    serve()
+    run_service(options.preload_commands())
     return 0
 
 

@@ -207,7 +207,7 @@ def write_monitor_script(options: argparse.Namespace) -> int:
 
 
 def synchronize(options: argparse.Namespace) -> int:
-    """Set up this node's part of Ceph. slipway-ceph.service calls this."""
+    """Set up this node's part of Ceph."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
     for reason in call_operation(options, operations.synchronize, Request()):
         print(f"waiting: {reason}")

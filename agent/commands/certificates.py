@@ -28,7 +28,7 @@ def add_parser(commands: Subcommands) -> None:
         "refresh",
         "renew the certificate and keys that are due",
         "Renew the node's certificate when a third of its lifetime remains, install the "
-        "certificate revocation list, and rotate keys after a node was removed. A timer runs this.",
+        "certificate revocation list, and rotate keys after a node was removed.",
         "slipway certificates refresh",
     )
     set_handler(parser, refresh_certificates)

@@ -188,7 +188,7 @@ def confirm_changes(options: argparse.Namespace) -> int:
 def synchronize_node(options: argparse.Namespace) -> int:
     """Apply the configuration to a node, and print what is left."""
     request = operations.SyncRequest(force=options.force)
-    lines = _list_obstacles(call_operation(options, operations.synchronize_node, request))
+    lines = call_operation(options, operations.synchronize_node, request).list_obstacles()
     for line in lines:
         print(line)
     return NOT_APPLIED_STATUS if lines else 0
@@ -225,17 +225,13 @@ def print_status(options: argparse.Namespace) -> int:
 
 def _print_own_status(options: argparse.Namespace) -> int:
     status = call_operation(options, operations.read_node_status, Request())
-    obstacles, text = _list_obstacles(status), json.dumps(status.model_dump(mode="json"), indent=2)
+    obstacles, text = status.list_obstacles(), json.dumps(status.model_dump(mode="json"), indent=2)
     print(text if options.json else "\n".join([f"revision {status.revision or 0}", *obstacles]))
     return NOT_APPLIED_STATUS if obstacles else 0
 
 
 def _is_applied(status: NodeStatus, revision: int) -> bool:
-    return (status.revision or 0) >= revision and not _list_obstacles(status)
-
-
-def _list_obstacles(status: NodeStatus) -> list[str]:
-    return [*filter(None, [status.waiting]), *status.list_problems()]
+    return (status.revision or 0) >= revision and not status.list_obstacles()
 
 
 def _format_status(status: ClusterStatus) -> Iterator[str]:
@@ -250,5 +246,5 @@ def _format_status(status: ClusterStatus) -> Iterator[str]:
             yield f"{name}: applied"
         else:
             yield f"{name}: {'incomplete' if each.list_problems() else 'pending'}"
-            yield from (f"  {line}" for line in _list_obstacles(each))
+            yield from (f"  {line}" for line in each.list_obstacles())
     yield from (f"{name}: unknown: {error}" for name, error in status.errors.items())

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from typing import Any, TypeVar
 
-from agent.configuration import node, timers
+from agent.configuration import node
 from agent.configuration.commit import MAX_ATTEMPTS, Update, commit_updates, conflict_error
 from agent.configuration.initial import import_initial_file
 from agent.configuration.model import Change, Section
@@ -17,6 +17,7 @@ from agent.configuration.store import Snapshot, UnreadableSectionError, read_sna
 from agent.configuration.take_over import read_with_own_settings, take_over_sections
 from agent.configuration.values import dump_value, parse_value
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.hints import request_run
 from agent.core.progress import warn
 
 T = TypeVar("T")
@@ -192,5 +193,5 @@ def _apply_here(sections: Collection[Section[Any]]) -> tuple[str, ...]:
     for problem in problems:
         warn(f"not applied on this node yet: {problem}")
     if problems or len(ready) < len(sections):
-        timers.set_retrying(True)
+        request_run("configuration")
     return problems

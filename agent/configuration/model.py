@@ -167,6 +167,10 @@ class NodeStatus(LenientModel):
     errors: tuple[str, ...] = ()
     sections: dict[str, SectionStatus] = {}
 
+    def list_obstacles(self) -> list[str]:
+        """Return what the node waits for, and its problems."""
+        return [*filter(None, [self.waiting]), *self.list_problems()]
+
     def list_problems(self) -> list[str]:
         """Return a sentence for each part that is not applied."""
         found = (f"{name}: {x}" for name, each in self.sections.items() for x in each.problems)

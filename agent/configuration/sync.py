@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from agent.cluster.trust.state_dir import ClusterStateDir
-from agent.configuration import node, timers
+from agent.configuration import node
 from agent.configuration.commit import Update, commit_updates
 from agent.configuration.initial import import_initial_file
 from agent.configuration.model import NodeStatus, Section
@@ -23,16 +23,15 @@ from agent.configuration.store import (
 from agent.configuration.take_over import take_over_sections
 from agent.configuration.values import parse_value
 from agent.core.errors import SlipwayError, TransientError
+from agent.core.hints import request_run
 
 
 def synchronize(sections: Collection[Section[Any]], *, force: bool = False) -> NodeStatus:
     """Copy the cluster's sections and apply those that changed, or all with `force`.
 
-    A node that cannot reach its cluster applies its own copy. The retry timer runs for as long as
+    A node that cannot reach its cluster applies its own copy. The reconciler retries for as long as
     anything is left to do. Raises OSError.
     """
-    # This run may fail or be killed at any point.
-    timers.set_retrying(True)
     revision, errors, waiting = node.read_status().revision, list[str](), ""
     with node.lock_node():
         try:
@@ -49,8 +48,8 @@ def synchronize(sections: Collection[Section[Any]], *, force: bool = False) -> N
             node.apply_section(section, force=force)
     node.save_progress(revision, errors, waiting)
     status = node.read_status()
-    if not status.waiting and not status.list_problems():
-        timers.set_retrying(False)
+    if status.list_obstacles():
+        request_run("configuration")
     return status
 
 

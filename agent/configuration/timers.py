@@ -1,4 +1,4 @@
-"""Schedules later runs of `slipway config sync` with systemd."""
+"""Has systemd revert an unconfirmed change, which must not depend on the node's service."""
 
 from __future__ import annotations
 
@@ -9,15 +9,7 @@ from agent.core.errors import CommandFailed
 from agent.core.process import run
 from agent.tasks import runner
 
-RETRY_TIMER = "slipway-configuration.timer"
 SECONDS = 60
-
-
-def set_retrying(wanted: bool) -> None:
-    """Start or stop the timer that repeats the synchronization."""
-    if runner.SYSTEMD_MARKER.exists():
-        argv = ["systemctl", "--no-block", "start" if wanted else "stop", RETRY_TIMER]
-        run(argv, check=False, timeout=SECONDS)
 
 
 def schedule_revert(name: str, deadline: float) -> None:

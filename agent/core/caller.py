@@ -69,6 +69,8 @@ class Caller:
 
 
 _current: ContextVar[Caller | None] = ContextVar("caller", default=None)
+# In a worker of the node's service, this is the directory of its client in /proc.
+CLIENT: list[Path] = []
 
 
 @contextmanager
@@ -92,7 +94,7 @@ def identify_process(command: str = "") -> Caller:
         return Caller(find_user_name(os.geteuid()), Role.ANYONE)
     unit = _read_unit()
     fallback = "" if INTERNAL_UNITS.match(unit) else unit or "root"
-    return Caller(read_login_user(LOGIN_UID) or fallback, Role.ROOT, command)
+    return Caller(read_login_user(_locate(LOGIN_UID)) or fallback, Role.ROOT, command)
 
 
 def read_login_user(login: Path = LOGIN_UID) -> str:
@@ -111,8 +113,12 @@ def find_user_name(uid: int) -> str:
     return str(uid)
 
 
+def _locate(own: Path) -> Path:
+    return CLIENT[0] / own.name if CLIENT else own
+
+
 def _read_unit() -> str:
     with suppress(OSError):
-        if unit := re.search(r"/([^/\n]+\.service)$", CGROUP.read_text(), re.MULTILINE):
+        if unit := re.search(r"/([^/\n]+\.service)$", _locate(CGROUP).read_text(), re.MULTILINE):
             return unit[1]
     return ""

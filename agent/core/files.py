@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import secrets
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -35,6 +36,15 @@ def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o644) -> Non
         os.fsync(folder)
     finally:
         os.close(folder)
+
+
+def write_if_changed(path: Path, text: str, *, mode: int = 0o644) -> bool:
+    """Write a file atomically unless it has this content, and return whether it was written."""
+    with suppress(FileNotFoundError):
+        if path.read_bytes() == text.encode():
+            return False
+    write_atomically(path, text, mode=mode)
+    return True
 
 
 def _private(path: str, flags: int) -> int:

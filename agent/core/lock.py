@@ -7,6 +7,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from agent.core import recent_queries
+
 
 @contextmanager
 def file_lock(path: Path, busy: Callable[[], object] | None = None) -> Iterator[None]:
@@ -22,4 +24,5 @@ def file_lock(path: Path, busy: Callable[[], object] | None = None) -> Iterator[
             if busy:
                 busy()
             fcntl.flock(stream, fcntl.LOCK_EX)
+        recent_queries.forget()
         yield

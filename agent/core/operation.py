@@ -17,7 +17,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Annotated, Any, Generic, TypeVar, get_type_hints
 
-from pydantic import PlainSerializer, SecretStr, TypeAdapter, ValidationError
+from pydantic import BaseModel, PlainSerializer, SecretStr, TypeAdapter, ValidationError
 
 from agent.core.caller import Role
 from agent.core.command_plan import Command, run_plan
@@ -149,6 +149,14 @@ class Operation(Generic[RequestT, ResultT]):
     def dump_result(self, result: ResultT) -> Any:
         """Return a result in JSON form."""
         return self._result.dump_python(result, mode="json")
+
+    def prepare(self) -> None:
+        """Build the validators of its request and result, which otherwise its first call does."""
+        self.request_type.model_rebuild()
+        self._result.rebuild()
+        result = get_type_hints(self.function)["return"]
+        if isinstance(result, type) and issubclass(result, BaseModel):
+            result.model_rebuild()
 
     @cached_property
     def request_type(self) -> type[RequestT]:

@@ -1,4 +1,4 @@
-"""Run external programs. This is the only module that imports `sh`, which a test enforces.
+"""Run external programs. Only this module and its helper use `sh`, which a test enforces.
 
 sh's defaults suit interactive use: output goes to a pseudo terminal, error text is truncated,
 decoding is strict, and standard input stays open. `run` overrides all of them.
@@ -21,13 +21,14 @@ from io import BufferedIOBase, BufferedReader
 from pathlib import Path
 from tempfile import TemporaryFile
 from threading import Event, Timer
-from typing import IO, cast
+from typing import IO, Any, cast
 
-import sh
-
+from agent.core import recent_queries
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError, ToolMissing
+from agent.core.spawning import Spawning
 from agent.core.urls import mask_secrets
 
+sh: Any = Spawning()
 log = logging.getLogger(__name__)
 # sh would log a program's standard input, which carries secrets.
 logging.getLogger("sh").setLevel(logging.WARNING)
@@ -118,7 +119,7 @@ def run(
             on_line(line.rstrip("\n"))
 
     streaming: dict[str, object] = {"_out": collect, "_err": collect, "_out_bufsize": 1}
-    with open(os.devnull, "rb") as devnull:
+    with open(os.devnull, "rb") as devnull, recent_queries.possible_change():
         try:
             done = sh.Command(words[0])(
                 *words[1:],
@@ -239,7 +240,7 @@ def start_program(
                 process.kill()
 
 
-def _wait(program: sh.RunningCommand, seconds: float) -> None:
+def _wait(program: Any, seconds: float) -> None:
     """Wait for the program, or kill it after the timeout. sh's own timeout adds 0.1 s per call.
 
     Raises TimeoutError or sh.ErrorReturnCode.

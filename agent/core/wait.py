@@ -9,9 +9,10 @@ from dataclasses import dataclass
 from math import inf
 from typing import TypeVar
 
+from agent.core import recent_queries
 from agent.core.errors import TransientError
 
-POLL_SECONDS = 0.25
+FIRST_POLL_SECONDS, POLL_SECONDS = 0.1, 0.25
 # A separate generator, so that retries in a thread do not disturb seeded random numbers.
 JITTER = random.SystemRandom()
 
@@ -20,25 +21,39 @@ E = TypeVar("E", bound=Exception)
 
 
 def poll_until(
-    good: Callable[[T], bool], look: Callable[[], T], seconds: float, pause: float | None = None
+    good: Callable[[T], bool],
+    look: Callable[[], T],
+    seconds: float,
+    pause: float | None = None,
+    *,
+    eager: bool = False,
 ) -> T:
     """Call `look` until `good` accepts its result or the timeout expires, and return the result.
 
-    `pause` is the polling interval in seconds, by default POLL_SECONDS.
+    Args:
+        pause: The polling interval in seconds, by default POLL_SECONDS.
+        eager: Poll more often at first, so that a short wait is not rounded up to `pause`.
     """
-    end = time.monotonic() + seconds
+    begin, longest = time.monotonic(), POLL_SECONDS if pause is None else pause
     while True:
         result = look()
-        if good(result) or time.monotonic() >= end:
+        waited = time.monotonic() - begin
+        if good(result) or waited >= seconds:
             return result
-        time.sleep(POLL_SECONDS if pause is None else pause)
+        time.sleep(min(longest, max(FIRST_POLL_SECONDS, waited / 5)) if eager else longest)
+        recent_queries.forget()
 
 
 def wait_until(
-    condition: Callable[[], bool], seconds: float, what: str, pause: float | None = None
+    condition: Callable[[], bool],
+    seconds: float,
+    what: str,
+    pause: float | None = None,
+    *,
+    eager: bool = False,
 ) -> None:
     """Wait until the condition holds. After the timeout, raise Retry naming `what`."""
-    if not poll_until(bool, condition, seconds, pause):
+    if not poll_until(bool, condition, seconds, pause, eager=eager):
         raise TransientError(f"after {seconds:g} seconds still waiting for {what}")
 
 

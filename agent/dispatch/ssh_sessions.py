@@ -7,7 +7,6 @@ operations lack: terminals, data of any size, and the program's exit status.
 
 from __future__ import annotations
 
-import os
 import shlex
 import time
 from collections.abc import Iterator, Sequence
@@ -119,9 +118,3 @@ def make_session_key() -> Iterator[SessionKey]:
     with TemporaryDirectory(prefix="slipway-session-") as folder:
         run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", Path(folder, "key")])
         yield SessionKey(Path(folder))
-
-
-def run_in_foreground(argv: Sequence[str]) -> int:
-    """Run a program with this process's terminal and streams, and return its exit status."""
-    status = os.spawnvp(os.P_WAIT, argv[0], list(argv))
-    return status if status >= 0 else 128 - status

@@ -17,13 +17,12 @@ from agent.cluster.names import local_node_name
 from agent.cluster.network import firewall as cluster_firewall
 from agent.cluster.pacemaker.corosync_conf import read_corosync_conf
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.files import write_atomically
+from agent.core.files import write_atomically, write_if_changed
 from agent.core.lock import file_lock
 from agent.core.process import run
 from agent.firewall import nftables, query
 from agent.firewall.model import FirewallConfig
 from agent.firewall.nftables import GuestPort
-from agent.guests.definitions.query import read_inodes_and_mtimes
 
 FOLDER = Path("/etc/slipway/firewall")
 SETTINGS = FOLDER / "settings.json"
@@ -33,9 +32,7 @@ BOOT_RULES = FOLDER / "node.nft"
 GUEST_NAMES = FOLDER / "guests"
 RUNTIME = Path("/run/slipway/firewall")
 LOCK, PORTS = RUNTIME / "lock", RUNTIME / "ports.json"
-WATCH_UNIT = "slipway-firewall-sync.path"
 WATCHED_PATHS = (query.RUNNING_VMS, cluster_firewall.PATH)
-MAX_PASSES = 10
 _PORT_LIST = TypeAdapter(list[GuestPort])
 
 
@@ -50,9 +47,8 @@ def apply_firewall(config: FirewallConfig, node: str) -> list[str]:
     with file_lock(LOCK):
         # This comes first, so that a change is reverted even if the disk is full.
         _load(nftables.render_node_table(config, node, members))
-        _write_if_changed(SETTINGS, config.model_dump_json(by_alias=True, exclude_defaults=True))
-        _write_if_changed(GUEST_NAMES, "".join(f"{name}\n" for name in config.filtered_guests))
-    run(["systemctl", "start", "--no-block", WATCH_UNIT])
+        for path, text in _format_settings(config).items():
+            write_if_changed(path, text)
     return sync_tables()
 
 
@@ -64,18 +60,22 @@ def _disable() -> None:
 
 
 def sync_tables() -> list[str]:
-    """Load both tables for the current members and guests. Return the problems.
+    """Load both tables for the current members and guests. Return the problems."""
+    _load_node_table()
+    return _filter_running_guests()
 
-    This repeats until its inputs are stable, because systemd misses changes while a service runs.
-    """
-    problems: list[str] = []
-    for _ in range(MAX_PASSES):
-        before = read_inodes_and_mtimes(WATCHED_PATHS)
-        _load_node_table()
-        problems = _filter_running_guests()
-        if read_inodes_and_mtimes(WATCHED_PATHS) == before:
-            break
-    return problems
+
+def has_settings(config: FirewallConfig) -> bool:
+    """Return whether this node's copies of the settings are those of an enabled firewall."""
+    files = _format_settings(config).items()
+    return all(path.exists() and path.read_bytes() == text.encode() for path, text in files)
+
+
+def _format_settings(config: FirewallConfig) -> dict[Path, str]:
+    return {
+        SETTINGS: config.model_dump_json(by_alias=True, exclude_defaults=True),
+        GUEST_NAMES: "".join(f"{name}\n" for name in config.filtered_guests),
+    }
 
 
 def _load_node_table() -> None:
@@ -84,7 +84,7 @@ def _load_node_table() -> None:
         if (config := _read_settings()).enabled:
             rules = nftables.render_node_table(config, local_node_name(), members)
             _load(rules)
-            _write_if_changed(BOOT_RULES, rules)
+            write_if_changed(BOOT_RULES, rules)
 
 
 def _list_member_addresses() -> list[str]:
@@ -155,7 +155,7 @@ def _read_settings() -> FirewallConfig:
         raise SlipwayError(
             "this node's copy of the firewall's settings is damaged",
             where=str(SETTINGS),
-            hint="The next change of the firewall, or a reboot, writes it again.",
+            hint="The node's service writes it again; see: slipway reconcile status",
         ) from None
 
 
@@ -166,8 +166,3 @@ def _format_deletion(table: str) -> str:
 def _load(rules: str) -> None:
     """Replace tables in one transaction. If it fails, the old rules stay in force."""
     run(["nft", "--file", "-"], input=rules)
-
-
-def _write_if_changed(path: Path, text: str) -> None:
-    if not path.exists() or path.read_bytes() != text.encode():
-        write_atomically(path, text)

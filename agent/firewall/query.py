@@ -7,23 +7,19 @@ import re
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Any
 
 from agent.core.errors import CommandFailed
 from agent.core.process import run
 from agent.firewall.nftables import GuestPort
-from agent.guest_model.container import ContainerConfig
 from agent.guest_model.nics import list_host_interfaces, list_nics
 from agent.guest_model.vm import Vm
 from agent.guests.containers.nics import parse_nics
-from agent.guests.containers.query import read_configuration
 from agent.guests.definitions.model import SUFFIXES, definition_copy_path, make_guest_key
-from agent.guests.definitions.query import read_local_definition
+from agent.guests.definitions.query import read_container_config, read_local_definition
 from agent.node import hypervisor
+from agent.node.hypervisor import RUNNING_VMS as RUNNING_VMS
 
-# libvirt keeps a file here for each running VM, and replaces it when the VM changes.
-RUNNING_VMS = Path("/run/libvirt/qemu")
 TIMEOUT_SECONDS = 30
 _MAC = re.compile(r"[0-9a-f]{2}(:[0-9a-f]{2}){5}")
 
@@ -58,7 +54,7 @@ class Found:
         Args:
             has_run: The container's programs may have changed its MAC addresses.
         """
-        config = _read_container_config(name)
+        config = read_container_config(name)
         nics = parse_nics(config)
         for number in nics:
             if config.get_value(f"lxc.net.{number}.type") not in ("veth", "empty"):
@@ -97,12 +93,6 @@ def _list_peers(pid: int) -> Iterator[dict[str, Any]]:
     argv = ["lsns", "--type=net", f"--task={pid}", "--noheadings", "--output=NETNSID"]
     namespace = run(argv).stdout.strip()
     return (x for x in links if str(x.get("link_netnsid")) == namespace and "link_index" in x)
-
-
-def _read_container_config(name: str) -> ContainerConfig:
-    """An HA-managed container may have only its copy on this node."""
-    copy = definition_copy_path(make_guest_key("container", name))
-    return ContainerConfig(read_configuration(name) or (copy.read_text() if copy.exists() else ""))
 
 
 def find_vm_ports(guests: Collection[str], found: Found) -> None:

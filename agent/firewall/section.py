@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from agent.configuration import Section
+from agent.configuration import Section, read_local_section
+from agent.configuration.node import apply_section
+from agent.core.progress import warn
+from agent.firewall import enforcement
 from agent.firewall.confirmation import CONFIRM_SECONDS, could_lock_out
 from agent.firewall.enforcement import apply_firewall
 from agent.firewall.model import FirewallConfig
@@ -14,3 +17,13 @@ SECTION = Section(
     apply=apply_firewall,
     confirm_within=lambda old, new: CONFIRM_SECONDS if could_lock_out(old, new) else 0,
 )
+
+
+def reconcile_firewall() -> None:
+    """Load the tables again, after writing the node's copy of the settings if that is damaged."""
+    config = read_local_section(SECTION)
+    if config.enabled and not enforcement.has_settings(config):
+        apply_section(SECTION, force=True)
+    elif enforcement.SETTINGS.exists():
+        for problem in enforcement.sync_tables():
+            warn(problem)

@@ -25,6 +25,16 @@ def recommends_uefi(recommended: Vm) -> bool:
     return get_attribute(recommended.copy_root(), "os", "firmware") == "efi"
 
 
+def with_identity(recommended: Vm, name: str, uuid: str, mac: str, bridge: str) -> Vm:
+    """Return a definition that has one NIC, with these values."""
+    root = recommended.copy_root()
+    for tag, text in {"name": name, "uuid": uuid}.items():
+        ensure_child(root, tag).text = text
+    ensure_child(root, "devices/interface/mac").set("address", mac)
+    ensure_child(root, "devices/interface/source").set("bridge", bridge)
+    return Vm(serialize(root))
+
+
 def make_diskless_vm(
     recommended: Vm, *, uefi: bool, secure_boot: bool, tpm: bool, nested: bool
 ) -> Vm:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection
+from dataclasses import dataclass
 from itertools import count
 from typing import Annotated, Literal
 from xml.etree.ElementTree import Element, SubElement
@@ -76,6 +77,37 @@ def list_host_interfaces(running: Vm) -> dict[str, str]:
     """Return the node's interface of each NIC of a running VM, or "" if it has none."""
     interfaces = list_interfaces(running.copy_root())
     return {name: get_attribute(each, "target", "dev") for name, each in interfaces.items()}
+
+
+@dataclass(frozen=True)
+class BridgePort:
+    """The node's end of a running guest's NIC. `vlan` is its untagged VLAN, or 0."""
+
+    interface: str
+    bridge: str
+    vlan: int = 0
+    tagged: tuple[int, ...] = ()
+    is_isolated: bool = False
+
+
+def list_bridge_ports(running: Vm) -> list[BridgePort]:
+    """Return the ports that a running VM has on Linux bridges."""
+    ports = []
+    for nic in list_interfaces(running.copy_root()).values():
+        bridge, tags = get_attribute(nic, "source", "bridge"), nic.findall("vlan/tag")
+        is_trunk = len(tags) > 1 or get_attribute(nic, "vlan", "trunk") == "yes"
+        native = [x for x in tags if not is_trunk or x.get("nativeMode") == "untagged"]
+        if bridge and nic.find("virtualport") is None:
+            ports.append(
+                BridgePort(
+                    get_attribute(nic, "target", "dev"),
+                    bridge,
+                    vlan=int(native[0].get("id", "0")) if native else 0,
+                    tagged=tuple(int(x.get("id", "0")) for x in tags if x not in native),
+                    is_isolated=get_attribute(nic, "port", "isolated") == "yes",
+                )
+            )
+    return ports
 
 
 def find_nic(vm: Vm, name: str) -> Nic:

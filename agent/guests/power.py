@@ -8,7 +8,7 @@ from functools import partial
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import crm_mon
-from agent.cluster.pacemaker.guard import plan_pcs_cib_write
+from agent.cluster.pacemaker.guard import plan_target_role
 from agent.core.command_plan import Command, command, plan_call
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.guests.containers import lxc
@@ -94,9 +94,7 @@ def plan_power_action(
             HA-managed guest.
     """
     if resource and not force:
-        return (
-            plan_pcs_cib_write("resource", "enable" if action == "start" else "disable", resource),
-        )
+        return (plan_target_role(resource, started=action == "start"),)
     if resource:
         raise SlipwayError(
             f"the {kind} {name} is HA-managed, so Pacemaker would restart it",

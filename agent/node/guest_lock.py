@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import TextIO
 from urllib.parse import quote
 
+from agent.core import recent_queries
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import export_variable, read_variable
 from agent.core.progress import report_note
@@ -64,6 +65,7 @@ def lock_guest(
             if not free:
                 _wait_for_lock(file, name, timeout)
             tokens.append(stack.enter_context(_record_holder(file, operation)))
+        recent_queries.forget()
         with export_variable(TOKENS, " ".join(tokens)):
             yield
 

@@ -12,6 +12,8 @@ from xml.etree import ElementTree
 from agent.core.errors import OperatorRequiredError, TransientError
 from agent.node.storage import MOUNTS, Directory, GuestStorage, pool_xml
 
+# libvirt keeps a file here for each running VM, and replaces it when the VM changes.
+RUNNING_VMS = Path("/run/libvirt/qemu")
 POOL_DEFINITIONS = Path("/etc/libvirt/storage")
 SYSTEM_URI = "qemu:///system"
 QEMU_USER = "libvirt-qemu"

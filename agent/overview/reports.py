@@ -12,14 +12,23 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from agent.cluster.store.digests import get_digests_path
+from agent.cluster.store.registry import Watcher
 from agent.overview.collector import collect_in_children
 from agent.overview.model import NodeReport, ReportSection, ReportSubject
 from agent.overview.sections import SHARED_PROCESS_SECTIONS, select_sections
+from agent.tasks.files import list_folders
 
 CACHE_DIR = Path("/run/slipway-overview")
 CACHE_SECONDS = 3.0
 # The backup report is cached longer, because it reads directories on remote servers.
 BACKUP_CACHE_SECONDS = 300.0
+# It expires at once when a task begins or ends, and when guests or schedules come or go.
+BACKUP_INPUTS = (
+    *list_folders(),
+    get_digests_path(Watcher.GUESTS),
+    *map(Path, ("/etc/libvirt/qemu", "/var/lib/lxc", "/etc/systemd/system")),
+)
 
 
 def read_report(subject: ReportSubject) -> bytes:
@@ -48,13 +57,22 @@ def read_cached_report(
         fcntl.flock(cache, fcntl.LOCK_EX)
         status = os.fstat(cache.fileno())
         # The clock may have been set back.
-        if status.st_size and abs(time.time() - status.st_mtime) < max_age:
+        is_young = status.st_size and abs(time.time() - status.st_mtime) < max_age
+        if is_young and not (subject == "backups" and _has_changed_since(status.st_mtime)):
             cache.seek(0)
             return cache.read()
+        begin = time.time()
         document = NodeReport(parts=collect(subject), heard=0).model_dump_json().encode()
         cache.truncate(0)
         cache.write(document)
+        cache.flush()
+        if subject == "backups":
+            os.utime(cache.fileno(), (begin, begin))
         return document
+
+
+def _has_changed_since(moment: float) -> bool:
+    return any(path.exists() and path.stat().st_mtime >= moment for path in BACKUP_INPUTS)
 
 
 def delete_cached_report(subject: ReportSubject) -> None:

@@ -49,6 +49,7 @@ SECTIONS: Mapping[ReportSubject, Mapping[str, Section]] = {
         "templates": _query("template.list", "template list --json"),
         "health": _query("watch.show", "watch show"),
         "configuration": _query("config.status.here", "config status --here --json"),
+        "reconcilers": _query("reconcile.status", "reconcile status --json"),
     },
     "backups": {"backups": _query("backup.status", "backup status --json")},
     "cluster": {
@@ -71,7 +72,7 @@ SECTIONS: Mapping[ReportSubject, Mapping[str, Section]] = {
 }
 # These sections share a process, because they only read files or query Pacemaker.
 SHARED_PROCESS_SECTIONS: Mapping[ReportSubject, tuple[str, ...]] = {
-    "node": ("status", "templates", "health", "configuration"),
+    "node": ("status", "templates", "health", "configuration", "reconcilers"),
     "cluster": tuple(SECTIONS["cluster"]),
 }
 

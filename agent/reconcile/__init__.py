@@ -1,1 +1,1 @@
-"""Applies the cluster's records to this node, across all features."""
+"""The reconcilers, with which the node's service repairs the node."""

@@ -1,42 +1,89 @@
-"""The reconciliation that slipway-guests.service runs when definitions or records change."""
+"""Running a reconciler now, and the differences that the reconcilers have not removed."""
 
 from __future__ import annotations
 
 import logging
+import time
+from collections.abc import Iterator
+from contextlib import suppress
 
-from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.store.digests import get_digests_path, read_digests
+from agent.cluster.store.registry import Watcher
+from agent.configuration import node
+from agent.configuration.records import HEAD
 from agent.core.caller import Role
-from agent.core.errors import SlipwayError, TransientError
+from agent.core.errors import ErrorCode, SlipwayError, TransientError
+from agent.core.hints import request_run
+from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
-from agent.guests.backup import disaster_recovery, schedule
-from agent.guests.definitions.sync import sync_definitions
-from agent.guests.ha.memory import reconcile_memory
-from agent.guests.maintenance.drain import start_maintenance_if_needed
-from agent.guests.replication.reconcile import reconcile_replication
-from agent.upgrade.trigger import start_upgrade_if_needed
+from agent.reconcile.catalogue import MEMBER, RECONCILERS
+from agent.reconcile.guests import reconcile_guests
+from agent.reconcile.model import Difference
+from agent.reconcile.runs import LASTING_SECONDS, read_difference, run_once
+
+NAMES = tuple(each.name for each in RECONCILERS)
 
 log = logging.getLogger(__name__)
+
+
+class RunRequest(Request):
+    """Names a reconciler."""
+
+    name: str
+
+
+class ReconcileStatus(LenientModel):
+    """The differences on a node."""
+
+    differences: tuple[Difference, ...] = ()
+
+
+@operation("reconcile.run", role=Role.ROOT, changes=True)
+def run_reconciler(request: RunRequest) -> tuple[str, ...]:
+    """Run a reconciler in this process, and return what it waits for."""
+    if request.name not in NAMES:
+        raise SlipwayError(
+            f"there is no reconciler {request.name}",
+            hint=f"The reconcilers are: {', '.join(NAMES)}",
+            code=ErrorCode.NOT_FOUND,
+        )
+    waiting = None
+    try:
+        waiting = tuple(run_once(RECONCILERS[NAMES.index(request.name)]))
+        return waiting
+    finally:
+        # The service repeats it until nothing is left to do.
+        if waiting != ():
+            request_run(request.name)
+
+
+@operation("reconcile.status", role=Role.VIEWER, changes=False)
+def read_differences(_request: Request) -> ReconcileStatus:
+    """Return what the reconcilers have not repaired."""
+    found = filter(None, map(read_difference, RECONCILERS))
+    return ReconcileStatus(differences=(*found, *_find_old_revision()))
+
+
+def _find_old_revision() -> Iterator[Difference]:
+    applied, newest = node.read_status().revision, HEAD.read(read_digests(Watcher.CONFIGURATION))
+    if MEMBER.exists() and newest and (applied or 0) < newest:
+        with suppress(OSError):
+            seconds = int(time.time() - get_digests_path(Watcher.CONFIGURATION).stat().st_mtime)
+            yield Difference(
+                name="configuration",
+                reason=f"it has revision {applied or 0}, but the cluster has {newest}",
+                seconds=seconds,
+                is_lasting=seconds >= LASTING_SECONDS,
+            )
 
 
 @operation("guest.sync", role=Role.ROOT, changes=True)
 def reconcile_node(_request: Request) -> None:
     """Synchronize definitions, then apply the cluster's records to this node.
 
-    A transient error is only logged, because the service runs again soon.
+    A resource agent calls this, so it does not wait for the reconciler's own run.
     """
     try:
-        sync_definitions()
+        reconcile_guests()
     except TransientError as error:
         log.info("%s", error.message)
-        return
-    reconcile_replication()
-    records, own = Cib().texts(), local_node_name()
-    schedule.reconcile_units(records)
-    disaster_recovery.sync_encryption_certificate(records)
-    start_maintenance_if_needed(own, records)
-    start_upgrade_if_needed(own, records)
-    try:
-        reconcile_memory(own)
-    except SlipwayError as error:
-        log.warning("Pacemaker does not know the guests' current memory: %s", error)

@@ -884,6 +884,9 @@ NAMES = {
     "agent.configuration.parsing": {
         "ERROR_POSITION": "agent.core.toml_errors.TOML_ERROR_POSITION",
     },
+    "agent.configuration.timers": {
+        "set_retrying": "agent.released.service.set_retrying",
+    },
     "agent.core.command_plan": {
         "add_explain": "agent.commands.parsers.add_dry_run_option",
         "destroy": "destructive_command",
@@ -964,6 +967,9 @@ NAMES = {
         "Tries": "Backoff",
         "look_until": "poll_until",
         "persist": "retry_with_backoff",
+    },
+    "agent.dispatch.ssh_sessions": {
+        "run_in_foreground": "agent.core.foreground.run_in_foreground",
     },
     "agent.first_boot.banner": {
         "PATH": "BANNER_PATH",
@@ -1995,6 +2001,9 @@ NAMES = {
         "Handler": "ReportHandler",
         "Server": "OverviewServer",
         "forget": "agent.overview.reports.delete_cached_report",
+    },
+    "agent.service.server": {
+        "serve": "agent.released.service.serve",
     },
     "agent.sign_in.model": {
         "Groups": "GroupNames",

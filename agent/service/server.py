@@ -7,12 +7,11 @@ for other members, but only while the node is one.
 from __future__ import annotations
 
 import asyncio
-import importlib
 import logging
 import socket
 from collections import Counter
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from typing import Any
 
 import uvicorn
@@ -21,7 +20,6 @@ from uvicorn.protocols.http.h11_impl import H11Protocol
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
 from agent.core.operation import load_operations
-from agent.core.socket_activation import take_sockets
 from agent.core.tls_server import SERVER_OPTIONS
 from agent.dispatch.tls import make_tls_context, parse_peer_name
 from agent.overview.reports import read_report
@@ -174,11 +172,7 @@ class NodeServer(uvicorn.Server):
         )
 
 
-def serve() -> None:
-    """Serve until the process is terminated. Raises SlipwayError if systemd passed no socket."""
-    sockets = take_sockets("slipway-api.service")
+def serve_operations(sockets: list[socket.socket]) -> None:
+    """Serve until the process is terminated."""
     logging.basicConfig(level=logging.WARNING, format="%(message)s")
-    # Workers inherit what is imported here. A node without a hypervisor has no libvirt.
-    with suppress(ImportError):
-        importlib.import_module("libvirt")
     NodeServer(make_application(load_operations(), read_report)).run(sockets)

@@ -8,17 +8,15 @@ the service has no threads.
 from __future__ import annotations
 
 import asyncio
-import gc
 import os
 import signal
 import socket
-import traceback
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import NoReturn
 
+from agent.core.forking import start_child
 from agent.dispatch.protocol import KEEPALIVE_SECONDS
 
 # The work's argument sends bytes to the client.
@@ -71,9 +69,7 @@ async def start_worker(
     """Run `work` in a child process, which is killed after the block unless it `must_finish`."""
     ours, theirs = socket.socketpair()
     with theirs:
-        pid = os.fork()
-        if pid == 0:
-            _run_child(work, theirs)
+        pid = start_child(partial(work, theirs), keep=[theirs.fileno()])
     reaped = _reap_when_ended(pid)
     try:
         reader, writer = await asyncio.open_unix_connection(sock=ours)
@@ -106,21 +102,3 @@ def _reap_when_ended(pid: int) -> asyncio.Future[None]:
 
     loop.add_reader(descriptor, reap)
     return reaped
-
-
-def _run_child(work: Callable[[socket.socket], None], output: socket.socket) -> NoReturn:
-    try:
-        os.setsid()
-        # The garbage collector would copy shared pages, and close reused file descriptors.
-        gc.freeze()
-        signal.set_wakeup_fd(-1)
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)
-        signal.signal(signal.SIGINT, signal.default_int_handler)
-        # Inherited sockets would keep the connections of other clients open.
-        os.closerange(3, output.fileno())
-        os.closerange(output.fileno() + 1, os.sysconf("SC_OPEN_MAX"))
-        work(output)
-    except BaseException:
-        traceback.print_exc()
-    finally:
-        os._exit(0)

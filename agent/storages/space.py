@@ -202,7 +202,7 @@ def measure_network_pool(name: str) -> Space | None:
     """
     storage = registry.load().get(name)
     if isinstance(storage, Rbd) and shutil.which("ceph"):
-        login = ("--id", storage.username, "--keyfile", registry.secret_path(name))
+        login = ("--id", storage.username, "--keyfile", str(registry.secret_path(name)))
         argv = ["ceph", "--conf=/dev/null", "-m", ",".join(storage.monitors), *login]
         pools = json.loads(run([*argv, "df", "--format=json"], timeout=QUERY_SECONDS).stdout)
         # max_avail allows for the copies, and for the disk that will be full first.

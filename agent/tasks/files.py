@@ -111,10 +111,17 @@ class TaskFiles:
 
     def read_log(self) -> list[Message]:
         """Return the logged messages, without a line that is incomplete."""
+        return self.read_new_messages({})
+
+    def read_new_messages(self, offsets: dict[Path, int]) -> list[Message]:
+        """Return the messages after `offsets`, which is then advanced."""
         messages = []
-        for folder in (DURABLE, VOLATILE):
-            with suppress(FileNotFoundError, NotADirectoryError):
-                for line in self._path(folder, "log").read_bytes().splitlines():
+        for path in (self._path(folder, "log") for folder in (DURABLE, VOLATILE)):
+            with suppress(FileNotFoundError, NotADirectoryError), path.open("rb") as log:
+                log.seek(offsets.get(path, 0))
+                *lines, incomplete = log.read().split(b"\n")
+                offsets[path] = log.tell() - len(incomplete)
+                for line in lines:
                     with suppress(ValueError):
                         messages.append(Message(**json.loads(line)))
         return messages
@@ -148,6 +155,11 @@ class TaskFiles:
 
 def _encode(message: Message) -> str:
     return json.dumps(asdict(message)) + "\n"
+
+
+def list_folders() -> tuple[Path, Path]:
+    """Return the directories in which the tasks' files change."""
+    return DURABLE, VOLATILE
 
 
 def load_tasks() -> list[Task]:

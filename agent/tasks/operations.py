@@ -4,22 +4,24 @@ from __future__ import annotations
 
 import os
 import signal
-import time
-from contextlib import suppress
+from contextlib import closing, suppress
+from pathlib import Path
 
 from pydantic import NonNegativeInt
 
 from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.inotify import PathWatcher
 from agent.core.operation import Request, operation
 from agent.core.progress import current_listener
 from agent.core.scope import Scope
 from agent.core.wait import poll_until
-from agent.tasks.files import TaskFiles, load_tasks
+from agent.tasks.files import TaskFiles, list_folders, load_tasks
 from agent.tasks.model import Task, TaskId, parse_task_node
 from agent.tasks.runner import end_task
 
-POLL_SECONDS = 0.1
+# A task that is killed changes no file.
+POLL_SECONDS = 1.0
 START_SECONDS = 10.0
 # A caller who has roles only on pools or guests sees only the tasks that this caller has started.
 OWN_TASKS = Scope()
@@ -82,18 +84,21 @@ def read_task(request: TaskRequest) -> Task:
 @operation("task.log", role=Role.VIEWER, changes=False, locate=_locate_task, scope=OWN_TASKS)
 def replay_task_log(request: TaskLogRequest) -> Task:
     """Report a task's messages again, and return its state after the last one."""
-    files, sent, shown = TaskFiles(request.id), request.skip, None
-    while True:
-        # The state is read first, so that an ended task's log is complete.
-        task = read_task(request)
-        for message in files.read_log()[sent:]:
-            current_listener()(message)
-            sent += 1
-        if not request.follow or task.state != "running":
-            return task
-        if task.progress and task.progress != shown:
-            current_listener()(shown := task.progress)
-        time.sleep(POLL_SECONDS)
+    files, skip, shown = TaskFiles(request.id), request.skip, None
+    offsets: dict[Path, int] = {}
+    with closing(PathWatcher(list_folders() if request.follow else ())) as changes:
+        while True:
+            # The state is read first, so that an ended task's log is complete.
+            task = read_task(request)
+            messages = files.read_new_messages(offsets)
+            for message in messages[skip:]:
+                current_listener()(message)
+            skip = max(skip - len(messages), 0)
+            if not request.follow or task.state != "running":
+                return task
+            if task.progress and task.progress != shown:
+                current_listener()(shown := task.progress)
+            changes.wait(POLL_SECONDS)
 
 
 @operation("task.cancel", role=Role.OPERATOR, changes=True, locate=_locate_task, scope=OWN_TASKS)

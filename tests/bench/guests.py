@@ -5,7 +5,7 @@ guest, and starts it only from the new definition. The benchmark watches each me
 which Pacemaker writes after it has applied a change. Each figure is a median.
 
 A store write is timed from the moment at which Slipway begins to write a definition. The figures
-for `virsh define` also include the start of slipway-guests.service, and all that it reads.
+for `virsh define` also include the start of the reconciler, and all that it reads.
 """
 
 from __future__ import annotations
@@ -13,15 +13,23 @@ from __future__ import annotations
 import statistics
 import time
 from collections.abc import Callable, Iterable
+from contextlib import ExitStack
 from pathlib import Path
 from uuid import NAMESPACE_DNS, uuid5
 
 from agent.cluster.network.csync2 import COPIES
 from agent.guests.definitions.model import hash_definition
 from agent.guests.definitions.query import CIB_FILE, LIBVIRT_DEFINITIONS_DIR
-from image.tryout.wait import wait_until
 from tests.cluster.laboratory import laboratory
-from tests.cluster.members import Members, define, domain, said, three_hosts
+from tests.cluster.members import (
+    Members,
+    define,
+    domain,
+    paused,
+    said,
+    three_hosts,
+    wait_until_idle,
+)
 from tests.cluster.node import Node
 
 SIZES = (100, 1000)
@@ -34,7 +42,6 @@ DEVICES = """<disk type='file' device='disk'><driver name='qemu' type='qcow2'/>
 <interface type='bridge'><source bridge='vmbr0'/><model type='virtio'/></interface>
 <serial type='pty'/><graphics type='vnc'/><video><model type='vga'/></video>
 <rng model='virtio'><backend model='random'>/dev/urandom</backend></rng>"""
-UNITS = [f"slipway-{name}.service" for name in ("records", "guests", "guests-recheck")]
 BARE, BARE_VISIBLE = "bare cibadmin write: returns", "bare cibadmin write: visible everywhere"
 WRITTEN = "store write: visible everywhere"
 VISIBLE = "virsh define has returned: visible everywhere"
@@ -80,18 +87,6 @@ def wait_for_text(paths: Iterable[Path], text: str) -> None:
             time.sleep(POLL_SECONDS)
 
 
-def wait_until_idle(members: Members) -> None:
-    """Wait until no member has synchronized for three polls in a row."""
-    polls = []
-
-    def is_idle() -> bool | None:
-        states = (node.run(["systemctl", "is-active", *UNITS], check=False) for node in members)
-        polls.append(all("activating" not in state.stdout for state in states))
-        return polls[-3:] == [True] * 3 or None
-
-    wait_until(is_idle, TIMEOUT_SECONDS, "the members to be idle", where="bench", interval=0.3)
-
-
 def time_call(call: Callable[[], object]) -> float:
     begin = time.monotonic()
     call()
@@ -100,15 +95,14 @@ def time_call(call: Callable[[], object]) -> float:
 
 def add_guests(members: Members, numbers: range) -> float:
     """Define VMs on all members in turn. Return the seconds that sharing all of them takes."""
-    for index, node in enumerate(members):
-        node.run(["systemctl", "stop", "slipway-guests.path", "slipway-guests.timer"])
-        own = numbers[index :: len(members)]
-        for number in own:
-            (node.root / f"root/{number}.xml").write_text(build_vm(number))
-        node.run(["virsh", "; ".join(f"define /root/{number}.xml" for number in own)])
-    begin = time.monotonic()
-    for node in members:
-        node.run(["systemctl", "start", "--no-block", "slipway-guests.path", UNITS[1]])
+    with ExitStack() as stack:
+        for index, node in enumerate(members):
+            stack.enter_context(paused(node, "guests"))
+            own = numbers[index :: len(members)]
+            for number in own:
+                (node.root / f"root/{number}.xml").write_text(build_vm(number))
+            node.run(["virsh", "; ".join(f"define /root/{number}.xml" for number in own)])
+        begin = time.monotonic()
     for node in members:
         wait_for_text([locate(node, COPIES / f"vm-vm{n}.xml") for n in numbers], "</domain>")
     return time.monotonic() - begin

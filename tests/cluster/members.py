@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 from agent.core.process import run
 from image.tryout.wait import wait_until
-from tests.cluster.guests import Shell, start_libvirt
+from tests.cluster.guests import Shell, blank_host, start_bridge, start_libvirt
+from tests.cluster.kits import wait_until_kit_is_closed
 from tests.cluster.laboratory import Laboratory, wait_online
 from tests.cluster.node import Node
 from tests.lab import writers
@@ -112,3 +115,43 @@ def wait_for_ha(node: Node, name: str, place: str) -> None:
         return (row["node"], row["state"]) == (place, "started") or None
 
     wait_until(there, MOVED_SECONDS, f"{name} to run on {place}", where=node.name)
+
+
+def three_hosts_with_ha(lab: Laboratory) -> Members:
+    """A cluster from a kit, with fencing, whose members can run VMs and containers."""
+    made = first, _, _ = tuple(blank_host(lab, number, stores_limits=True) for number in (1, 2, 3))
+    for node in made:
+        node.boot()
+        start_bridge(node)
+    lab.form(made, kit := lab.kit(lab.nodes, ha=True))
+    start_hosts(made)
+    wait_until_kit_is_closed(made, kit)
+    wait_online(first, {node.name for node in made})
+    return made
+
+
+def wait_until_idle(members: Iterable[Node], seconds: float = 1) -> None:
+    """Wait until the members' services have had no child but the HTTP server for a while."""
+    since = [time.monotonic()]
+    script = "pgrep --count --parent $(systemctl show --value --property MainPID slipway-api)"
+    script += " --cgroup /system.slice/slipway-api.service"
+
+    def is_idle() -> bool | None:
+        if any(int(node.run(["sh", "-c", script], check=False).stdout) > 1 for node in members):
+            since[0] = time.monotonic()
+        return time.monotonic() - since[0] >= seconds or None
+
+    wait_until(is_idle, MOVED_SECONDS, "the members to be idle", where="cluster", interval=0.2)
+
+
+@contextmanager
+def paused(node: Node, reconciler: str) -> Iterator[None]:
+    """Keep a reconciler from running, as if it hung, by holding its lock."""
+    unit, lock = f"pause-{reconciler}", f"/run/slipway/reconcile/{reconciler}.lock"
+    hold = ["flock", lock, "sh", "-c", "systemd-notify --ready && exec sleep infinity"]
+    settings = ["--property=Type=notify", "--property=NotifyAccess=all", "--collect"]
+    node.run(["systemd-run", f"--unit={unit}", *settings, *hold])
+    try:
+        yield
+    finally:
+        node.run(["systemctl", "stop", unit], check=False)

@@ -17,14 +17,23 @@ from image.core.site_keys import SiteKeys
 from tests.cluster.tree import CACHE, TOP, layers
 
 # The releases from which nodes can be upgraded, as docs/upgrade.md promises.
-COMMITS = {"0.1.0": "2f0d4ee", "0.2.0": "c12190a"}
+COMMITS = {"0.1.0": "2f0d4ee", "0.2.0": "c12190a", "0.3.0": "60020f3"}
 # Runs in the source of any release. Only the layer of the node is needed, not its image.
 MAKE = """
 import sys
 from pathlib import Path
-from image import node, package
 packages, keys, folder = map(Path, sys.argv[1:])
 top, stack = Path.cwd(), Path("image/stacks/kvm-ha.toml")
+if Path("image/rootfs").exists():
+    from image.core.site_keys import SiteKeys
+    from image.core.stack_source import read_stack_source
+    from image.packaging import agent_deb
+    from image.rootfs import node
+    agent_deb.build_node_debs(top, stack, SiteKeys(keys), folder, debian=packages)
+    node.write_squashfs = lambda *_: None
+    deb = agent_deb.agent_deb_path(folder)
+    sys.exit(node.build_node_image(read_stack_source(stack).stack, packages, deb, folder, print))
+from image import node, package
 if hasattr(package, "make_packages"):
     from agent.node.stack import load
     from image.site_keys import SiteKeys

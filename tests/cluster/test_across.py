@@ -94,7 +94,7 @@ def test_a_guest_goes_where_its_group_prefers(members: Members) -> None:
     first.run(["slipway", "ha", "group", "add", "prod", "node2=200", "node1=100"])
     assert "not a member" in refused(first, "ha", "group", "add", "other", "node9=1")
     plan = second.run(["slipway", "ha", "add", "web", "--group", "prod", "--explain"]).stdout
-    assert "pcs resource" not in plan and "resource create vm-web" in plan
+    assert "pcs resource" not in plan and '<primitive class="ocf" id="vm-web"' in plan
     assert said(first, "ha", "list")["guests"] == []
     begin = time.monotonic()
     first.run(["slipway", "ha", "add", "web", "--group", "prod", "--failback"])

@@ -17,6 +17,7 @@ from tests.cluster.members import (
     NAS,
     define,
     domain,
+    paused,
     running,
     said,
     start_hosts,
@@ -137,12 +138,11 @@ def test_rules_follow_a_rename_and_a_migration(members):
     first, second, _ = members
     slipway(first, "container stop app", "container rename app new", "container start new")
     check_both(first, "new")
-    # With the watcher stopped, only the hooks can filter the arriving guests.
-    second.run(["systemctl", "stop", "slipway-firewall-sync.path"])
-    slipway(first, "migrate web node2", "container migrate new node2")
-    assert running(second) == ["new", "web"]
-    check_both(second, "new")
-    second.run(["systemctl", "start", "slipway-firewall-sync.path"])
+    # Only the hooks can then filter the arriving guests.
+    with paused(second, "firewall"):
+        slipway(first, "migrate web node2", "container migrate new node2")
+        assert running(second) == ["new", "web"]
+        check_both(second, "new")
     slipway(second, "container stop new")
 
 

@@ -16,7 +16,7 @@ import pytest
 from image.tryout.wait import wait_until
 from tests.cluster.conftest import quorum_kept
 from tests.cluster.laboratory import Laboratory, record, wait_online
-from tests.cluster.members import Members, define, domain, three_members, wait_for_owner
+from tests.cluster.members import Members, define, domain, paused, three_members, wait_for_owner
 from tests.cluster.node import Node
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -134,14 +134,12 @@ def test_a_stale_copy_does_not_start_and_is_refreshed(members: Members) -> None:
     with quorum_kept(second):
         first.power_off()
         wait_online(second, {"node2", "node3"})
-        triggers = ["slipway-guests.path", "slipway-guests.timer"]
-        third.run(["systemctl", "stop", *triggers, "slipway-guests.service"])
-        third.run(["tee", COPY], input=earlier)
-        assert not guests(third)["stale"], "the store has the definition"
-        done = third.run(["virsh", "create", COPY], check=False)
-        assert done.status != 0 and "vm web on node3 is stale" in done.stderr, done.stderr
-        assert "<memory unit='KiB'>90112</memory>" in copy_at(third)
-        third.run(["systemctl", "start", *triggers])
+        with paused(third, "guests"):
+            third.run(["tee", COPY], input=earlier)
+            assert not guests(third)["stale"], "the store has the definition"
+            done = third.run(["virsh", "create", COPY], check=False)
+            assert done.status != 0 and "vm web on node3 is stale" in done.stderr, done.stderr
+            assert "<memory unit='KiB'>90112</memory>" in copy_at(third)
         third.run(["tee", COPY], input=earlier)
         wait_for_copies((third,), "<memory unit='KiB'>90112</memory>")
         second.run(["virsh", "create", COPY])

@@ -70,6 +70,12 @@ class Offline:
         for each in commands:
             if each.argv[:2] == ("pcs", "-f"):
                 run(["chroot", self.root, *each.argv])
+            elif each.argv[0] == "cibadmin":
+                run(
+                    ["chroot", self.root, *each.argv],
+                    input=each.input,
+                    env={"CIB_file": str(AFTER)},
+                )
 
     def remember(self, node: int, *texts: str) -> None:
         """Add elements to a node's state, by its number."""
@@ -148,10 +154,7 @@ def test_a_guest_goes_back_only_if_asked(offline: Offline, failback: bool, place
 def test_the_last_change_takes_a_guest_out(offline: Offline) -> None:
     offline.do(plan.plan_set_group(ONLY, offline.situation()))
     offline.do(plan.plan_ha_add(WEB, "only", offline.situation(), failback=False))
-    delete = ("pcs", "resource", "delete", "--force", "vm-web")
-    commands = plan.plan_ha_remove("vm-web", offline.situation(), node="node1", copied=True)
-    assert delete in [each.argv for each in commands.begin]
-    run(["chroot", offline.root, "pcs", "-f", str(AFTER), *delete[1:]])
+    offline.do(plan.plan_ha_remove("vm-web", offline.situation(), node="node1", copied=True).begin)
     situation = offline.situation()
     assert situation.resources == {} and "rsc_location" not in offline.file.read_text()
     offline.do(plan.plan_remove_group("only", replace(situation)))

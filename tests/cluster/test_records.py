@@ -42,11 +42,21 @@ Cib().commit({"probe-a": "1:a", "probe-b": "b"})
 change = {"probe-a": "2:a", "probe-b": None, "probe-c": "c"}
 print(json.dumps([Cib().commit(change, [Condition("probe-a", "1:", True)]) for _ in range(2)]))
 """
+NOTE_RECORDS = """
+import sys
+from pathlib import Path
+sys.path.insert(0, "/usr/lib/slipway")
+from agent.core.process import export_variable
+from agent.reconcile import records
+records.cib.SAVED = Path(sys.argv[1])
+with export_variable("CIB_file", sys.argv[1]):
+    sys.exit(records.reconcile_records() or 0)
+"""
 
 
 def noted(offline: Offline) -> dict[str, int]:
     """Note the records: the inode of each file, another one when it was written anew."""
-    run(["chroot", offline.root, "env", f"CIB_file={AFTER}", "/usr/lib/slipway/note-records"])
+    run(["chroot", offline.root, "python3", "-I", "-c", NOTE_RECORDS, AFTER])
     folder = offline.root / "run/slipway/records"
     return {name: (folder / name).stat().st_ino for name in Watcher}
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import shutil
+from contextlib import ExitStack
 
 import pytest
 
@@ -14,6 +15,7 @@ from agent.cluster.trust.token import JoinToken
 from image.tryout.wait import wait_until
 from tests.cluster.conftest import members, quorum_kept
 from tests.cluster.laboratory import Laboratory, online, wait_online
+from tests.cluster.members import paused
 from tests.cluster.node import Node
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -95,9 +97,9 @@ def test_a_clock_that_is_a_day_off(lab: Laboratory, first: Node, third: Node) ->
     """Members whose certificates begin tomorrow, because their clocks were fast, renew them."""
     token = lab.token(first, "--node", "node3")
     members = (first, lab.nodes[2])
-    renewal = [f"slipway-certificates.{kind}" for kind in ("path", "timer", "service")]
+    pauses = ExitStack()
     for member in members:
-        member.run(["systemctl", "stop", *renewal])
+        pauses.enter_context(paused(member, "certificates"))
         folder = ClusterStateDir(member.root / STATE)
         own = CertificateAuthority.load((first.root / STATE / "authority.pem").read_text())
         key = authority.load_key(folder.key.read_text()).public_key()
@@ -116,8 +118,9 @@ def test_a_clock_that_is_a_day_off(lab: Laboratory, first: Node, third: Node) ->
     log = third.folder / "join.log"
     what = "the clock to be named"
     wait_until(lambda: "a clock is wrong" in log.read_text() or None, 60, what, where=third.name)
+    pauses.close()
     for member in members:
-        member.run(["systemctl", "start", "--no-block", *renewal])
+        member.run(["systemctl", "start", "--no-block", "slipway-certificates.service"])
     assert process.wait(timeout=300) == 0, log.read_text()
     assert online(first) == {"node1", "node2", "node3"}
 

@@ -34,9 +34,13 @@ from tests.lab import writers
 pytestmark = [pytest.mark.lab, pytest.mark.xdist_group("tests.unit.test_operations_layer")]
 
 BACKUPS = "/srv/backups"
+CSYNC2_KEY = "etc/slipway/csync2/key"
 
 
-@pytest.fixture(scope="module", params=["0.2.0", pytest.param("0.1.0", marks=pytest.mark.matrix)])
+@pytest.fixture(
+    scope="module",
+    params=["0.2.0", *(pytest.param(x, marks=pytest.mark.matrix) for x in ("0.3.0", "0.1.0"))],
+)
 def old(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
@@ -94,6 +98,10 @@ def upgraded(members: Members, old: str, builds: Path) -> tuple[str, int, str]:
     refused = second.run(["slipway", "upgrade", "start", *place], check=False)
     assert refused.status == 1 and "--accept space" in refused.stderr
     second.run(["slipway", "maintenance", "rule", "card", "stop"])
+    if old == "0.3.0":
+        # That release kept a stale key for good if Corosync's key changed at the wrong moment.
+        for node in members[1:]:
+            (node.root / CSYNC2_KEY).write_text("stale\n")
     second.run(["slipway", "upgrade", "start", *place, "--accept", "space", "--pause"])
     wait_for_steps(members, ["done", "waiting", "waiting"])
     first.run(["slipway", "upgrade", "resume"])
@@ -142,6 +150,18 @@ def test_the_definitions_have_moved_into_the_cluster_store(members):
         return {"vm-web", "vm-db", "vm-spare"} <= stored == claims.keys() or None
 
     wait_until(migrated, UPGRADE_SECONDS / 5, "the claims to be migrated", where=members[1].name)
+
+
+@pytest.mark.usefixtures("upgraded")
+def test_the_members_have_one_key_for_csync2_and_nothing_is_left_to_repair(members):
+    def is_healthy():
+        status = ["slipway", "reconcile", "status"]
+        keys = {(node.root / CSYNC2_KEY).read_text() for node in members}
+        return (
+            len(keys) == 1 and not any(x.run(status, check=False).status for x in members) or None
+        )
+
+    wait_until(is_healthy, UPGRADE_SECONDS / 5, "the members to be healthy", where="cluster")
 
 
 @pytest.mark.matrix

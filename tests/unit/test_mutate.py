@@ -36,7 +36,7 @@ def test_is_big():
 
 
 def test_what_no_test_notices_is_listed(tmp_path: Path) -> None:
-    support = (f"tests/{name}.py" for name in ("conftest", "mutate", "places", "spawning"))
+    support = (f"tests/{name}.py" for name in ("conftest", "mutate", "places"))
     for path in ("agent/core", "pyproject.toml", *support):
         copy = shutil.copytree if (TOP / path).is_dir() else shutil.copy
         (tmp_path / path).parent.mkdir(exist_ok=True)

@@ -23,6 +23,8 @@ FRONT_END = (
     "agent/core/cli_",
     "agent/core/entry_point.py",
     "agent/first_boot/console.py",
+    "agent/launcher/",
+    "agent/service/command_worker.py",
 )
 LIBRARIES = [name for name in CURRENT if not name.startswith(FRONT_END)]
 OPERATIONS = {

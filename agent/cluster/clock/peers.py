@@ -14,7 +14,7 @@ from pathlib import Path
 from agent.cluster.clock.sntp import read_clock
 from agent.cluster.clock.vote import MemberClockSample, elect_offset
 from agent.core.errors import TransientError
-from agent.core.files import write_atomically
+from agent.core.files import write_if_changed
 from agent.core.process import run
 from agent.core.template import render
 from agent.node.chrony import TIMEOUT_SECONDS, Chrony
@@ -34,11 +34,7 @@ STEP_SECONDS = 300
 
 def write_sources(addresses: Iterable[str], path: Path = SOURCES) -> bool:
     """List the other members for chrony; returns whether the list changed. Raises OSError."""
-    text = render(f"agent{SOURCES}", addresses=sorted(addresses))
-    if path.exists() and path.read_text() == text:
-        return False
-    write_atomically(path, text)
-    return True
+    return write_if_changed(path, render(f"agent{SOURCES}", addresses=sorted(addresses)))
 
 
 def remove_sources(path: Path = SOURCES) -> None:

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from agent.cluster.network.tunnel import tunnel_hostname
-from agent.core.files import write_atomically
+from agent.core.files import write_if_changed
 from agent.core.process import run
 from agent.core.template import render
 
@@ -52,8 +52,8 @@ def derive_key(shared: bytes) -> str:
 def configure(nodes: Iterable[str], own: str) -> None:
     """Write configurations and key for these members. Raises OSError."""
     for path, text in render_configurations(nodes, own).items():
-        write_atomically(path, text)
-    write_atomically(SECRET, derive_key(SHARED_SECRET.read_bytes()) + "\n", mode=0o600)
+        write_if_changed(path, text)
+    write_if_changed(SECRET, derive_key(SHARED_SECRET.read_bytes()) + "\n", mode=0o600)
 
 
 def send_files(own: str, files: Sequence[Path], nodes: Sequence[str]) -> None:

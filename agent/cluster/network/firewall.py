@@ -14,7 +14,7 @@ from pathlib import Path
 
 from agent.cluster.network.links import Addresses, Interface, Network
 from agent.core import ports
-from agent.core.files import write_atomically
+from agent.core.files import write_if_changed
 from agent.core.template import render
 
 PATH = Path("/etc/slipway/cluster.nft")
@@ -137,8 +137,4 @@ def write_rules(
     dedicated: Sequence[str] = (),
 ) -> bool:
     """Write the rules, and return whether they changed. Raises OSError."""
-    after = render_rules(allowed, links, dedicated)
-    if path.exists() and path.read_text() == after:
-        return False
-    write_atomically(path, after)
-    return True
+    return write_if_changed(path, render_rules(allowed, links, dedicated))

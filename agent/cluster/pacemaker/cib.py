@@ -15,7 +15,7 @@ from xml.etree import ElementTree
 from agent.cluster.pacemaker import guard
 from agent.cluster.pacemaker.query import SECONDS, is_caching, run_query
 from agent.cluster.store.backend import Condition
-from agent.core import schema_version
+from agent.core import recent_queries, schema_version
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 
@@ -46,14 +46,15 @@ def parse_nvpairs(element: ElementTree.Element, kind: str) -> dict[str, str]:
 def read_configuration() -> ElementTree.Element:
     """Read the CIB without its status section, which is most of its size. Raises CommandFailed."""
     whole = ElementTree.Element("cib")
-    output = run_query("cibadmin", "--query", "--scope", "configuration")
+    argv = ("cibadmin", "--query", "--scope", "configuration")
+    output = recent_queries.share(argv, lambda: run_query(*argv))
     whole.append(ElementTree.fromstring(output))
     return whole
 
 
 def read_section(name: str) -> ElementTree.Element:
     """Read a section of the configuration, such as "resources". Raises CommandFailed."""
-    if is_caching():
+    if is_caching() or recent_queries.is_enabled():
         found = read_configuration().find(f"configuration/{name}")
         return ElementTree.Element(name) if found is None else found
     return ElementTree.fromstring(run_query("cibadmin", "--query", "--scope", name))

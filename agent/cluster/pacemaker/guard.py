@@ -102,7 +102,33 @@ def write_cib_with_quorum_check(
 
 def plan_pcs_cib_write(*words: Argument, undo: tuple[str, ...] = ()) -> Command:
     """Plan a pcs command that writes to the live CIB."""
-    return replace(command("pcs", *words, undo=undo), guard=write_cib_with_quorum_check)
+    return plan_cib_write("pcs", *words, undo=undo)
+
+
+def plan_cib_write(*argv: Argument, undo: tuple[str, ...] = ()) -> Command:
+    """Plan a command that writes to the live CIB. pcs needs a second to start."""
+    return replace(command(*argv, undo=undo), guard=write_cib_with_quorum_check)
+
+
+def add_pcs_fallback(write: Command, *words: str) -> Command:
+    """Let pcs make a write that Pacemaker refuses, because it also handles site-made elements."""
+
+    def guard(call: Callable[[], object]) -> object:
+        try:
+            return write_cib_with_quorum_check(call)
+        except CommandFailed:
+            return write_cib_with_quorum_check(lambda: run(["pcs", *words]))
+
+    return replace(write, guard=guard)
+
+
+def plan_target_role(resource: str, *, started: bool) -> Command:
+    """Plan to have Pacemaker start or stop a resource. The step does not wait for that."""
+    role = ("target-role", "--parameter-value", "Started" if started else "Stopped")
+    argv = ("crm_resource", "--resource", resource, "--meta", "--set-parameter", *role)
+    # crm_resource refuses if several sets of attributes have a role.
+    verb = "enable" if started else "disable"
+    return add_pcs_fallback(plan_cib_write(*argv), "resource", verb, resource)
 
 
 def read_membership() -> Membership | None:

@@ -17,7 +17,7 @@ T = TypeVar("T")
 
 
 class Watcher(StrEnum):
-    """A service that runs on every member when one of its records changes."""
+    """A reconciler that runs on every member when one of its records changes."""
 
     CERTIFICATES = "certificates"
     TOKENS = "tokens"
@@ -105,6 +105,8 @@ COROSYNC_KEY_PENDING = _declare(
 )
 # parting-NODE: from the node's request to leave until its removal.
 LEAVE_REQUESTS = _declare_family("parting-", FLAG, Watcher.CERTIFICATES)
+# The time at which a member last changed the CIB only to have its Pacemaker save it.
+SAVE_REQUEST = _declare("save-request", NUMBER)
 # The holder and expiry of the lock, during a change of the membership.
 MEMBERSHIP_LOCK = _declare("add-lock", TEXT)
 

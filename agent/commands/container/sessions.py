@@ -10,7 +10,8 @@ from agent.commands.calls import call_operation
 from agent.commands.container.common import add_container_command, select_container
 from agent.commands.parsers import Subcommands
 from agent.core.cli_terminal import is_terminal, set_handler
-from agent.dispatch.ssh_sessions import SessionKey, make_session_key, run_in_foreground
+from agent.core.foreground import run_in_foreground
+from agent.dispatch.ssh_sessions import SessionKey, make_session_key
 from agent.guests.container_lifecycle.sessions import operations
 
 

@@ -12,6 +12,7 @@ from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.foreground import run_in_foreground
 from agent.guests.power import VIRSH
 from agent.guests.vms import model, operations
 
@@ -117,7 +118,7 @@ def resume_vm(options: argparse.Namespace) -> int:
 
 
 def open_console(options: argparse.Namespace) -> int:
-    """Replace this process with virsh, which needs the terminal."""
+    """Connect the terminal to a VM's serial console."""
     console = call_operation(options, operations.find_vm_console, model.VmQuery(name=options.name))
     is_remote = console.node != local_node_name()
     if is_remote and os.geteuid() != 0:
@@ -128,4 +129,4 @@ def open_console(options: argparse.Namespace) -> int:
         )
     virsh = ("virsh", "--connect", console.uri) if is_remote else VIRSH
     force = ("--force",) if options.force else ()
-    os.execvp(virsh[0], (*virsh, "console", "--domain", options.name, *force))
+    return run_in_foreground((*virsh, "console", "--domain", options.name, *force))

@@ -17,7 +17,7 @@ class CephStep(Step):
     """Starts this node's part of Ceph.
 
     The node becomes ready without the storage while the cluster waits for other hosts. Once the
-    storage exists, slipway-ceph.service and the alerts are responsible for it.
+    storage exists, the reconciler and the alerts are responsible for it.
     """
 
     name = "ceph"

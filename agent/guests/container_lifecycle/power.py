@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
-from agent.cluster.pacemaker.guard import plan_pcs_cib_write
+from agent.cluster.pacemaker.guard import plan_target_role
 from agent.core.command_plan import Command
 from agent.core.errors import CommandFailed, ErrorCode
 from agent.core.wait import wait_until
@@ -77,7 +77,7 @@ def plan_reboot(container: Container, timeout: int | None = None) -> list[Comman
     check_state(container, "RUNNING")
     first, *stop = plan_stop(container.name, timeout=timeout)
     if container.resource:
-        first = replace(first, undo=("pcs", "resource", "enable", container.resource))
+        first = replace(first, undo=plan_target_role(container.resource, started=True).argv)
     return [first, *stop, *plan_start(container)]
 
 
@@ -93,9 +93,8 @@ def check_state(container: Container, wanted: str) -> None:
 
 def plan_ha_state(name: str, resource: str, state: str) -> tuple[Command, Command]:
     """Plan to have Pacemaker start or stop a container, and to wait until it has done so."""
-    verb = "enable" if state == "started" else "disable"
     wait = Command(("crm_resource", "--wait"), call=partial(_wait_for, name, state))
-    return plan_pcs_cib_write("resource", verb, resource), wait
+    return plan_target_role(resource, started=state == "started"), wait
 
 
 def _wait_for(name: str, state: str) -> None:
@@ -106,4 +105,4 @@ def _wait_for(name: str, state: str) -> None:
         return place is not None and place.state == state
 
     what = f"Pacemaker to report the container {name} as {state}"
-    wait_until(is_reached, HA_SECONDS[state], what, pause=1)
+    wait_until(is_reached, HA_SECONDS[state], what, pause=1, eager=True)

@@ -41,9 +41,6 @@ LIBVIRT_DEFINITIONS_DIR = Path("/etc/libvirt/qemu")
 HA_MARKER_DIR = Path("/var/lib/slipway/under-ha")
 # Pacemaker replaces this file at every change of the cluster configuration.
 CIB_FILE = Path("/var/lib/pacemaker/cib/cib.xml")
-# slipway-guests.path watches these. Of the CIB it watches only the part that
-# slipway-records.service extracts.
-WATCHED_PATHS = (LIBVIRT_DEFINITIONS_DIR, LXC, COPIES, CIB_FILE)
 TIMEOUT_SECONDS = 120
 
 
@@ -266,4 +263,13 @@ def _same(defined: Mapping[str, str], copied: Iterable[str], folder: Path) -> fr
         name
         for name in both
         if is_same_vm(defined[name], definition_copy_path(name, folder).read_text())
+    )
+
+
+def read_container_config(name: str) -> ContainerConfig:
+    """Read a container's configuration. An HA-managed one may have only its copy on this node."""
+    key = make_guest_key("container", name)
+    copy = definition_copy_path(key)
+    return ContainerConfig(
+        read_local_definition(key) or (copy.read_text() if copy.exists() else "")
     )

@@ -1,4 +1,4 @@
-"""Synchronizes this member's definitions, copies and claims, on a timer and after changes."""
+"""Synchronizes this member's definitions, copies and claims."""
 
 from __future__ import annotations
 
@@ -61,9 +61,7 @@ from agent.node import hypervisor
 START_SECONDS = 300
 # A changed definition takes two rounds, and others may change meanwhile.
 MAX_ROUNDS = 20
-# The watched paths as the last round found them. If they differ when slipway-guests.service has
-# ended, usr/lib/slipway/recheck-guests starts it again.
-STAMPS_FILE = Path("/run/slipway/guests-stamps")
+
 log = logging.getLogger(__name__)
 
 
@@ -191,14 +189,12 @@ class SyncExecutor:
 
 
 def sync_definitions() -> None:
-    """Read, plan and execute until nothing is left to do and nothing changed during the last read.
+    """Read, plan and execute until nothing is left to do.
 
-    This loops because systemd does not restart the service for changes made while it runs. Raises
-    SlipwayError, OSError, and Retry without quorum.
+    Raises SlipwayError, OSError, and Retry without quorum.
     """
     executor = SyncExecutor(local_node_name(), Cib())
     for _ in range(MAX_ROUNDS):
-        before = _record_stamps()
         state = query.read_definitions_state(REFUSED_START_DIR)
         if state is None:
             raise TransientError("this node is in no cluster with quorum")
@@ -206,7 +202,7 @@ def sync_definitions() -> None:
             continue
         state = _update_copies(state, executor.shared)
         actions = plan_sync(state)
-        if not actions and query.read_inodes_and_mtimes(query.WATCHED_PATHS) == before:
+        if not actions:
             archive.delete_expired_definitions()
             return
         try:
@@ -214,16 +210,6 @@ def sync_definitions() -> None:
         except (ClaimConflictError, DefinitionChangedError) as error:
             log.info("%s", error.message)
     raise TransientError("guest definitions keep changing during synchronization")
-
-
-def _record_stamps() -> tuple[tuple[int, int] | None, ...]:
-    stamps = query.read_inodes_and_mtimes(query.WATCHED_PATHS)
-    lines = (
-        f"{f'{stamp[0]}:{stamp[1]}' if stamp else 'none'} {path}\n"
-        for stamp, path in zip(stamps, query.WATCHED_PATHS, strict=True)
-    )
-    write_atomically(STAMPS_FILE, "".join(lines))
-    return stamps
 
 
 def _update_copies(state: DefinitionsState, shared: RecordStore) -> DefinitionsState:

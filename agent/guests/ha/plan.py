@@ -8,8 +8,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from xml.etree.ElementTree import Element
 
-from agent.cluster.pacemaker.guard import plan_pcs_cib_write
+from agent.cluster.pacemaker.guard import plan_cib_write
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import require_absent
@@ -22,6 +23,7 @@ from agent.guests.definitions.model import (
     parse_guest_key,
 )
 from agent.guests.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.guests.ha import resource_xml
 from agent.guests.ha.model import (
     COPY_STORAGE,
     DEFAULT_STICKINESS,
@@ -136,12 +138,14 @@ def plan_ha_add(
         for node in sorted(select_allowed_nodes(chosen, situation) - {situation.own}):
             _check_replica(candidate, node, situation)
     stickiness = FAILBACK_STICKINESS if failback else DEFAULT_STICKINESS
-    threshold = () if max_restarts is None else (_format_threshold(max_restarts),)
-    changes = [
-        *_policy(situation.properties),
-        (*_create(candidate, stickiness), *threshold, *(("--disabled",) if stopped else ())),
-        *_rules(candidate.key, chosen),
-    ]
+    meta = [f"resource-stickiness={stickiness}", FAILURE_TIMEOUT]
+    meta += [] if max_restarts is None else [_format_threshold(max_restarts)]
+    meta += ["target-role=Stopped"] if stopped else []
+    create = resource_xml.plan_create_resource(
+        _build_resource(candidate, meta),
+        resource_xml.build_constraints(candidate.key, chosen) if chosen else (),
+        {k: v for k, v in DEFAULT_CLUSTER_PROPERTIES.items() if k not in situation.properties},
+    )
     kind, name = parse_guest_key(candidate.key)
     undefine = command("virsh", "undefine", name, "--keep-nvram", "--keep-tpm")
     # Pacemaker also undefines the VM when it starts the VM here.
@@ -153,7 +157,7 @@ def plan_ha_add(
     )
     undefine = replace(undefine, proofs=(make_resource_exists_check(candidate.key),), reached=gone)
     return (
-        *plan_cib_transaction(changes),
+        create,
         *((undefine,) if kind == "vm" and candidate.defined else ()),
         *((_plan_undefine_container(candidate.key),) if candidate.shared else ()),
     )
@@ -309,28 +313,15 @@ def select_allowed_nodes(group: HaGroup | None, situation: HaClusterState) -> fr
     return frozenset(group.nodes) if group and restricted else situation.members
 
 
-def _policy(properties: Mapping[str, str]) -> Iterator[tuple[str, ...]]:
-    """Yield the pcs arguments that set those default properties which are not set yet."""
-    missing = [
-        f"{name}={value}"
-        for name, value in DEFAULT_CLUSTER_PROPERTIES.items()
-        if name not in properties
-    ]
-    if missing:
-        yield "property", "set", *missing
-
-
-def _create(candidate: HaCandidate, stickiness: int) -> tuple[str, ...]:
-    """Return the pcs arguments that create the guest's resource."""
-    kind, name = parse_guest_key(candidate.key)
-    create = ("resource", "create", candidate.key)
-    config = f"config={definition_copy_path(candidate.key)}"
-    meta = ("meta", f"resource-stickiness={stickiness}", FAILURE_TIMEOUT)
+def _build_resource(candidate: HaCandidate, meta: list[str]) -> Element:
+    key, (kind, name) = candidate.key, parse_guest_key(candidate.key)
+    config = f"config={definition_copy_path(key)}"
     if kind == "container":
-        agent = ("ocf:slipway:lxc", config, f"container={name}")
-        shared = (f"{SHARED_DISKS_META}=true",) if candidate.shared else ()
-        return (*create, *agent, *_operations(CONTAINER_OPERATIONS), *meta, *shared)
-    options = (
+        meta = meta + [f"{SHARED_DISKS_META}=true"] * candidate.shared
+        options = [config, f"container={name}"]
+        return resource_xml.build_primitive(key, "lxc", options, meta, CONTAINER_OPERATIONS)
+    options = [
+        config,
         "hypervisor=qemu:///system",
         "migration_transport=tls",
         f"migrate_options={' '.join(build_migrate_options(candidate.copied))}",
@@ -338,15 +329,9 @@ def _create(candidate: HaCandidate, stickiness: int) -> tuple[str, ...]:
         "start_resources=1",
         # These options would write to the CIB at every monitor operation.
         *(f"autoset_utilization_{each}=0" for each in ("cpu", "host_memory", "hv_memory")),
-    )
-    machine = ("ocf:slipway:VirtualDomain", config, *options)
-    return (*create, *machine, *_operations(VM_OPERATIONS), *meta, "allow-migrate=true")
-
-
-def _operations(operations: Sequence[str]) -> Iterator[str]:
-    for each in operations:
-        yield "op"
-        yield from each.split()
+    ]
+    meta = [*meta, "allow-migrate=true"]
+    return resource_xml.build_primitive(key, "VirtualDomain", options, meta, VM_OPERATIONS)
 
 
 def _rules(key: str, group: HaGroup | None) -> Iterator[tuple[str, ...]]:
@@ -397,10 +382,11 @@ def plan_ha_remove(
         )
     kind, _ = parse_guest_key(key)
     # By default Pacemaker stops a running resource that is missing from its configuration.
-    usual = ("pcs", "property", "set", f"{STOP_ORPHANS_PROPERTY}=")
-    keep = plan_pcs_cib_write("property", "set", f"{STOP_ORPHANS_PROPERTY}=false", undo=usual)
+    orphans = ("crm_attribute", "--type", "crm_config", "--name", STOP_ORPHANS_PROPERTY)
+    usual = (*orphans, "--delete")
+    keep = plan_cib_write(*orphans, "--update", "false", undo=usual)
     # From here on the resource may be deleted, so a rollback would make Pacemaker stop the guest.
-    delete = replace(plan_pcs_cib_write("resource", "delete", "--force", resource), final=True)
+    delete = replace(resource_xml.plan_delete_resource(resource), final=True)
     return HaRemovalPlan(
         begin=(
             *(plan_define_from_copy(key) if kind == "vm" else _restore_container(key)),
@@ -410,7 +396,7 @@ def plan_ha_remove(
         # The order matters: Pacemaker would stop the guest while it still has its history.
         finish=(
             command("crm_resource", "--refresh", "--resource", resource),
-            plan_pcs_cib_write(*usual[1:]),
+            plan_cib_write(*usual),
         ),
     )
 

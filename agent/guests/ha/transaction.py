@@ -33,7 +33,7 @@ def plan_cib_transaction(changes: Iterable[Iterable[str]]) -> tuple[Command, ...
 
 
 def make_resource_exists_check(resource: str) -> Precondition:
-    """Verify that the live CIB has the resource. pcs also succeeds when it has pushed nothing."""
+    """Verify that the live CIB has the resource."""
     query = ("cibadmin", "--query", "--xpath", f"//resources//primitive[@id='{resource}']")
     missing = f"Pacemaker has no resource {resource}, so the guest is not HA-managed"
     return require_output(*query, says=f'id="{resource}"', otherwise=missing)

@@ -12,6 +12,7 @@ from agent.cluster.names import local_node_name
 from agent.configuration import change_section, read_local_section, read_section
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.hints import request_run
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.guests.containers.query import is_vlan_aware, list_bridges
@@ -103,7 +104,9 @@ def read_node_networks(_request: Request) -> NodeNetworks:
 @operation("network.apply", role=Role.ADMINISTRATOR, changes=True)
 def apply_local_networks(_request: Request) -> Plan:
     """Create or repair this node's guest networks."""
-    if problems := apply_networks(lambda: read_local_section(SECTION), local_node_name()):
+    problems = apply_networks(lambda: read_local_section(SECTION), local_node_name())
+    request_run("ports")
+    if problems:
         raise SlipwayError("\n".join(problems), hint="See: slipway network list")
     return Plan()
 

@@ -224,7 +224,7 @@ def make_identity_check(name: str, uuid: str) -> Precondition:
 def plan_publish(*, required: bool = False) -> Command:
     """Plan to send changed definitions to the other members. No earlier step is undone after it.
 
-    required: a failure is an error. Otherwise it is a warning, as slipway-guests.service retries.
+    required: a failure is an error. Otherwise it is a warning, as the reconciler retries.
     """
 
     def publish() -> None:

@@ -131,11 +131,11 @@ def _plan_ha_wait(name: str, state: str) -> Command:
         return placement.state if placement else "not HA-managed"
 
     def wait() -> None:
-        seen = poll_until(state.__eq__, read_state, HA_SECONDS[state], HA_POLL_SECONDS)
+        seen = poll_until(state.__eq__, read_state, HA_SECONDS[state], HA_POLL_SECONDS, eager=True)
         if seen != state:
             raise SlipwayError(
                 f"Pacemaker has not {state} the VM {name}; its state is: {seen}",
                 hint="Pacemaker keeps trying. For the reason, run: pcs status",
             )
 
-    return Command(("pcs", "status", "wait"), call=wait)
+    return Command(("crm_resource", "--wait"), call=wait)

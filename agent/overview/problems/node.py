@@ -59,6 +59,10 @@ def evaluate_node(node: str, answer: NodeReport, state: str) -> Iterator[Problem
     yield from _evaluate_backup_targets(node, backups)
     for storage in (get_section_value(answer, "storages") or {}).get("storages", ()):
         yield from _evaluate_storage(node, storage)
+    yield from _evaluate_convergence(node, answer)
+
+
+def _evaluate_convergence(node: str, answer: NodeReport) -> Iterator[Problem]:
     applied = NodeStatus.model_validate(get_section_value(answer, "configuration") or {})
     if unapplied := applied.list_problems():
         more = f" (and {len(unapplied) - 1} more)" if unapplied[1:] else ""
@@ -67,6 +71,15 @@ def evaluate_node(node: str, answer: NodeReport, state: str) -> Iterator[Problem
             level="warning",
             what=f"{node}: a part of the configuration is not applied: {unapplied[0]}{more}",
             todo="slipway config status",
+            node=node,
+        )
+    differences = (get_section_value(answer, "reconcilers") or {}).get("differences", ())
+    for name, each in {x["name"]: x for x in differences if x["is_lasting"]}.items():
+        yield Problem(
+            name=f"{node}/reconcile/{name}",
+            level="warning",
+            what=f"{node}: the reconciler {name} does not succeed: {each['reason']}",
+            todo=f"slipway reconcile run {name}",
             node=node,
         )
 

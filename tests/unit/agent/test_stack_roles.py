@@ -42,7 +42,7 @@ def test_commands_name_the_missing_role(storage_node):
 
 
 def test_reports_omit_the_sections_of_missing_roles(storage_node):
-    assert list(select_sections("node")) == ["status", "health", "configuration"]
+    assert list(select_sections("node")) == ["status", "health", "configuration", "reconcilers"]
     assert list(select_sections("cluster")) == ["cluster", "upgrade", "alerts"]
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker.guard import plan_pcs_cib_write
+from agent.cluster.pacemaker.guard import plan_pcs_cib_write, plan_target_role
 from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import Command, run_plan
 from agent.core.errors import SlipwayError
@@ -39,7 +39,7 @@ def plan_power_off(vm: VmState) -> Iterator[Command]:
         call()
         wait_until(lambda: is_stopped_by_ha(vm), STOP_SECONDS, f"Pacemaker to stop {vm.name}", 1)
 
-    yield plan_pcs_cib_write("resource", "disable", vm.resource)
+    yield plan_target_role(vm.resource, started=False)
     # The guest may have followed Pacemaker's request to shut down.
     yield replace(destroy, may_fail=True, guard=wait)
 
@@ -47,7 +47,7 @@ def plan_power_off(vm: VmState) -> Iterator[Command]:
 def plan_start(vm: VmState) -> Command:
     """Plan to boot a stopped VM."""
     if vm.resource:
-        return plan_pcs_cib_write("resource", "enable", vm.resource)
+        return plan_target_role(vm.resource, started=True)
     return Command(virsh_argv("start", vm.name))
 
 

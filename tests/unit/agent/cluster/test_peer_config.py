@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-import itertools
 from ipaddress import ip_interface, ip_network
 from pathlib import Path
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from agent.cluster import peer_config
 from agent.cluster.network import firewall, hosts
-from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.corosync_conf import CorosyncConf, CorosyncNode
-from agent.core.errors import TransientError
 
 OWN = "127.0.0.1 localhost\n192.0.2.1 node1.example.com node1\n"
 NAMES = ("node1", "node2", "node3")
@@ -116,25 +111,6 @@ def test_guests_in_a_links_network_reach_no_port_of_members() -> None:
 
 def test_without_ipv6_there_is_no_empty_set() -> None:
     assert "ip6 " not in firewall.render_rules((ip_network("192.0.2.0/24"),))
-
-
-def test_it_looks_again_until_nothing_has_changed(monkeypatch: pytest.MonkeyPatch) -> None:
-    """node3 comes while the names of node2 are written."""
-    two, three = (configured(*NAMES[:count]) for count in (2, 3))
-    read = iter((two, three, three))
-    taken: list[int] = []
-    monkeypatch.setattr(corosync_conf, "read_corosync_conf", lambda: next(read))
-    monkeypatch.setattr(peer_config, "_apply", lambda made, _: taken.append(len(made.nodes)))
-    peer_config.refresh_peer_config()
-    assert taken == [2, 3]
-
-
-def test_it_ends_when_members_change_all_the_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    read = itertools.cycle((configured("node1"), configured("node2")))
-    monkeypatch.setattr(corosync_conf, "read_corosync_conf", lambda: next(read))
-    monkeypatch.setattr(peer_config, "_apply", lambda *_: None)
-    with pytest.raises(TransientError, match="keep changing"):
-        peer_config.refresh_peer_config()
 
 
 def test_members_that_an_earlier_version_has_written_are_found() -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_interface
 from pathlib import Path
@@ -67,13 +66,6 @@ def node(tmp_path: Path) -> Iterator[None]:
 def test_the_units_of_a_member_are_in_the_package() -> None:
     own = [name for name in (*units.SERVICES, *units.PCSD_SOCKETS) if name != "csync2.socket"]
     assert all(name and list(UNITS.glob(f"{name}*")) for name in own)
-
-
-def test_the_files_that_pcsd_has_replaced_are_flushed_first() -> None:
-    watched = re.findall(r"=(/etc/corosync/.+)", (UNITS / peer_config.UNIT).read_text())
-    service = (UNITS / "slipway-members.service").read_text()
-    first = re.findall(r"^ExecStart\w*=-?(.+)", service, re.MULTILINE)[0].split()
-    assert watched and first == ["/usr/bin/sync", *watched]
 
 
 def test_names_copies_and_firewall_follow_the_members(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -32,7 +32,7 @@ def guests(monkeypatch):
         ("stop --force web", "destroy --domain web"),
         ("stop machine --force web", "destroy --domain web"),
         ("stop mail", "lxc-stop"),
-        ("stop db", "resource disable vm-db"),
+        ("stop db", "vm-db --meta --set-parameter target-role --parameter-value Stopped"),
     ],
 )
 def test_spellings(line, expected, capsys):

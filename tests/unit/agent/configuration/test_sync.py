@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from agent.configuration import change_section, initial, paths, read_section, timers
+from agent.configuration import change_section, initial, paths, read_section
 from agent.configuration.records import read_history
 from agent.configuration.sync import synchronize
 from agent.overview.model import NodeReport, ReportSection
@@ -62,13 +62,13 @@ def test_a_failing_section_is_retried_and_reported_and_affects_no_other(
     for each in (failing, section):
         change_section(each, put("a", Folder()))
     members.use("node2")
-    monkeypatch.setattr(timers, "set_retrying", retrying.append)
+    monkeypatch.setattr("agent.configuration.sync.request_run", retrying.append)
     status = synchronize([failing, section])
-    assert applied[-1] == ("node2", ["a"]) and retrying[-1]
+    assert applied[-1] == ("node2", ["a"]) and retrying == ["configuration"]
     report = NodeReport(parts={"configuration": ReportSection(value=status.model_dump())})
     [problem] = [x for x in evaluate_node("node2", report, "") if x.name == "node2/unapplied"]
     assert "failing: unexpected KeyError" in problem.what and "hunter2" not in problem.what
-    assert synchronize([failing, section]).list_problems() == [] and not retrying[-1]
+    assert synchronize([failing, section]).list_problems() == [] and len(retrying) == 1
 
 
 def test_nothing_is_applied_before_the_take_over(members, applied):

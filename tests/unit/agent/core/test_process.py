@@ -3,20 +3,16 @@
 from __future__ import annotations
 
 import logging
+import os
 import signal
 
 import pytest
 
-from agent.core import process
+from agent.core import recent_queries
 from agent.core.errors import CommandFailed, CommandTimeout, ToolMissing
-from agent.core.process import run, sh
-from tests.spawning import Spawning
-
-
-@pytest.fixture(autouse=True, params=[sh, Spawning()], ids=["sh", "spawning"])
-def starter(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The real one, and what stands in for it in the other quick tests."""
-    monkeypatch.setattr(process, "sh", request.param)
+from agent.core.lock import file_lock
+from agent.core.process import run
+from agent.core.wait import poll_until
 
 
 def test_output_and_status() -> None:
@@ -83,3 +79,37 @@ def test_input_is_not_logged(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.DEBUG)
     run(["cat"], input="hunter2")
     assert "hunter2" not in caplog.text
+
+
+def test_a_daemon_that_keeps_the_output_open_does_not_keep_the_caller(monkeypatch):
+    monkeypatch.setattr("agent.core.spawning.LINGER_MILLISECONDS", 50)
+    pid = int(run(["sh", "-c", "sleep 600 & echo $!"]).stdout)
+    assert os.path.exists(f"/proc/{pid}")
+    os.kill(pid, signal.SIGKILL)
+
+
+def test_a_large_input_is_exchanged_and_may_stay_unread():
+    text = "x" * (3 << 20)
+    assert len(run(["cat"], input=text).stdout) == len(text)
+    assert run(["head", "-c", "1"], input=text).stdout == "x"
+
+
+def test_an_answer_is_shared_only_until_something_may_have_changed_it(monkeypatch, tmp_path):
+    monkeypatch.setattr(recent_queries, "_state", recent_queries._State(is_enabled=True))
+    monkeypatch.setattr(recent_queries, "MAX_AGE_SECONDS", 600)
+
+    def ask():
+        return recent_queries.share("time", lambda: run(["date", "+%s%N"]).stdout)
+
+    def take_lock():
+        with file_lock(tmp_path / "lock"):
+            pass
+
+    def wait():
+        poll_until(bool, iter([False, True]).__next__, 600, 0)
+
+    for change in (lambda: run(["true"]), take_lock, wait):
+        first = ask()
+        assert ask() == first
+        change()
+        assert ask() != first

@@ -84,3 +84,11 @@ def test_the_last_error_when_the_time_is_over_and_others_at_once(time: Time) -> 
             lambda: fail(FatalError("broken")), TransientError, lambda *_: None, time.tries()
         )
     assert len(time.slept) == slept
+
+
+def test_an_eager_wait_lasts_little_longer_than_its_cause(time: Time) -> None:
+    begin = time.now
+    wait_until(lambda: time.now - begin > 0.25, 60, "rain", pause=1, eager=True)
+    assert sum(time.slept) < 0.4
+    wait_until(lambda: time.now - begin > 30, 60, "rain", pause=1, eager=True)
+    assert max(time.slept) == 1

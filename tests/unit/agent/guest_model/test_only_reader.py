@@ -14,6 +14,7 @@ XML_READERS = {
         "guests/ha/query.py",
         "guests/backup/disaster_recovery.py",
         "health/fail_counts.py",
+        "reconcile/records.py",
     },
     "pools and volumes": {"guests/backup/executor.py", "node/hypervisor.py"},
     "a backup job": {"guests/backup/transfer/running.py"},

@@ -18,6 +18,8 @@ from agent.storages.usage import read_pool_sizes
 libvirt = pytest.importorskip("libvirt")
 URI = "test:///default"
 
+ROLE = "--meta --set-parameter target-role --parameter-value"
+
 
 @pytest.fixture
 def libvirtd() -> Iterator[Any]:
@@ -87,8 +89,16 @@ def test_a_container() -> None:
             "virsh --connect qemu:///system destroy --domain web",
         ),
         (("stop", "container", "web", ""), True, "lxc-stop --name web --kill"),
-        (("start", "machine", "web", "web-ha"), False, "pcs resource enable web-ha"),
-        (("stop", "container", "elsewhere", "e"), False, "pcs resource disable e"),
+        (
+            ("start", "machine", "web", "web-ha"),
+            False,
+            f"crm_resource --resource web-ha {ROLE} Started",
+        ),
+        (
+            ("stop", "container", "elsewhere", "e"),
+            False,
+            f"crm_resource --resource e {ROLE} Stopped",
+        ),
     ],
 )
 def test_what_starts_and_stops_a_guest(

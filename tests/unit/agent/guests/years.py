@@ -165,15 +165,15 @@ class Years(World):
                 return "".join(f'<primitive id="{k}"/>' for k in self.managed if f"'{k}'" in query)
             case "rm", "--force", *_:
                 pass
-            case "pcs", "-f", _, "resource", "create", name, *_:
-                self.managed.add(name)
-            case "pcs", "resource", "delete", "--force", name:
-                self.managed.discard(name)
+            case "cibadmin", "--modify", *_, xpath:
+                self.managed.add(re.search(r"@id='(.+?)'", xpath)[1])
+            case "cibadmin", "--delete-all", *_, xpath:
+                self.managed.discard(re.search(r"@id='(.+?)'", xpath)[1])
             case "virsh", "undefine", name, *_:
                 del node.definitions[make_guest_key("vm", name)]
             case "virsh", "define", path:
                 node.definitions[Path(path).stem] = node.copies[Path(path).stem]
-            case ("pcs", "cluster" | "property", *_) | ("pcs", "-f", _, "property", *_):
+            case "crm_attribute", *_:
                 pass
             case ("crm_resource", "--refresh", *_) | ("cp", *_) | ("systemctl", "start", *_):
                 pass

@@ -8,10 +8,11 @@ from tests.places import TOP
 SERVE = f"""import sys
 sys.path.insert(0, "{TOP}")
 sys.modules.update(dict.fromkeys(["libvirt", "nbd", "pyfuse3", "virt"]))
-from agent.service import server
-server.take_sockets = lambda unit: []
-server.NodeServer.run = lambda self, sockets: print("serving")
-server.serve()"""
+from agent.__main__ import main
+from agent.service import resident
+resident.take_sockets = lambda unit: []
+resident._start_server = lambda sockets: sys.exit(print("serving"))
+main(["api", "serve"])"""
 
 
 def test_the_service_starts():

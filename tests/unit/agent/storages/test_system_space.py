@@ -32,8 +32,6 @@ def test_on_btrfs_the_system_gets_what_was_kept_when_guests_took_the_rest(tmp_pa
     with own_folders(tmp_path):
         state = Path("/var/lib/slipway")
         state.mkdir(exist_ok=True)
-        told = Path("/etc/told")
-        stand_in("pkill", f"echo $* >{told}")
         run([KEEP_SPACE])
         assert not [*state.iterdir()]
         with btrfs(state, 12 << 30):
@@ -44,7 +42,7 @@ def test_on_btrfs_the_system_gets_what_was_kept_when_guests_took_the_rest(tmp_pa
             left = run(["df", "--block-size=1M", "--output=avail", state]).stdout.split()[-1]
             run(["fallocate", "--length", f"{int(left) - 100}M", state / "guests"])
             run([KEEP_SPACE])
-            assert not (state / "reserve").exists() and "pacemaker-based" in told.read_text()
+            assert not (state / "reserve").exists()
             run(["fallocate", "--length", "3G", state / "system"])
             # There is not enough for another one.
             run([KEEP_SPACE])

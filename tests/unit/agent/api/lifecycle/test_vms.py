@@ -75,4 +75,4 @@ def test_an_ha_managed_vm_is_disabled_before_it_loses_power(api, path, monkeypat
         assert api.post(f"{path}/status/stop", skiplock=1).status == 200
         assert api.post(f"{path}/status/shutdown", forceStop=1).status == 200
     for (disable, middle, _), verb in zip(plans, ("destroy", "domstate"), strict=True):
-        assert "resource disable vm-web" in disable and verb in middle
+        assert "--resource vm-web" in disable and disable.endswith(" Stopped") and verb in middle

@@ -95,7 +95,8 @@ def test_a_resource_is_added_changed_and_removed(api, cluster):
     assert list(api.post(RESOURCES, sid=f"ct:{WEB}").errors) == ["sid"]
     assert api.post(RESOURCES, ANSIBLE, sid=WEB, group="prod").data is None
     assert api.get(RESOURCES).data == [{**ANSIBLE, "sid": "vm:101", "type": "vm", "group": "prod"}]
-    assert "migration-threshold=2" in str(cluster.commands) and cluster.resources["vm-web"].failback
+    assert '"migration-threshold" value="2"' in str(cluster.commands)
+    assert cluster.resources["vm-web"].failback
     assert api.put(f"{GROUPS}/prod", nofailback=1).data is None
     assert not cluster.resources["vm-web"].failback
     assert api.put(path, state="disabled", comment="a", delete="group,max_restart").data is None

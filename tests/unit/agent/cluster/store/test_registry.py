@@ -8,8 +8,8 @@ from itertools import permutations
 
 import pytest
 
+from agent.cluster.store.digests import select_digests
 from agent.cluster.store.registry import RECORD_TYPES, Watcher
-from agent.core.template import TEMPLATES
 from tests.places import TOP
 
 THE_STORE = (
@@ -32,15 +32,13 @@ def test_no_record_belongs_to_two_types():
     assert overlaps == []
 
 
-def test_note_records_selects_the_records_of_each_watcher():
-    script = (TEMPLATES / "package/usr/lib/slipway/note-records").read_text().replace("\\\n", "")
-    calls = dict(re.findall(r"^note (\w+) (.*)", script, re.MULTILINE))
-    assert set(calls) == set(Watcher)
-    for watcher, selection in calls.items():
-        prefixes = re.findall(r"\$\(begins ([\w-]+)\)", selection)
-        selected = {each.name for each in RECORD_TYPES if each.name.startswith(tuple(prefixes))}
-        assert selected == {each.name for each in RECORD_TYPES if watcher in each.watchers}
-        assert [p for p in prefixes if not any(name.startswith(p) for name in selected)] == []
+def test_a_watchers_digests_change_only_with_its_records():
+    texts = {"guest-vm-web": "node1:" + "1" * 64, "config-head": "7", "upgrade": "a", "kit": "b"}
+    digests = select_digests(Watcher.GUESTS, texts)
+    assert set(digests) == {"guest-vm-web", "upgrade"}
+    assert select_digests(Watcher.GUESTS, texts | {"config-head": "8"}) == digests
+    assert select_digests(Watcher.GUESTS, texts | {"guest-vm-web": "node1:" + "2" * 64}) != digests
+    assert select_digests(Watcher.CONFIGURATION, texts) == {"config-head": "7"}
 
 
 def find_bypasses(source):

@@ -103,7 +103,7 @@ def test_create_with_a_kit_and_ha(tmp_path: Path, done: list[Any]) -> None:
     assert (new.cluster, new.node, new.links) == ("lab", "node2", ("at eno2",))
     assert (new.authority, new.tokens) == (first.authority, first.tokens)
     assert new.ha is True and new.size == 2
-    assert "slipway-members.path" in systemd.up
+    assert "slipway-firewall.service" in systemd.up
 
 
 def test_create_without_a_kit_or_ha(tmp_path: Path, done: list[Any]) -> None:

@@ -12,8 +12,6 @@ from agent.cluster.network.csync2 import SHARED_SECRET
 from agent.cluster.pacemaker.guard import add_property
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.files import write_atomically
-from agent.core.process import run
-from agent.core.template import TEMPLATES
 from agent.guests.definitions import limits, query, report, start_guard, sync
 from agent.guests.definitions.copies import refresh_copy
 from agent.guests.definitions.dictionary import DICTIONARY
@@ -161,13 +159,3 @@ def test_the_start_hook_refreshes_an_outdated_copy_but_refuses_that_start(shared
         start_guard.authorize_start("container", "mail", copy, shared)
     assert copy.read_text() == TEXT and copy.stat().st_mode & 0o777 == 0o600
     start_guard.authorize_start("container", "mail", copy, shared)
-
-
-def test_a_change_after_the_last_round_starts_the_service_again():
-    stand_in("systemctl", 'echo "$*"')
-    recheck = ["sh", TEMPLATES / "package/usr/lib/slipway/recheck-guests"]
-    write_atomically(query.CIB_FILE, "1")
-    sync._record_stamps()
-    assert run(recheck).stdout == ""
-    write_atomically(query.CIB_FILE, "2")
-    assert run(recheck).stdout == "start --no-block slipway-guests.service\n"

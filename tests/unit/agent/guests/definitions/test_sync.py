@@ -9,8 +9,6 @@ from pathlib import Path
 import pytest
 
 from agent.core.errors import TransientError
-from agent.core.files import write_atomically
-from agent.core.template import TEMPLATES
 from agent.guests.definitions import archive, query, sync
 from agent.guests.definitions.mixed_versions import RequestCopies
 from agent.guests.definitions.model import OwnershipClaim, hash_definition, parse_claims
@@ -26,11 +24,6 @@ from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.guests.definitions.world import WEB
 
 TEXT = "<domain/>"
-
-
-@pytest.fixture(autouse=True)
-def stamps(tmp_path, monkeypatch):
-    monkeypatch.setattr(sync, "STAMPS_FILE", tmp_path / "stamps")
 
 
 @pytest.fixture
@@ -105,38 +98,6 @@ def test_it_looks_again_until_nothing_is_left_to_do(
     monkeypatch.setattr(sync, "Cib", lambda: executor.shared)
     sync.sync_definitions()
     assert asked == []
-
-
-def test_it_looks_again_when_something_changed_during_a_look(
-    executor: SyncExecutor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Another member writes into the CIB after this one has read it."""
-    cib, looks = tmp_path / "cib.xml", 0
-    cib.write_text("1")
-
-    def state(_: Path) -> DefinitionsState:
-        nonlocal looks
-        looks += 1
-        if looks == 1:
-            write_atomically(cib, "2")
-        return DefinitionsState("node1", frozenset(), frozenset())
-
-    monkeypatch.setattr(query, "read_definitions_state", state)
-    monkeypatch.setattr(query, "WATCHED_PATHS", (cib, tmp_path / "none"))
-    monkeypatch.setattr(sync, "Cib", lambda: executor.shared)
-    sync.sync_definitions()
-    assert looks == 2
-
-
-def test_what_is_compared_is_what_systemd_watches() -> None:
-    unit = TEMPLATES / "package/usr/lib/systemd/system/slipway-guests.path"
-    lines = unit.read_text().splitlines()
-    watched = {line.partition("=")[2] for line in lines if line.startswith("PathChanged=")}
-    records = "/run/slipway/records/guests"
-    assert records in watched
-    assert {str(query.CIB_FILE) if path == records else path for path in watched} == set(
-        map(str, query.WATCHED_PATHS)
-    )
 
 
 def test_it_ends_when_definitions_change_all_the_time(

@@ -53,17 +53,11 @@ class Node:
                 return ProcessResult(
                     tuple(argv), int(not self.under_ha), '<primitive id="vm-web"/>', ""
                 )
-            case ["pcs", "cluster", "cib", _]:
-                self.wanted = self.under_ha
-            case ["pcs", "-f", _, "resource", "create", "vm-web", *_]:
-                self.wanted = True
-            case ["pcs", "-f", *_]:
-                pass
-            case ["pcs", "cluster", "cib-push", *_]:
-                self.under_ha = self.remembered = self.wanted
-            case ["pcs", "property", "set", setting]:
-                self.orphans = setting == f"{STOP_ORPHANS_PROPERTY}="
-            case ["pcs", "resource", "delete", *_] if self.under_ha:
+            case ["cibadmin", "--modify", *_] if not self.under_ha:
+                self.under_ha = self.remembered = True
+            case ["crm_attribute", *words] if STOP_ORPHANS_PROPERTY in words:
+                self.orphans = "--delete" in words
+            case ["cibadmin", "--delete-all", *_] if self.under_ha:
                 self.under_ha = False
             case ["crm_resource", "--refresh", *_]:
                 self.remembered = self.under_ha
@@ -95,4 +89,4 @@ def test_it_goes_on_and_is_defined(way, how):
             assert node.runs and (node.defined or node.under_ha)
         assert node.under_ha is (way == "add"), number
         number, happened = number + 1, incident.happened
-    assert number > 4
+    assert number > (2 if way == "add" else 4)

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from xml.etree import ElementTree
 
 import pytest
 
+from agent.cluster.pacemaker.guard import plan_target_role
 from agent.core.command_plan import format_plan
-from agent.core.errors import SlipwayError
+from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.process import run
 from agent.guests.definitions.model import OwnershipClaim
-from agent.guests.ha.model import HaGroup, HaResource
+from agent.guests.ha.model import HaGroup, HaResource, parse_ha_resources
 from agent.guests.ha.plan import (
     HaCandidate,
     HaClusterState,
@@ -39,58 +42,79 @@ def refusal(candidate: HaCandidate, situation: HaClusterState, group: str | None
     return str(error.value)
 
 
-def test_a_machine_gets_a_resource_and_its_definition_is_the_copy() -> None:
-    said = format_plan(plan_ha_add(WEB, None, HERE, failback=False))
-    create = next(line for line in said.splitlines() if "resource create" in line)
-    assert "vm-web ocf:slipway:VirtualDomain" in create
-    assert "config=/var/lib/slipway/definitions/vm-web.xml" in create
-    for word in (
-        "migration_transport=tls",
-        "start_resources=1",
-        "resource-stickiness=1000",
-        "allow-migrate=true",
-        "'migrate_options=--p2p --unsafe --tunnelled'",
-    ):
-        assert word in create
-    assert said.endswith("&& virsh undefine web --keep-nvram --keep-tpm")
-    assert "constraint" not in said
+@pytest.fixture
+def cib(tmp_path):
+    """Runs a plan's writes with Pacemaker's tools on a file, and returns the configuration."""
+    (path := tmp_path / "cib.xml").write_text(run(["cibadmin", "--empty"]).stdout)
+
+    def write(*commands):
+        for each in commands:
+            if each.argv[0] in ("cibadmin", "crm_attribute", "crm_resource"):
+                run(each.argv, input=each.input or None, env={"CIB_file": str(path)})
+        return ElementTree.parse(path).getroot()
+
+    return write
 
 
-def test_a_guest_can_be_added_without_being_started() -> None:
-    assert "--disabled" in format_plan(plan_ha_add(WEB, None, HERE, failback=False, stopped=True))
-    assert "--disabled" not in format_plan(plan_ha_add(WEB, None, HERE, failback=False))
+def read_settings(root, path: str) -> dict[str, str]:
+    return {each.get("name"): each.get("value") for each in root.iterfind(f".//{path}//nvpair")}
 
 
-def test_a_group_is_one_rule_and_failback_is_asked_for() -> None:
-    said = format_plan(plan_ha_add(WEB, "prod", HERE, failback=True))
-    rules = [line for line in said.splitlines() if "constraint location" in line]
-    assert len(rules) == 1
-    assert "score-attribute=slipway-group-prod 'defined slipway-group-prod'" in rules[0]
-    assert "resource-stickiness=0" in said
+def test_a_machine_gets_a_resource_and_its_definition_is_the_copy(cib) -> None:
+    root = cib(*(commands := plan_ha_add(WEB, None, HERE, failback=False)))
+    assert (
+        root.find(".//primitive[@id='vm-web'][@provider='slipway']").get("type") == "VirtualDomain"
+    )
+    assert {
+        "config": "/var/lib/slipway/definitions/vm-web.xml",
+        "migration_transport": "tls",
+        "start_resources": "1",
+        "resource-stickiness": "1000",
+        "allow-migrate": "true",
+        "migrate_options": "--p2p --unsafe --tunnelled",
+    }.items() <= read_settings(root, "primitive").items()
+    assert format_plan(commands).endswith("&& virsh undefine web --keep-nvram --keep-tpm")
+    assert root.find(".//rsc_location") is None
+    with pytest.raises(CommandFailed):
+        cib(*commands)
 
 
-def test_all_changes_of_the_cib_are_one() -> None:
-    words = [
-        each.argv
-        for each in plan_ha_add(WEB, "only", HERE, failback=False)
-        if each.argv[0] == "pcs"
-    ]
-    assert [each[1] for each in words] == ["cluster", "-f", "-f", "-f", "-f", "cluster"]
-    assert "score=-INFINITY" in words[4] and words[4][-1] == "not_defined slipway-only-only"
+@pytest.mark.parametrize("stopped", [True, False])
+def test_a_guest_can_be_added_without_being_started(cib, stopped) -> None:
+    root = cib(*plan_ha_add(WEB, None, HERE, failback=False, stopped=stopped))
+    assert parse_ha_resources(root)["vm-web"].wanted == ("stopped" if stopped else "started")
+    for _ in range(2):
+        root = cib(plan_target_role("vm-web", started=stopped))
+        assert parse_ha_resources(root)["vm-web"].wanted == ("started" if stopped else "stopped")
 
 
-def test_a_moment_without_quorum_stops_no_guest_unless_somebody_wants_it() -> None:
-    said = format_plan(plan_ha_add(WEB, None, HERE, failback=False))
-    assert " property set no-quorum-policy=freeze migration-limit=2\n" in said
-    decided = replace(HERE, properties={"no-quorum-policy": "stop", "migration-limit": "9"})
-    assert "property" not in format_plan(plan_ha_add(WEB, None, decided, failback=False))
+def test_a_group_is_one_rule_and_failback_is_asked_for(cib) -> None:
+    root = cib(*plan_ha_add(WEB, "prod", HERE, failback=True))
+    (rule,) = root.iterfind(".//rsc_location[@rsc='vm-web']/rule")
+    assert rule.get("score-attribute") == rule[0].get("attribute") == "slipway-group-prod"
+    assert rule[0].get("operation") == "defined"
+    assert parse_ha_resources(root)["vm-web"] == replace(UNDER_HA, failback=True)
 
 
-def test_a_container_is_started_with_patience() -> None:
+def test_all_changes_of_the_cib_are_one(cib) -> None:
+    write, _undefine = plan_ha_add(WEB, "only", HERE, failback=False)
+    (test,) = cib(write).iterfind(".//rule[@score='-INFINITY']/expression")
+    assert (test.get("operation"), test.get("attribute")) == ("not_defined", "slipway-only-only")
+
+
+@pytest.mark.parametrize("decided", [{}, {"no-quorum-policy": "stop", "migration-limit": "9"}])
+def test_a_moment_without_quorum_stops_no_guest_unless_somebody_wants_it(cib, decided) -> None:
+    root = cib(*plan_ha_add(WEB, None, replace(HERE, properties=decided), failback=False))
+    wanted = {} if decided else {"no-quorum-policy": "freeze", "migration-limit": "2"}
+    assert read_settings(root, "crm_config") == wanted
+
+
+def test_a_container_is_started_with_patience(cib) -> None:
     candidate = HaCandidate("container-db", OwnershipClaim("node1", (ONE,)))
-    said = format_plan(plan_ha_add(candidate, None, HERE, failback=False))
-    assert "ocf:slipway:lxc config=/var/lib/slipway/definitions/container-db.conf" in said
-    assert "op start timeout=180s" in said and "undefine" not in said
+    (write,) = plan_ha_add(candidate, None, HERE, failback=False)
+    root = cib(write)
+    assert root.find(".//primitive[@type='lxc']//op[@name='start']").get("timeout") == "180s"
+    assert read_settings(root, "primitive")["config"].endswith("/definitions/container-db.conf")
 
 
 def test_no_ha_without_fencing() -> None:
@@ -133,23 +157,23 @@ def test_local_disks_need_replicas_wherever_the_guest_may_start() -> None:
     some = replace(HERE, disks={"vm-web": frozenset({"node1", "node3"})})
     assert "no replica on node2" in refusal(LOCAL, some, "prod")
     said = format_plan(plan_ha_add(LOCAL, "only", some, failback=False))
-    assert "'migrate_options=--p2p --unsafe --copy-storage-all --migrate-disks vda'" in said
-    assert "migrateuri=tcp://%n" in said
+    assert '"migrate_options" value="--p2p --unsafe --copy-storage-all --migrate-disks vda"' in said
+    assert '"migrateuri" value="tcp://%n"' in said
 
 
-def test_a_guest_leaves_ha_and_goes_on() -> None:
+def test_a_guest_leaves_ha_and_goes_on(cib) -> None:
+    for each in (WEB, replace(WEB, key="vm-web2")):
+        cib(*plan_ha_add(each, "only", HERE, failback=False))
     there = replace(HERE, resources={"vm-web": UNDER_HA})
     done = plan_ha_remove("vm-web", there, node="node1", copied=True)
-    assert format_plan(done.begin).splitlines() == [
-        "virsh define /var/lib/slipway/definitions/vm-web.xml",
-        "pcs property set stop-orphan-resources=false",
-        "pcs resource delete --force vm-web",
-    ]
-    assert done.begin[1].undo == ("pcs", "property", "set", "stop-orphan-resources=")
-    assert format_plan(done.finish).splitlines() == [
-        "crm_resource --refresh --resource vm-web",
-        "pcs property set stop-orphan-resources=",
-    ]
+    define, keep, delete = done.begin
+    assert str(define) == "virsh define /var/lib/slipway/definitions/vm-web.xml"
+    assert read_settings(cib(keep), "crm_config")["stop-orphan-resources"] == "false"
+    assert {x.get("rsc") for x in cib(delete).iter("rsc_location")} == {"vm-web2"}
+    assert list(parse_ha_resources(cib())) == ["vm-web2"]
+    refresh, usual = done.finish
+    assert str(refresh) == "crm_resource --refresh --resource vm-web" and keep.undo == usual.argv
+    assert "stop-orphan-resources" not in read_settings(cib(usual), "crm_config")
 
 
 def test_what_is_not_taken_out_of_ha() -> None:

@@ -15,6 +15,8 @@ SITUATION = HaClusterState("node1", frozenset({"node1"}))
 class Pcs:
     """A CIB is a set of changes. meanwhile: runs once, just before the first push."""
 
+    takes_writes = True
+
     def __init__(self, meanwhile):
         self.meanwhile, self.cib, self.files, self.undefined = [meanwhile], set(), {}, set()
 
@@ -32,6 +34,10 @@ class Pcs:
                 self.cib |= self.files[file] - self.files[against.partition("=")[2]]
             case "rm", _, *files:
                 self.files = {name: cib for name, cib in self.files.items() if name not in files}
+            case "cibadmin", "--modify", *_, xpath if self.takes_writes:
+                while self.meanwhile:
+                    self.meanwhile.pop()(self)
+                self.cib.add(xpath.rpartition("@id='")[2].partition("'")[0])
             case "cibadmin", *_:
                 return ProcessResult(argv, 0, " ".join(f'id="{name}"' for name in self.cib), "")
             case "virsh", "undefine", name, *_:
@@ -60,7 +66,8 @@ def test_a_group_and_a_guest_are_added_at_once():
 
 
 def test_a_vm_keeps_its_definition_when_the_push_changed_nothing():
-    pcs = Pcs(lambda pcs: [cib.clear() for cib in pcs.files.values()])
+    pcs = Pcs(None)
+    pcs.takes_writes = False
     with pytest.raises(PreconditionError, match="Pacemaker has no resource vm-web"):
         add_vm("web", pcs)
     assert not pcs.undefined

@@ -204,17 +204,18 @@ def managed(vm, monkeypatch, tmp_path):
     standard.write_text(f"#!/bin/sh\nvirsh domid web || virsh create --paused {copy}\n")
     standard.chmod(0o755)
 
-    def pcs(_resource, verb, *_words):
+    def set_role(_resource, *, started):
         agent = ["sh", TEMPLATES / "package/usr/lib/slipway/guest-agent", "VirtualDomain", "start"]
         settings = {"OCF_ROOT": str(tmp_path), "OCF_RESKEY_config": str(copy)}
-        return plan_call(lambda: verb == "enable" and run(agent, env=settings, check=False))
+        return plan_call(lambda: started and run(agent, env=settings, check=False))
 
     monkeypatch.setattr(definition, "find_resource", lambda _kind, name: "vm-web" * (name == "web"))
-    monkeypatch.setattr(power, "plan_pcs_cib_write", pcs)
+    monkeypatch.setattr(power, "plan_target_role", set_role)
+    monkeypatch.setattr(power, "plan_pcs_cib_write", lambda *_words: plan_call(lambda: None))
     monkeypatch.setattr(power, "read_placement", lambda _key: HaPlacement("node1", "started"))
     for module in (checks, power):
         monkeypatch.setattr(module, "is_stopped_by_ha", lambda _vm: not state("web"))
-    run_plan([pcs("resource", "enable")])
+    run_plan([set_role("vm-web", started=True)])
     yield copy
     copy.unlink()
 

@@ -1,0 +1,1 @@
+"""The thin client, with which every `slipway` command begins."""

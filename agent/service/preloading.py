@@ -1,0 +1,45 @@
+"""Does once what each of the service's processes would otherwise do for itself."""
+
+from __future__ import annotations
+
+import gc
+import importlib
+from collections.abc import Iterator
+from contextlib import suppress
+
+from pydantic import BaseModel
+
+from agent.configuration.model import load_sections
+from agent.core import recent_queries
+from agent.core.operation import load_operations
+
+# Commands import these only when they need them. A node without a hypervisor has no libvirt.
+LIBRARIES = ("argcomplete", "encodings.ascii", "libvirt", "pydbus")
+# Other validators are built when they are used, which saves memory.
+EVERYDAY_OPERATIONS = ("guest.", "vm.", "container.", "cluster.status", "ha.", "task.")
+EVERYDAY_MODELS = tuple(
+    f"agent.{name}"
+    for name in ("node.stack", "node.config", "cluster", "tasks", "core", "dispatch", "guest_model")
+)
+
+
+def preload() -> None:
+    """Import the operations, and build the validators of their requests and results."""
+    for name in LIBRARIES:
+        with suppress(ImportError):
+            importlib.import_module(name)
+    for operation in load_operations().values():
+        if operation.name.startswith(EVERYDAY_OPERATIONS):
+            operation.prepare()
+    load_sections()
+    for model in _list_subclasses(BaseModel):
+        if model.__module__.startswith(EVERYDAY_MODELS):
+            model.model_rebuild()
+    recent_queries.enable()
+    gc.collect()
+
+
+def _list_subclasses(kind: type[BaseModel]) -> Iterator[type[BaseModel]]:
+    for each in kind.__subclasses__():
+        yield each
+        yield from _list_subclasses(each)
