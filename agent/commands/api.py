@@ -64,7 +64,7 @@ def _add_service_parsers(actions: Subcommands) -> None:
         "Run this node's commands, operations and reconcilers. slipway-api.service runs this."
     )
     parser = add_command(actions, "serve", INTERNAL, description, "slipway api serve")
-    set_handler(parser, serve_api)
+    set_handler(parser, run_node_service)
 
     description = "Serve the REST API. slipway-rest.service runs this."
     parser = add_command(actions, "serve-rest", INTERNAL, description, "slipway api serve-rest")
@@ -93,7 +93,7 @@ def print_status(options: argparse.Namespace) -> int:
     return 0 if status.is_applied else NOT_APPLIED_STATUS
 
 
-def serve_api(options: argparse.Namespace) -> int:
+def run_node_service(options: argparse.Namespace) -> int:
     """Serve until the process is terminated."""
     # Imported late, because workstations build the manual pages without uvicorn.
     from agent.service.resident import run_service

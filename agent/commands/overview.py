@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 
 from agent.commands import problems
-from agent.commands.api import serve_api
+from agent.commands.api import run_node_service
 from agent.commands.calls import call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_json_option
 from agent.core.cli_help import add_command
@@ -42,7 +42,7 @@ def add_parser(commands: Subcommands) -> None:
         "This is an alias of `slipway api serve`.",
         "slipway overview serve",
     )
-    set_handler(parser, serve_api)
+    set_handler(parser, run_node_service)
 
 
 def show_overview(options: argparse.Namespace) -> int:

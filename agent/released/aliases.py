@@ -724,6 +724,9 @@ NAMES = {
         "silence": "set_silence",
         "test": "send_test_notification",
     },
+    "agent.commands.api": {
+        "serve_api": "agent.released.service.serve_api",
+    },
     "agent.commands.backup": {
         "KEEP": "DEFAULT_RETENTION",
         "PLACE": "TARGET_HELP",
@@ -813,7 +816,8 @@ NAMES = {
     "agent.commands.overview": {
         "FIRST_SOCKET": "agent.core.socket_activation.FIRST_DESCRIPTOR",
         "FOLDER": "agent.overview.reports.CACHE_DIR",
-        "serve": "serve_api",
+        "serve": "agent.released.service.serve_api",
+        "serve_api": "agent.released.service.serve_api",
         "show": "show_overview",
         "text": "format_overview",
     },

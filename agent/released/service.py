@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from argparse import Namespace
+
 from agent.__main__ import dispatch
 from agent.core.hints import request_run
 
@@ -9,6 +11,12 @@ from agent.core.hints import request_run
 def serve() -> None:
     """Serve until the process is terminated."""
     dispatch(["api", "serve"])
+
+
+def serve_api(_options: Namespace) -> int:
+    """Serve until the process is terminated."""
+    serve()
+    return 0
 
 
 def set_retrying(wanted: bool) -> None:
