@@ -39,7 +39,8 @@ RESOURCE = "crm_resource --resource bare"
 ROLE = f"{RESOURCE} --meta --set-parameter target-role --parameter-value"
 RUNS = f"{RESOURCE} --locate 2>&1 | grep -q 'is running'"
 UNTIL_IT_RUNS = f"until {RUNS}; do sleep 0.1; done"
-BARE_STOP = f"{ROLE} Stopped; virsh destroy bare; while {RUNS}; do sleep 0.1; done"
+# Pacemaker may stop the VM first.
+BARE_STOP = f"{ROLE} Stopped; virsh destroy bare || true; while {RUNS}; do sleep 0.1; done"
 BARE_RESOURCE = plan_create_resource(
     build_primitive("bare", "VirtualDomain", ["config=/root/diskless.xml"], [], VM_OPERATIONS),
     [Element("rsc_location", id="bare-here", rsc="bare", node="node1", score="INFINITY")],
