@@ -17,7 +17,7 @@ from agent.ceph.model import (
 from agent.cluster.network import hosts
 from agent.core import ports
 from agent.core.errors import OperatorRequiredError
-from agent.core.files import write_atomically, write_if_changed
+from agent.core.files import write_if_changed
 from agent.core.host import read_ram_bytes
 from agent.core.process import run
 from agent.core.template import render
@@ -76,8 +76,7 @@ def write_node_files(members: Members, cluster: CephCluster, node: CephNode) -> 
     _write_hosts(format_monitor_hosts(cluster))
     memory = plan_memory(read_ram_bytes(), len(node.disks))
     text = render_config(cluster, members.own, node.address, memory)
-    if _read(client.CONFIG) != text:
-        write_atomically(client.CONFIG, text)
+    write_if_changed(client.CONFIG, text)
 
 
 def check_config_is_managed() -> None:

@@ -1313,6 +1313,7 @@ NAMES = {
         "stale": "find_stale_copies",
     },
     "agent.guests.definitions.query": {
+        "CIB_FILE": "agent.cluster.pacemaker.cib.SAVED",
         "LIBVIRT": "LIBVIRT_DEFINITIONS_DIR",
         "NOTED": "HA_MARKER_DIR",
         "SECONDS": "TIMEOUT_SECONDS",

@@ -18,8 +18,9 @@ from pathlib import Path
 from uuid import NAMESPACE_DNS, uuid5
 
 from agent.cluster.network.csync2 import COPIES
+from agent.cluster.pacemaker.cib import SAVED
 from agent.guests.definitions.model import hash_definition
-from agent.guests.definitions.query import CIB_FILE, LIBVIRT_DEFINITIONS_DIR
+from agent.guests.definitions.query import LIBVIRT_DEFINITIONS_DIR
 from tests.cluster.laboratory import laboratory
 from tests.cluster.members import (
     Members,
@@ -110,7 +111,7 @@ def add_guests(members: Members, numbers: range) -> float:
 
 def measure(members: Members, repeat: int) -> dict[str, float]:
     """Take each measurement once, with values that no earlier repeat has used."""
-    first, cibs = members[0], [locate(node, CIB_FILE) for node in members]
+    first, cibs = members[0], [locate(node, SAVED) for node in members]
     wait_until_idle(members)
     figures = {"list all guests": time_call(lambda: said(first, "guest", "list", "--cluster"))}
 
@@ -150,7 +151,7 @@ def main() -> None:
                 ratio = column[f"{name}, s"] / column[f"{BARE_VISIBLE}, s"]
                 column[f"{label} / bare write, both visible (goal {GOAL})"] = ratio
             column["share new guests, s per 100"] = shared * 100 / (size - before)
-            column["CIB, MB"] = locate(members[0], CIB_FILE).stat().st_size / 1e6
+            column["CIB, MB"] = locate(members[0], SAVED).stat().st_size / 1e6
             columns.append(column)
     print(f"{'guests':56}{SIZES[0]:8}{SIZES[1]:8}  growth (goal {SIZES[1] // SIZES[0]})")
     for name, small in columns[0].items():

@@ -22,7 +22,7 @@ import pytest
 from agent.cluster import floating_ip
 from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.membership_lock import lock_membership
-from agent.cluster.pacemaker.cib import Cib, extract_records
+from agent.cluster.pacemaker.cib import SAVED, Cib, extract_records
 from agent.cluster.trust import authority, identity
 from agent.cluster.trust.records import IssuedCertificate, PendingEnrolment, TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
@@ -182,7 +182,7 @@ def node1(tmp_path_factory: pytest.TempPathFactory) -> Iterator[config.NodeConfi
     with own_folders(tmp_path_factory.mktemp("node")), pytest.MonkeyPatch.context() as patch:
         for folder in ("etc", "var", "run"):
             shutil.copytree(SAMPLES / "node1" / folder, f"/{folder}", dirs_exist_ok=True)
-        patch.setitem(process.ENVIRONMENT, "CIB_file", str(definitions.CIB_FILE))
+        patch.setitem(process.ENVIRONMENT, "CIB_file", str(SAVED))
         yield config.load()
 
 
@@ -292,7 +292,7 @@ def test_a_lock_that_another_member_holds(tmp_path: Path) -> None:
 
 @pytest.mark.usefixtures("node1")
 def test_ha() -> None:
-    cib = ElementTree.parse(definitions.CIB_FILE).getroot()
+    cib = ElementTree.parse(SAVED).getroot()
     assert ha.parse_ha_groups(cib) == {
         "big": ha.HaGroup(name="big", nodes={"node1": 20, "node3": 10}, restricted=True),
         "prod": ha.HaGroup(name="prod", nodes={"node1": 300, "node2": 200}, restricted=False),

@@ -40,7 +40,6 @@ LIBVIRT_DEFINITIONS_DIR = Path("/etc/libvirt/qemu")
 # Holds a marker file for each HA-managed guest that this node owns.
 HA_MARKER_DIR = Path("/var/lib/slipway/under-ha")
 # Pacemaker replaces this file at every change of the cluster configuration.
-CIB_FILE = Path("/var/lib/pacemaker/cib/cib.xml")
 TIMEOUT_SECONDS = 120
 
 

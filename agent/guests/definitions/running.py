@@ -29,12 +29,13 @@ from agent.guests.definitions.model import (
 )
 from agent.guests.definitions.plan import DefinitionsState
 from agent.node import hypervisor
+from agent.node.hypervisor import RUNNING_VMS
 
 # For each running VM, a list of files. usr/lib/slipway/guest-agent starts slipway-guests.service
 # when one of them is newer than the list.
 WATCH_LIST_DIR = Path("/run/slipway/recorded")
 # libvirt rewrites a VM's file here whenever its devices change.
-LIBVIRT_STATUS = Path("/run/libvirt/qemu")
+LIBVIRT_STATUS = RUNNING_VMS
 log = logging.getLogger(__name__)
 
 

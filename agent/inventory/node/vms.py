@@ -11,8 +11,9 @@ from typing import Any
 from agent.guest_model.parts import DeviceSource
 from agent.inventory.model import GuestUsage
 from agent.node import hypervisor
+from agent.node.hypervisor import RUNNING_VMS
 
-PID_FILES = Path("/run/libvirt/qemu")
+PID_FILES = RUNNING_VMS
 BLOCK_DEVICES = Path("/sys/class/block")
 QCOW2_MAGIC, QCOW2_SIZE = b"QFI\xfb", slice(24, 32)
 
