@@ -7,6 +7,7 @@ migration and replication.
 
 from __future__ import annotations
 
+import logging
 import time
 from collections.abc import Collection
 
@@ -23,6 +24,8 @@ from agent.cluster.trust.records import TrustRecords
 from agent.core.errors import CommandFailed, TransientError
 from agent.core.process import run
 from agent.node.systemd import Systemd
+
+log = logging.getLogger(__name__)
 
 
 def refresh_peer_config(systemd: Systemd | None = None) -> None:
@@ -62,8 +65,10 @@ def _apply(conf: CorosyncConf, systemd: Systemd) -> None:
     )
     links = firewall.build_links(members, own)
     if firewall.write_rules(networks, links=links, dedicated=read_transfer_addresses(members)):
+        log.info("updated %s", firewall.PATH)
         systemd.restart(firewall.UNIT)
     if peers.write_sources(each[0] for name, each in members.items() if name != own):
+        log.info("updated %s", peers.SOURCES)
         systemd.restart(peers.UNIT)
 
 

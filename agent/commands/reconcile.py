@@ -39,7 +39,7 @@ def add_parser(commands: Subcommands) -> None:
         actions,
         "run",
         "run a reconciler now",
-        "Run one of this node's reconcilers, and print what it still waits for.",
+        "Run one of this node's reconcilers, and print what it still waits for. It needs root.",
         "slipway reconcile run members",
     )
     parser.add_argument("name", metavar="NAME", help=f"one of: {', '.join(operations.NAMES)}")

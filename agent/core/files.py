@@ -39,9 +39,14 @@ def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o644) -> Non
 
 
 def write_if_changed(path: Path, text: str, *, mode: int = 0o644) -> bool:
-    """Write a file atomically unless it has this content, and return whether it was written."""
+    """Write a file atomically unless it has this content, and return whether it was written.
+
+    Permissions beyond `mode` are removed in any case.
+    """
     with suppress(FileNotFoundError):
         if path.read_bytes() == text.encode():
+            if path.stat().st_mode & 0o777 & ~mode:
+                path.chmod(mode)
             return False
     write_atomically(path, text, mode=mode)
     return True

@@ -50,6 +50,8 @@ def run_in_service(path: str = SOCKET) -> None:
         connection.close()
         _signal.pthread_sigmask(_signal.SIG_SETMASK, mask)
         return
+    except KeyboardInterrupt:
+        os._exit(128 + _signal.SIGINT)
     os._exit(_follow(connection, worker, handled))
 
 

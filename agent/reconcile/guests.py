@@ -20,6 +20,11 @@ log = logging.getLogger(__name__)
 def reconcile_guests() -> None:
     """Raises TransientError without quorum, and SlipwayError or OSError."""
     sync_definitions()
+    apply_guest_records()
+
+
+def apply_guest_records() -> None:
+    """Bring replication, schedules, maintenance and upgrades into line with the records."""
     reconcile_replication()
     records, own = Cib().texts(), local_node_name()
     schedule.reconcile_units(records)

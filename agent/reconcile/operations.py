@@ -11,17 +11,21 @@ from agent.cluster.store.digests import get_digests_path, read_digests
 from agent.cluster.store.registry import Watcher
 from agent.configuration import node
 from agent.configuration.records import HEAD
+from agent.core import hints
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
-from agent.core.hints import request_run
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
+from agent.guests.definitions.sync import sync_definitions
+from agent.node import config
 from agent.reconcile.catalogue import MEMBER, RECONCILERS
-from agent.reconcile.guests import reconcile_guests
+from agent.reconcile.guests import apply_guest_records
 from agent.reconcile.model import Difference
 from agent.reconcile.runs import LASTING_SECONDS, read_difference, run_once
 
 NAMES = tuple(each.name for each in RECONCILERS)
+# Some reconciler runs at least once a minute.
+SILENCE_SECONDS = 90
 
 log = logging.getLogger(__name__)
 
@@ -54,14 +58,23 @@ def run_reconciler(request: RunRequest) -> tuple[str, ...]:
     finally:
         # The service repeats it until nothing is left to do.
         if waiting != ():
-            request_run(request.name)
+            hints.request_run(request.name)
 
 
 @operation("reconcile.status", role=Role.VIEWER, changes=False)
 def read_differences(_request: Request) -> ReconcileStatus:
     """Return what the reconcilers have not repaired."""
     found = filter(None, map(read_difference, RECONCILERS))
-    return ReconcileStatus(differences=(*found, *_find_old_revision()))
+    return ReconcileStatus(differences=(*_find_silence(), *found, *_find_old_revision()))
+
+
+def _find_silence() -> Iterator[Difference]:
+    """Each run changes the directory. A step of the clock must not cause an alert."""
+    with suppress(OSError):
+        seconds = int(time.time() - hints.FOLDER.stat().st_mtime)
+        if seconds > SILENCE_SECONDS and config.PATH.exists():
+            reason = "no reconciler has run; see: systemctl status slipway-api"
+            yield Difference(name="service", reason=reason, seconds=seconds, is_lasting=False)
 
 
 def _find_old_revision() -> Iterator[Difference]:
@@ -84,6 +97,8 @@ def reconcile_node(_request: Request) -> None:
     A resource agent calls this, so it does not wait for the reconciler's own run.
     """
     try:
-        reconcile_guests()
+        sync_definitions()
     except TransientError as error:
         log.info("%s", error.message)
+        return
+    apply_guest_records()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import logging
+import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -14,6 +16,8 @@ PATH = Path("/etc/hosts")
 LOCK = Path("/run/slipway/hosts.lock")
 BEGIN = "# Members of the cluster, kept by slipway"
 END = "# End of the cluster's members"
+
+log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -50,10 +54,11 @@ def update_hosts_file(members: Mapping[str, Sequence[str]], own: str, path: Path
 def edit_hosts_file(edit: Callable[[str], str], path: Path = PATH) -> bool:
     """Change the file's text, and return whether it differs. Raises OSError."""
     with file_lock(LOCK):
-        before = path.read_text() if path.exists() else ""
+        before = os.fsdecode(path.read_bytes()) if path.exists() else ""
         after = edit(before)
         if after != before:
-            write_atomically(path, after)
+            log.info("updating %s", path)
+            write_atomically(path, os.fsencode(after))
     return after != before
 
 
@@ -62,7 +67,14 @@ def replace_block(text: str, block: Block, lines: Sequence[str]) -> str:
     region = "\n".join([block.begin, *lines, block.end]) + "\n" if lines else ""
     if region and region in text and text.count(block.begin) == 1:
         return text
-    return "".join(f"{line}\n" for line in _outside(text.splitlines(), block)) + region
+    old = text.splitlines()
+    if block.begin in old and block.end not in old[old.index(block.begin) :]:
+        # The administrator's own lines may follow a block that has lost its end.
+        names = {tuple(line.split()[1:]) for line in region.splitlines()}
+        start = old.index(block.begin)
+        old[start:] = (line for line in old[start:] if tuple(line.split()[1:]) not in names)
+        old = [line for line in old if line != block.begin]
+    return "".join(f"{line}\n" for line in _outside(old, block)) + region
 
 
 def _outside(lines: Sequence[str], block: Block) -> Iterator[str]:

@@ -116,3 +116,11 @@ def test_without_ipv6_there_is_no_empty_set() -> None:
 def test_members_that_an_earlier_version_has_written_are_found() -> None:
     begin, end = "# Members of the cluster, kept by slipway", "# End of the cluster's members"
     assert hosts.replace_member_block(f"{OWN}{begin}\n192.0.2.2 node2\n{end}\n", {}, "node1") == OWN
+
+
+def test_own_lines_survive_a_lost_end_marker_and_a_foreign_encoding(tmp_path: Path) -> None:
+    path, added = tmp_path / "hosts", b"192.0.2.77 nas # caf\xe9\n"
+    block = hosts.replace_member_block("", MEMBERS, "node1").encode()
+    path.write_bytes(OWN.encode() + block.replace(f"{hosts.END}\n".encode(), b"") + added)
+    assert hosts.update_hosts_file(MEMBERS, "node1", path)
+    assert path.read_bytes() == OWN.encode() + added + block
