@@ -113,7 +113,7 @@ def read_chipset(root: Element) -> str:
 
 def read_system_id(vm: Vm) -> str:
     """Return libosinfo's ID of the operating system, a URL; empty if the definition has none."""
-    found = vm.copy_root().findall("metadata/*/*")
+    found = vm.root.findall("metadata/*/*")
     return next((each.get("id", "") for each in found if each.tag == "libosinfo:os"), "")
 
 

@@ -55,7 +55,7 @@ def list_disks(vm: Vm) -> tuple[Disk, ...]:
     """Return the disks and LUNs that have a source."""
     return tuple(
         _parse_disk(element, source)
-        for element in vm.copy_root().findall("devices/disk")
+        for element in vm.root.findall("devices/disk")
         if element.get("device", "disk") in ("disk", "lun") and element.get("type") != "dir"
         if (source := parse_source(element))
     )
@@ -83,19 +83,19 @@ def _parse_disk(disk: Element, source: DeviceSource) -> Disk:
 
 def is_mirror_ready(vm: Vm, target: str) -> bool:
     """Return whether the block copy of a running VM's disk has all data."""
-    disks = _find(vm.copy_root(), target)
+    disks = _find(vm.root, target)
     return any(get_attribute(disk, "mirror", "ready") == "yes" for disk in disks)
 
 
 def has_connected_agent(vm: Vm) -> bool:
     """Return whether a running VM has started its guest agent."""
     path = "devices/channel/target[@name='org.qemu.guest_agent.0'][@state='connected']"
-    return vm.copy_root().find(path) is not None
+    return vm.root.find(path) is not None
 
 
 def list_targets(vm: Vm) -> frozenset[str]:
     """Return the targets of all drives, including empty ones."""
-    return frozenset(x.get("dev", "") for x in vm.copy_root().findall("devices/disk/target"))
+    return frozenset(x.get("dev", "") for x in vm.root.findall("devices/disk/target"))
 
 
 def find_free_target(vm: Vm, bus: Bus, taken: Collection[str] = ()) -> str:
@@ -114,7 +114,7 @@ def find_free_target(vm: Vm, bus: Bus, taken: Collection[str] = ()) -> str:
 
 def needs_scsi_controller(vm: Vm, bus: Bus) -> bool:
     """Return whether a disk on this bus needs SCSI_CONTROLLER. libvirt would add an LSI one."""
-    return bus == "scsi" and vm.copy_root().find("devices/controller[@type='scsi']") is None
+    return bus == "scsi" and vm.root.find("devices/controller[@type='scsi']") is None
 
 
 def with_new_disk(
@@ -164,7 +164,7 @@ def without_disk(vm: Vm, target: str) -> Vm:
 
 def format_disk(vm: Vm, target: str) -> str:
     """Return the XML of a drive, for hot-plugging."""
-    return "".join(map(serialize, _find(vm.copy_root(), target)))
+    return "".join(map(serialize, _find(vm.root, target)))
 
 
 def format_copy_destination(source: DeviceSource) -> str:

@@ -84,7 +84,7 @@ def split_slot(slot: str) -> tuple[Bus, int]:
 
 def list_drives(vm: Vm) -> dict[str, Drive]:
     """Return the drives by slot. Floppy and USB drives have none."""
-    root, excluded = vm.copy_root(), list_excluded_disks(vm)
+    root, excluded = vm.root, list_excluded_disks(vm)
     return {
         slot: Drive(
             slot=slot,
@@ -175,7 +175,7 @@ def choose_place(vm: Vm, slot: str, taken: Collection[str] = ()) -> tuple[Bus, s
         raise SlipwayError(f"the VM {vm.name} already has a drive {slot}", code=ErrorCode.CONFLICT)
     bus, number = split_slot(slot)
     wanted = [("", "a")[number // 26] + ascii_lowercase[number % 26]]
-    if bus == "ide" and read_chipset(vm.copy_root()) == "q35":
+    if bus == "ide" and read_chipset(vm.root) == "q35":
         # This chipset has no IDE. The last SATA ports leave the first targets to the disks.
         bus, wanted = "sata", list("cdef"[number:] + "fedc")
     used = {*list_targets(vm), *taken}

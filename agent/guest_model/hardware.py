@@ -55,7 +55,7 @@ class Hardware(LenientModel):
 
 def read_hardware(vm: Vm) -> Hardware:
     """Return the hardware that a definition names."""
-    root = vm.copy_root()
+    root = vm.root
     memory, most = read_bytes(root.find("memory")), int(get_text(root.find("vcpu")) or 1)
     has_balloon = get_attribute(root, "devices/memballoon", "model") != "none"
     has_variables = vm.parts_of(DeviceKind.UEFI_VARIABLES) or root.find("os/loader") is not None
@@ -86,18 +86,18 @@ def read_hardware(vm: Vm) -> Hardware:
 
 def read_display_port(running: Vm) -> int:
     """Return the TCP port of a running VM's VNC or SPICE server; 0 if it has none."""
-    port = get_attribute(running.copy_root(), "devices/graphics", "port")
+    port = get_attribute(running.root, "devices/graphics", "port")
     return int(port) if port.isdigit() else 0
 
 
 def list_display_types(vm: Vm) -> list[str]:
     """Return the protocols of a VM's displays, such as "vnc", in libvirt's order."""
-    return [each.get("type", "") for each in vm.copy_root().findall("devices/graphics")]
+    return [each.get("type", "") for each in vm.root.findall("devices/graphics")]
 
 
 def has_serial_console(running: Vm) -> bool:
     """Return whether libvirt can open the VM's first console, which must be a pseudo-terminal."""
-    return get_attribute(running.copy_root(), "devices/console", "type") == "pty"
+    return get_attribute(running.root, "devices/console", "type") == "pty"
 
 
 def read_bytes(element: Element | None) -> int:

@@ -103,7 +103,7 @@ def with_hardware(vm: Vm, change: HardwareChange, cpu: str = "", flag: str = "vm
         if wanted is not None:
             _set_host_devices(root, kind, wanted)
     changed = Vm(serialize(root))
-    return vm if changed.xml == serialize(vm.copy_root()) else changed
+    return vm if changed.xml == serialize(vm.root) else changed
 
 
 def make_cpu(name: str) -> Element:

@@ -48,7 +48,7 @@ def read_metadata(definition: Vm | ContainerConfig) -> GuestMetadata:
     metadata = read_record(definition, GUEST_RECORD, GuestMetadata) or GuestMetadata()
     if isinstance(definition, ContainerConfig):
         return metadata
-    description = get_text(definition.copy_root().find("description"))
+    description = get_text(definition.root.find("description"))
     return metadata.model_copy(update={"description": description})
 
 
@@ -94,7 +94,7 @@ def with_record(definition: Definition, name: str, record: LenientModel | None) 
 
 def _read_values(definition: Vm | ContainerConfig, name: str) -> Mapping[str, Any]:
     if isinstance(definition, Vm):
-        text = get_text(find_record_element(definition.copy_root(), name))
+        text = get_text(find_record_element(definition.root, name))
     else:
         text = match[1] if (match := _match_comment(name).search(definition.text)) else ""
     try:

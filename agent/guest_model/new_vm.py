@@ -17,12 +17,12 @@ HYPERV_FEATURES = ("relaxed", "vapic", "vpindex", "runtime", "synic", "stimer")
 
 def get_recommended_bus(recommended: Vm) -> str:
     """Return the bus of the first drive."""
-    return get_attribute(recommended.copy_root(), "devices/disk/target", "bus")
+    return get_attribute(recommended.root, "devices/disk/target", "bus")
 
 
 def recommends_uefi(recommended: Vm) -> bool:
     """Return whether the definition has libvirt choose a UEFI firmware."""
-    return get_attribute(recommended.copy_root(), "os", "firmware") == "efi"
+    return get_attribute(recommended.root, "os", "firmware") == "efi"
 
 
 def with_identity(recommended: Vm, name: str, uuid: str, mac: str, bridge: str) -> Vm:

@@ -70,12 +70,12 @@ def list_interfaces(root: Element) -> dict[str, Element]:
 
 def list_nics(vm: Vm) -> tuple[Nic, ...]:
     """Return the VM's NICs."""
-    return tuple(_describe(*each) for each in list_interfaces(vm.copy_root()).items())
+    return tuple(_describe(*each) for each in list_interfaces(vm.root).items())
 
 
 def list_host_interfaces(running: Vm) -> dict[str, str]:
     """Return the node's interface of each NIC of a running VM, or "" if it has none."""
-    interfaces = list_interfaces(running.copy_root())
+    interfaces = list_interfaces(running.root)
     return {name: get_attribute(each, "target", "dev") for name, each in interfaces.items()}
 
 
@@ -93,7 +93,7 @@ class BridgePort:
 def list_bridge_ports(running: Vm) -> list[BridgePort]:
     """Return the ports that a running VM has on Linux bridges."""
     ports = []
-    for nic in list_interfaces(running.copy_root()).values():
+    for nic in list_interfaces(running.root).values():
         bridge, tags = get_attribute(nic, "source", "bridge"), nic.findall("vlan/tag")
         is_trunk = len(tags) > 1 or get_attribute(nic, "vlan", "trunk") == "yes"
         native = [x for x in tags if not is_trunk or x.get("nativeMode") == "untagged"]
@@ -124,7 +124,7 @@ def find_nic(vm: Vm, name: str) -> Nic:
 
 def choose_nic_name(vm: Vm) -> str:
     """Return the first name that no NIC of the VM has."""
-    taken = list_interfaces(vm.copy_root())
+    taken = list_interfaces(vm.root)
     return next(name for number in count() if (name := f"net{number}") not in taken)
 
 

@@ -6,7 +6,6 @@ A modification leaves all unrelated XML unchanged, including unknown elements.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from copy import deepcopy
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -39,30 +38,31 @@ class Vm:
     xml: str
 
     def __post_init__(self) -> None:
-        _ = self._root
+        _ = self.root
 
     def __repr__(self) -> str:
         # The XML may hold the console's password.
         return f"Vm({self.name!r})"
 
     @cached_property
-    def _root(self) -> Element:
+    def root(self) -> Element:
+        """The <domain> element, which must not be changed."""
         return parse(self.xml, "domain")
 
     @property
     def name(self) -> str:
         """The VM's name."""
-        return get_text(self._root.find("name"))
+        return get_text(self.root.find("name"))
 
     @property
     def uuid(self) -> str:
         """The VM's UUID; empty if libvirt has not assigned one yet."""
-        return get_text(self._root.find("uuid")).strip()
+        return get_text(self.root.find("uuid")).strip()
 
     @property
     def cpu_mode(self) -> str:
         """How the CPU model is chosen, such as "host-model"; empty for libvirt's default."""
-        return get_attribute(self._root, "cpu", "mode")
+        return get_attribute(self.root, "cpu", "mode")
 
     @cached_property
     def parts(self) -> tuple[DeviceOrSetting, ...]:
@@ -71,7 +71,7 @@ class Vm:
         seed = None if "/" in self.uuid else str(get_seed_path(self.uuid))
         return tuple(
             part
-            for part in list_devices_and_settings(self._root)
+            for part in list_devices_and_settings(self.root)
             if part.kind is not DeviceKind.MEDIA or str(part.source) != seed
         )
 
@@ -81,7 +81,7 @@ class Vm:
 
     def copy_root(self) -> Element:
         """Return a copy of the <domain> element; `Vm(serialize(root))` is the changed VM."""
-        return deepcopy(self._root)
+        return parse(self.xml, "domain")
 
     def without_secrets(self) -> Vm:
         """Mask the passwords of the VM's displays and its cloud-init settings, for output."""
@@ -97,7 +97,7 @@ class Vm:
         """Remove parts, which must come from this definition. Media are ejected from their
         drive.
         """
-        root = deepcopy(self._root)
+        root = self.copy_root()
         ejected = {part.position: part.kind is DeviceKind.MEDIA for part in parts if part.position}
         for position in sorted(ejected, reverse=True):
             parent = root
@@ -111,7 +111,7 @@ class Vm:
 
     def with_source(self, target: str, source: DeviceSource | None) -> Vm:
         """Give the drive with this target, such as "vda", another source and no backing chain."""
-        root = deepcopy(self._root)
+        root = self.copy_root()
         for disk in root.findall("devices/disk"):
             if get_attribute(disk, "target", "dev") == target:
                 _set_source(disk, source)
@@ -119,7 +119,7 @@ class Vm:
 
     def with_new_generation_id(self) -> Vm:
         """Have libvirt generate a new ID, which tells the guest that it has gone back in time."""
-        root = deepcopy(self._root)
+        root = self.copy_root()
         for genid in root.findall("genid"):
             genid.clear()
         return Vm(serialize(root))
@@ -128,7 +128,7 @@ class Vm:
         """Store the UEFI variables in this file, if the VM has any."""
         if not self.parts_of(DeviceKind.UEFI_VARIABLES):
             return self
-        root = deepcopy(self._root)
+        root = self.copy_root()
         for os in root.findall("os"):
             for nvram in os.findall("nvram") or [SubElement(os, "nvram")]:
                 del nvram[:]
@@ -140,7 +140,7 @@ class Vm:
         """Give the VM a new identity: name, UUID (also in SMBIOS), MAC addresses, generation ID,
         and libvirt's default file for its UEFI variables.
         """
-        root = deepcopy(self.with_new_generation_id()._root)
+        root = self.with_new_generation_id().copy_root()
         for parent, child in (
             (".", "name"),
             (".", "uuid"),
@@ -165,9 +165,9 @@ class Vm:
     def with_persistent_tpm(self) -> Vm:
         """Keep libvirt from deleting the TPM state when the VM stops as a transient domain."""
         path = "devices/tpm/backend[@type='emulator']"
-        if all(each.get("persistent_state") == "yes" for each in self._root.findall(path)):
+        if all(each.get("persistent_state") == "yes" for each in self.root.findall(path)):
             return self
-        root = deepcopy(self._root)
+        root = self.copy_root()
         for backend in root.findall(path):
             backend.set("persistent_state", "yes")
         return Vm(serialize(root))

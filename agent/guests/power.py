@@ -58,7 +58,7 @@ def prepare_power_plan(
             code=ErrorCode.CONFLICT,
         )
     resource = find_resource(kind, name)
-    here = () if resource else _list_local_names(kind)
+    here = [name] if not resource and _is_local(kind, name) else []
     return plan_power_action(action, JSON_GUEST_KINDS[kind], name, resource, here, force=force)
 
 
@@ -132,7 +132,7 @@ def find_resource(kind: GuestKind, name: str) -> str:
     try:
         return find_ha_resource_id(JSON_GUEST_KINDS[kind], name)
     except CommandFailed:
-        is_local = any(name in _list_local_names(each) for each in JSON_GUEST_KINDS)
+        is_local = any(_is_local(each, name) for each in JSON_GUEST_KINDS)
         if not is_local or make_guest_key(kind, name) in list_ha_markers():
             raise
         return ""
@@ -142,15 +142,15 @@ def _list_kinds(kind: GuestKind | None) -> Collection[GuestKind]:
     return (kind,) if kind else JSON_GUEST_KINDS.keys()
 
 
-def _list_local_names(kind: GuestKind) -> Collection[str]:
+def _is_local(kind: GuestKind, name: str) -> bool:
     if kind == "container":
-        return containers.list_containers()
-    return [each.name for each in hypervisor.list_vms()]
+        return name in containers.list_containers()
+    return hypervisor.read_definition(name) is not None
 
 
 def _find_kind(name: str, action: str) -> GuestKind:
     """Return the kind of a local or HA-managed guest. Raises SlipwayError unless it is unique."""
-    kinds = [x for x in JSON_GUEST_KINDS if name in _list_local_names(x) or find_resource(x, name)]
+    kinds = [x for x in JSON_GUEST_KINDS if _is_local(x, name) or find_resource(x, name)]
     if not kinds:
         raise SlipwayError(
             f"guest {name} is neither on this node nor HA-managed",

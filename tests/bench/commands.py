@@ -27,6 +27,8 @@ from tests.cluster.node import Node
 from tests.cluster.released import released_layer
 
 SIZES = (10, 1000)
+# Each size includes the guests that the measurements create.
+OWN_GUESTS = 7
 QUERY_REPEATS, CHANGE_REPEATS = 7, 3
 # What a command causes on the members has ended after this long.
 AFTERMATH_SECONDS = 12
@@ -213,7 +215,7 @@ def main() -> None:
             )
         )
         for before, size in zip((0, *sizes), sizes):
-            guests.add_guests(members, range(before, size))
+            guests.add_guests(members, range(max(before - OWN_GUESTS, 0), size - OWN_GUESTS))
             print(f"{size} guests, seconds", flush=True)
             for steps, repeats in ((QUERIES, QUERY_REPEATS), (CHANGES, CHANGE_REPEATS)):
                 print(*measure_steps(members, steps, repeats), sep="\n", flush=True)

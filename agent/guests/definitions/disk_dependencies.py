@@ -76,9 +76,9 @@ class DiskUsers:
         return users
 
 
-def list_vm_sources() -> list[DeviceSource]:
+def list_vm_sources(mentioning: str = "") -> list[DeviceSource]:
     """Return the sources that the VMs of all members name, whether this node has them or not."""
-    return [source for _, vm in read_vms() for source in _list_sources(vm)]
+    return [source for _, vm in read_vms(mentioning) for source in _list_sources(vm)]
 
 
 def list_vms_on_storage(name: str, storage: Storage) -> list[str]:
@@ -101,19 +101,23 @@ def _list_sources(vm: Vm) -> list[DeviceSource]:
     return sources
 
 
-def read_vms() -> Iterator[tuple[str, Vm]]:
-    """Yield the key and the definitions of every VM known to this node."""
+def read_vms(mentioning: str = "") -> Iterator[tuple[str, Vm]]:
+    """Yield the key and the definitions of every VM known to this node whose XML has a text."""
+    return ((key, Vm(xml)) for key, xml in _read_vm_texts() if mentioning in xml)
+
+
+def _read_vm_texts() -> Iterator[tuple[str, str]]:
     known = hypervisor.list_domain_definitions()
     for one in known:
-        yield f"vm-{one.name}", Vm(one.xml)
+        yield f"vm-{one.name}", one.xml
         # A running VM may get other disks at its next start.
         if one.active and (stored := hypervisor.read_definition(one.name, stored=True)):
-            yield f"vm-{one.name}", Vm(stored)
+            yield f"vm-{one.name}", stored
     # Pacemaker starts VMs from copies, so libvirt knows them only while they run.
     stopped = {f"vm-{one.name}" for one in known if not one.active}
     for key in definitions.read_copy_digests():
         if parse_guest_key(key)[0] == "vm" and key not in stopped:
-            yield key, Vm(definition_copy_path(key).read_text())
+            yield key, definition_copy_path(key).read_text()
 
 
 def _disks() -> Iterator[tuple[str, str]]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from agent.guests.definitions.mixed_versions import RequestCopies, SendCopies
@@ -180,6 +180,16 @@ def plan_sync(state: DefinitionsState) -> tuple[SyncAction, ...]:
     actions += [DeleteCopy(key) for key in sorted({*gone, *unclaimed})]
     actions += _exchange_with_old_members(state, kept)
     return tuple(actions)
+
+
+def is_final(state: DefinitionsState, actions: Iterable[SyncAction]) -> bool:
+    """Return whether nothing is left to do after the actions, so that no second plan is needed."""
+    special = state.managed | state.noted | state.void
+    return not state.old_members and all(
+        isinstance(each, CopyDefinition | WriteClaim | DeleteClaim | DeleteCopy)
+        and each.guest not in special
+        for each in actions
+    )
 
 
 def _publish(state: DefinitionsState, kept: Mapping[str, str]) -> Iterator[WriteClaim]:

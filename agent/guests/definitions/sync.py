@@ -51,6 +51,7 @@ from agent.guests.definitions.plan import (
     StartGuest,
     SyncAction,
     WriteClaim,
+    is_final,
     plan_sync,
     select_copies_to_refresh,
 )
@@ -59,7 +60,7 @@ from agent.guests.definitions.start_guard import REFUSED_START_DIR
 from agent.node import hypervisor
 
 START_SECONDS = 300
-# A changed definition takes two rounds, and others may change meanwhile.
+# The definition of an HA-managed guest takes two rounds, and others may change meanwhile.
 MAX_ROUNDS = 20
 
 log = logging.getLogger(__name__)
@@ -209,6 +210,9 @@ def sync_definitions() -> None:
             executor.run(actions, state.records)
         except (ClaimConflictError, DefinitionChangedError) as error:
             log.info("%s", error.message)
+            continue
+        if is_final(state, actions):
+            return
     raise TransientError("guest definitions keep changing during synchronization")
 
 

@@ -52,7 +52,7 @@ def _read_memory(key: str) -> int:
     text = definition_copy_path(key).read_text()
     if parse_guest_key(key)[0] == "vm":
         # libvirt writes every definition with KiB.
-        return int(Vm(text).copy_root().findtext("memory", "0")) << 10
+        return int(Vm(text).root.findtext("memory", "0")) << 10
     return parse_settings(ContainerConfig(text).values).memory_bytes
 
 

@@ -46,7 +46,7 @@ def list_network_needs(key: str, *definitions: str) -> tuple[NetworkNeed, ...]:
 
 
 def _list_vm_needs(xml: str) -> Iterator[NetworkNeed]:
-    for interface in list_interfaces(Vm(xml).copy_root()).values():
+    for interface in list_interfaces(Vm(xml).root).values():
         # A running VM names both its libvirt network and that network's bridge.
         if network := get_attribute(interface, "source", "network"):
             yield NetworkNeed(network, is_libvirt=True)

@@ -135,7 +135,7 @@ def _prepare_boot(backup: Backup) -> tuple[int, Callable[[str, str, int], str]]:
         return limit, _boot_container
     saved = files.read_definitions(backup.path)[0]
     # libvirt writes every definition with KiB.
-    memory = int(saved.copy_root().findtext("memory", "0")) << 10
+    memory = int(saved.root.findtext("memory", "0")) << 10
     return memory, partial(_boot_vm, had_agent=has_connected_agent(saved))
 
 

@@ -37,7 +37,7 @@ from agent.node.ovs import query as ovs
 def prepare_edit(request: SetRequest, vm: Vm) -> Edit:
     """Check a request against this node, and return its change of the definition."""
     hardware, devices = request.hardware, _prepare_devices(request.devices, vm)
-    kind = with_devices(vm, devices).copy_root().get("type", "kvm")
+    kind = with_devices(vm, devices).root.get("type", "kvm")
     if kind != "kvm" and hardware.cpu == "host-passthrough":
         # This is the nearest equivalent for an emulated CPU.
         hardware = hardware.model_copy(update={"cpu": "maximum"})

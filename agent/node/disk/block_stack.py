@@ -23,6 +23,7 @@ class BlockStack:
             for group in list_zfs_pools({})
         }
         self._known: dict[str, frozenset[str]] = {}
+        self._mounts: dict[int, str] = {}
 
     def below(self, place: str | Path) -> frozenset[str]:
         """Return a path or dataset together with everything that backs it.
@@ -53,7 +54,9 @@ class BlockStack:
     def _file(self, path: str) -> Iterator[frozenset[str]]:
         columns = ["--json", "--first-only", "--output", "SOURCE,FSTYPE,UUID"]
         there = next(each for each in (Path(path), *Path(path).parents) if each.exists())
-        found = run(["findmnt", *columns, "--target", there], check=False).stdout
+        if (device := there.stat().st_dev) not in self._mounts:
+            self._mounts[device] = run(["findmnt", *columns, "--target", there], check=False).stdout
+        found = self._mounts[device]
         for mount in json.loads(found)["filesystems"] if found else ():
             # For btrfs, findmnt appends the subvolume: /dev/sda3[/images].
             source = mount["source"].partition("[")[0]

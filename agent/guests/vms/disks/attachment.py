@@ -64,7 +64,7 @@ def plan_attach(vm: VmState, volume: Volume, drive: NewDrive) -> tuple[Command, 
     if not vm.running or not _can_hot_plug(vm, drive.bus, drive.target):
         return plan_definition_change(vm, attach)
     now = drive
-    if drive.options and vm.running.copy_root().find("iothreads") is None:
+    if drive.options and vm.running.root.find("iothreads") is None:
         # The VM gets its I/O thread at its next start.
         now = replace(drive, options=drive.options.model_copy(update={"io_thread": False}))
     plug = live.plan_plug(vm.running, now.add_to(vm.running, volume), drive.bus, drive.target)

@@ -51,10 +51,18 @@ def name_disk(
     A renamed VM keeps its volumes' names. If a VM on another node got the same, each would seem to
     depend on the other's disk, and neither could migrate to the other's node.
     """
-    taken = (*(volume.source for volume in planned), *list_vm_sources())
+    taken = [volume.source for volume in planned]
     prefix, form = (naming.volume_prefix, naming.format) if naming else (None, None)
     stems = (f"{prefix}-{number}" if prefix else f"{vm}-{target}" for number in count())
-    volumes = (storages.name_volume(storage, x, raw=form == RAW, taken=taken) for x in stems)
+
+    def name_volume(stem: str) -> Volume:
+        while True:
+            found = storages.name_volume(storage, stem, raw=form == RAW, taken=taken)
+            if not (used := [x for x in list_vm_sources(found.name) if found.is_at(x)]):
+                return found
+            taken.extend(used)
+
+    volumes = map(name_volume, stems)
     # A name that is taken comes back with a second number.
     volume = next(
         x for x in volumes if not (prefix and re.match(rf"{re.escape(prefix)}-\d+-\d", x.name))

@@ -14,7 +14,7 @@ from agent.guests import power
 @pytest.fixture(autouse=True)
 def guests(monkeypatch):
     vms = [SimpleNamespace(name=name) for name in ("web", "twin", "container")]
-    monkeypatch.setattr(power.hypervisor, "list_vms", lambda: vms)
+    monkeypatch.setattr(power.hypervisor, "read_definition", {x.name: "" for x in vms}.get)
     monkeypatch.setattr(power.containers, "list_containers", lambda: ("mail", "twin"))
     resources = {("machine", "db"): "vm-db"}
     monkeypatch.setattr(power, "find_ha_resource_id", lambda *key: resources.get(key, ""))

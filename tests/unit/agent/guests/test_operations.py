@@ -46,7 +46,7 @@ def test_only_a_guest_without_ha_is_stopped_while_pacemaker_is_down(monkeypatch)
         raise CommandFailed(("cibadmin",), 102, "")
 
     monkeypatch.setattr(power, "find_ha_resource_id", fail)
-    monkeypatch.setattr(power.hypervisor, "list_vms", lambda: ())
+    monkeypatch.setattr(power.hypervisor, "read_definition", lambda _name: None)
     monkeypatch.setattr(query, "list_containers", lambda: ("mail", "db"))
     monkeypatch.setattr(power, "list_ha_markers", lambda: {"container-db"})
     assert power.prepare_power_plan("stop", "mail", None)[0].argv[0] == "lxc-stop"

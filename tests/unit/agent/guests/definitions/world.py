@@ -25,6 +25,7 @@ from agent.guests.definitions.plan import (
     SyncAction,
     WriteClaim,
     find_stale_copies,
+    is_final,
     plan_sync,
     select_copies_to_refresh,
 )
@@ -101,9 +102,12 @@ class World:
         state = self.state(name)
         outdated = select_copies_to_refresh(state)
         self.nodes[name].copies |= {guest: state.claims[guest].digests[0] for guest in outdated}
-        actions = plan_sync(self.state(name))[:at_most]
+        state = self.state(name)
+        actions = (planned := plan_sync(state))[:at_most]
         for action in actions:
             self.do(name, action)
+        if actions == planned and is_final(state, planned):
+            assert plan_sync(self.state(name)) == ()
         return len(outdated) + len(actions)
 
     def do(self, name: str, action: SyncAction) -> None:
