@@ -23,7 +23,8 @@ async def run_client(host: str, path: str, token: str, seconds: float) -> list[f
     while not times or time.monotonic() < end:
         begin = time.monotonic()
         writer.write(f"{head}\r\n\r\n".encode())
-        answer = await reader.readuntil(b"\r\n\r\n")
+        while (answer := await reader.readuntil(b"\r\n\r\n")).startswith(b"HTTP/1.1 100"):
+            continue
         length = re.search(rb"content-length: (\d+)", answer)
         assert length and answer.startswith(b"HTTP/1.1 200"), answer
         await reader.readexactly(int(length[1]))

@@ -40,7 +40,9 @@ RECORD = "crm_attribute --name bench --update $(date +%N)"
 RESOURCE = "crm_resource --resource bare"
 ROLE = f"{RESOURCE} --meta --set-parameter target-role --parameter-value"
 RUNS = f"{RESOURCE} --locate 2>&1 | grep -q 'is running'"
-UNTIL_IT_RUNS = f"until {RUNS}; do sleep 0.1; done"
+# crm_resource also locates a resource whose start is pending.
+STARTED = "crm_mon -1 --output-as=xml | grep 'id=.bare.*role=.Started' | grep -qv pending="
+UNTIL_IT_RUNS = f"until {STARTED}; do sleep 0.1; done"
 # Pacemaker may stop the VM first.
 BARE_STOP = f"{ROLE} Stopped; virsh destroy bare || true; while {RUNS}; do sleep 0.1; done"
 BARE_RESOURCE = plan_create_resource(
