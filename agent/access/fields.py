@@ -88,7 +88,7 @@ OPEN_FIELDS = {
     "guests.migration.operations.MigrateRequest": "guest node",
     "guests.operations.StartRequest": "name kind",
     "guests.operations.StopRequest": "force",
-    "guests.replacement.operations.ReplaceRequest": "guest time storage",
+    "guests.replacement.operations.ReplaceRequest": "guest time storage source name pool",
     "guests.vms.clones.operations.CloneRequest": "new_name description linked storage number pool",
     "guests.vms.clones.operations.TemplateRequest": "template",
     "guests.vms.disks.model.AddRequest": "bus slot",

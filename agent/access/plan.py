@@ -40,7 +40,7 @@ def with_members(config: AccessConfig, name: str, references: Collection[str]) -
 
 def without_members(config: AccessConfig, guests: Collection[str]) -> AccessConfig:
     """Remove guests, each given as KIND/NAME, from their pools."""
-    pools = _replace_references(config, lambda x: None if strip_identity(x) in guests else x).pools
+    pools = without_references(config, lambda x: strip_identity(x) in guests).pools
     return config.model_copy(update={"pools": pools})
 
 
@@ -58,20 +58,13 @@ def _get_subject(grant: Grant) -> tuple[str, str | None, str]:
     return grant.grantee, grant.pool, strip_identity(grant.guest or "")
 
 
-def without_guest(config: AccessConfig, guest: str) -> AccessConfig:
-    """Remove the guest KIND/NAME from its pool, and remove its grants."""
-    return _replace_references(config, lambda x: None if strip_identity(x) == guest else x)
+def without_references(config: AccessConfig, matches: Callable[[str], bool]) -> AccessConfig:
+    """Remove the matching guests from their pools, and remove their grants."""
+    return replace_references(config, lambda x: None if matches(x) else x)
 
 
-def with_renamed_guest(config: AccessConfig, old: str, new: str) -> AccessConfig:
-    """Give the guest `new` the pool and the grants of `old`. Both are KIND/NAME."""
-    return _replace_references(
-        without_guest(config, new),
-        lambda x: new + x.removeprefix(old) if strip_identity(x) == old else x,
-    )
-
-
-def _replace_references(config: AccessConfig, change: Callable[[str], str | None]) -> AccessConfig:
+def replace_references(config: AccessConfig, change: Callable[[str], str | None]) -> AccessConfig:
+    """Change each reference to a guest; None removes it."""
     pools = {
         name: pool.model_copy(update={"guests": tuple(filter(None, map(change, pool.guests)))})
         for name, pool in config.pools.items()

@@ -11,9 +11,8 @@ from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
-from agent.guest_model.document import InvalidDefinitionError
-from agent.guest_model.vm import Vm
 from agent.guests.definitions import query
+from agent.guests.definitions.identity import parse_identity
 from agent.guests.definitions.model import (
     SUFFIXES,
     GuestKind,
@@ -69,11 +68,12 @@ def _read_identity(path: Path, _inode: int, _modified: int) -> str:
 
 
 def _identify(xml: str) -> str:
-    try:
-        uuid = Vm(xml).uuid
-    except InvalidDefinitionError:
-        return ""
-    return f"{zlib.crc32(uuid.lower().encode()):08x}" if uuid else ""
+    return digest_identity(parse_identity("vm", xml))
+
+
+def digest_identity(identity: str) -> str:
+    """Return the checksum by which references and numbers know a guest; empty if it is unknown."""
+    return f"{zlib.crc32(identity.lower().encode()):08x}" if identity else ""
 
 
 def read_definition(key: str) -> str | None:

@@ -19,6 +19,8 @@ from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import ChangeRequest, Operation, Request, Secret, load_operations
 from agent.core.progress import listening, report_note, warn
 from agent.dispatch import router
+from agent.guests.numbers.holding import lease_number
+from agent.guests.numbers.local import end_lease
 from agent.tasks import runner
 from agent.tasks.files import TaskFiles, load_tasks
 from agent.tasks.model import Task
@@ -79,6 +81,9 @@ def start_steps(request: StepsRequest, run: Operation[RunStepsRequest, None]) ->
     )
     modules = tuple({operation.function.__module__ for operation, _ in steps})
     checked = RunStepsRequest(**dict(request), modules=modules)
+    if new := _find_new_guest(steps):
+        # Clients repeat a request that is refused for its VMID, but not a task that has failed.
+        lease_number(new[0], "container" if request.label[:2] == "vz" else "vm", new[1])
     if runner.needs_own_unit(caller, waiting=False):
         runner.start_task(run, checked, caller, task)
         return task
@@ -86,6 +91,15 @@ def start_steps(request: StepsRequest, run: Operation[RunStepsRequest, None]) ->
     with suppress(SlipwayError, OSError):
         runner.run_task_here(run, checked, caller, task)
     return TaskFiles(task.id).load()
+
+
+def _find_new_guest(steps: Sequence[Step]) -> tuple[int, str] | None:
+    """Return the number and the name of the guest that the first step creates."""
+    operation, values = steps[0]
+    number = getattr(values, "number", None)
+    if isinstance(operation.scope, CreationScope) and number:
+        return number, getattr(values, operation.scope.field) or getattr(values, "guest")
+    return None
 
 
 def _check_task_limit(caller: Caller) -> None:
@@ -116,12 +130,16 @@ def _check_steps(steps: Sequence[Step], caller: Caller, *, dry_run: bool) -> Non
 def run_steps(request: RunStepsRequest) -> None:
     """Run the steps in order. Raises the first error, or with `keep_going` a summary."""
     steps = _decode_steps(request, request.modules)
-    with _hold_replacing_backup(steps):
-        _run_in_order(steps, keep_going=request.keep_going)
+    try:
+        with _hold_replacing_backup(steps):
+            _run_in_order(steps, keep_going=request.keep_going)
+    finally:
+        if new := _find_new_guest(steps):
+            end_lease(new[0])
 
 
 def _hold_replacing_backup(steps: Sequence[Step]) -> AbstractContextManager[object]:
-    """A forced restore deletes a guest between two restores, so the backup must outlast both."""
+    """0.3.0 replaces a guest with a deletion between two restores. The backup must outlast both."""
     restores: list[Any] = [values for x, values in steps if x.name == "backup.restore"]
     if len(restores) < 2:
         return nullcontext()

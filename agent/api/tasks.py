@@ -60,7 +60,7 @@ def start_task(
 
 
 def _has_taken_effect(task: Task, vmid: int | None) -> bool:
-    """Until a new guest's VMID is reserved, `/cluster/nextid` would offer it again."""
+    """0.3.0 reserves a VMID only in the task. Until then, `/cluster/nextid` offers it again."""
     if call(read_task, TaskRequest(id=task.id)).state != "running":
         return True
     return vmid is not None and vmid in call_as_reader(list_used_numbers, Request())

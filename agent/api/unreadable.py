@@ -41,7 +41,7 @@ def format_partial_config(guest: GuestRef, reason: str) -> Config:
     metadata = GuestMetadata(tags=settings.tags, template=settings.template)
     limits = {"cores": math.ceil(settings.cores), "memory": settings.memory_bytes >> 20}
     config: Config = {
-        "name" if guest.kind == "vm" else "hostname": guest.name,
+        "name" if guest.kind == "vm" else "hostname": settings.label or guest.name,
         **format_metadata(metadata, {}),
         **{key: value for key, value in limits.items() if value},
         "description": f"These settings are incomplete: {reason}",

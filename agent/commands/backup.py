@@ -181,7 +181,7 @@ def _add_replace(actions: Subcommands) -> None:
     add = parser.add_argument
     add("guest", metavar="GUEST", help="name of the guest")
     add("--from", dest="place", required=True, metavar="TARGET", help=TARGET_HELP)
-    add("--time", help="time of the backup, as `list` shows it; default: the newest")
+    add("--time", help="time of the backup, as `list` shows it; default: the guest's own newest")
     add("--storage", metavar="POOL", help="storage for its disks; default: the guest's own")
     add_dry_run_option(parser)
     add_no_wait_option(parser)

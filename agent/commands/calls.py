@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from typing import TypeVar
 
+from agent.commands.guest_numbers import resolve_numbers
 from agent.core.cli_progress import printing_messages
 from agent.core.cli_terminal import TaskStarted
 from agent.core.operation import Operation, Plan, RequestT, ResultT
@@ -33,6 +34,7 @@ def call_operation(
     """Call an operation, print its messages, and return its result. Raises its error."""
     node = getattr(options, "target_node", None) or ""
     with printing_messages():
+        request = resolve_numbers(operation, request)
         if not getattr(options, "no_wait", False):
             return router.call(operation, request, node)
         outcome = router.submit(operation, request, node)

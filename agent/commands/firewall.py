@@ -30,6 +30,7 @@ NUMBER_HELP = "number of the rule in `slipway firewall show`"
 LEVELS = {
     "node": "a node",
     "guest": "a VM or container",
+    "pool": "the new guests of a pool",
     "group": "a security group",
     "address_set": "an address set",
 }
@@ -144,6 +145,23 @@ def _add_guest(actions: Subcommands) -> None:
         "guest web --addresses 192.0.2.20",
     )
     parser.add_argument("name", metavar="GUEST", help="name of the VM or container")
+    _add_guest_options(parser)
+    set_handler(parser, set_guest, report="Changed the firewall of {name}.")
+
+    parser = _add_change(
+        actions,
+        "pool",
+        "give a pool's new guests a firewall",
+        "Change the firewall of which each guest gets a copy when it is created, cloned or "
+        "restored into a pool. The pool's existing guests keep theirs.",
+        "pool shop --policy-out drop",
+    )
+    parser.add_argument("name", metavar="POOL", help="name of the pool")
+    _add_guest_options(parser)
+    set_handler(parser, set_pool, report="Changed the firewall of pool {name}.")
+
+
+def _add_guest_options(parser: argparse.ArgumentParser) -> None:
     for way, word in (("in", "incoming"), ("out", "outgoing")):
         help = f"action for {word} traffic that no rule matches"
         parser.add_argument(f"--policy-{way}", type=str.lower, choices=POLICIES, help=help)
@@ -158,12 +176,13 @@ def _add_guest(actions: Subcommands) -> None:
         ("--stateful", "track its connections, so that replies need no rules"),
     ):
         parser.add_argument(option, action=argparse.BooleanOptionalAction, help=help)
-    set_handler(parser, set_guest, report="Changed the firewall of {name}.")
 
 
 def _add_rules(actions: Subcommands) -> None:
     example = "rule add accept --guest web --protocol tcp --ports 80,443"
-    description = "Manage rules. Without --node, --guest or --group, they apply to all nodes."
+    description = (
+        "Manage rules. Without --node, --guest, --pool or --group, they apply to all nodes."
+    )
     rules = add_command_group(
         actions, "rule", "add, replace and remove rules", description, f"slipway firewall {example}"
     )
@@ -186,7 +205,7 @@ def _add_rules(actions: Subcommands) -> None:
     example = "rule remove 2 --guest web"
     parser = _add_change(rules, "remove", "remove a rule", "Remove a rule by its number.", example)
     parser.add_argument("number", type=int, metavar="NUMBER", help=NUMBER_HELP)
-    _add_levels(parser, "node", "guest", "group")
+    _add_levels(parser, "node", "guest", "pool", "group")
     set_handler(parser, remove_rule, report="Removed rule {number}.")
 
 
@@ -198,7 +217,7 @@ def _add_rule_options(parser: argparse.ArgumentParser) -> None:
         "action", nargs="?", type=str.lower, choices=get_args(model.Action), help="what to do"
     )
     what.add_argument("--use-group", metavar="GROUP", help="apply a security group's rules")
-    _add_levels(parser, "node", "guest", "group")
+    _add_levels(parser, "node", "guest", "pool", "group")
     parser.add_argument(
         "--direction", type=str.lower, choices=get_args(model.Direction), help="default: in"
     )
@@ -291,9 +310,19 @@ def set_node(options: argparse.Namespace) -> int:
 
 def set_guest(options: argparse.Namespace) -> int:
     """Change a guest's settings."""
-    values = _select(options, *(operations.SetGuestRequest.model_fields.keys() - {"dry_run"}))
-    request = operations.SetGuestRequest(**values, dry_run=options.explain)
+    request = _make_guest_request(options)
     return _report(options, call_operation(options, operations.change_guest_firewall, request))
+
+
+def set_pool(options: argparse.Namespace) -> int:
+    """Change the settings of a pool's new guests."""
+    request = _make_guest_request(options)
+    return _report(options, call_operation(options, operations.change_pool_firewall, request))
+
+
+def _make_guest_request(options: argparse.Namespace) -> operations.SetGuestRequest:
+    values = _select(options, *(operations.SetGuestRequest.model_fields.keys() - {"dry_run"}))
+    return operations.SetGuestRequest(**values, dry_run=options.explain)
 
 
 def set_addresses(options: argparse.Namespace) -> int:

@@ -75,6 +75,10 @@ def add_parser(commands: Subcommands) -> None:
         "slipway guest sync",
     )
     set_handler(parser, sync_guests)
+    description = "Print the names that stand for two guests, or in a schedule for none, as JSON."
+    example = "slipway guest name-problems"
+    parser = add_command(actions, "name-problems", INTERNAL, description, example)
+    set_handler(parser, show_name_problems)
     parser = add_command(
         actions,
         "shut-down",
@@ -318,6 +322,12 @@ def start_or_stop_guest(options: argparse.Namespace) -> int:
         return call_change(options, operations.start_guest, operations.StartRequest(**guest))
     request = operations.StopRequest(**guest, force=options.force)
     return call_change(options, operations.stop_guest, request)
+
+
+def show_name_problems(options: argparse.Namespace) -> int:
+    """Print the section of the node's report."""
+    print(call_operation(options, operations.find_name_problems, Request()).model_dump_json())
+    return 0
 
 
 def sync_guests(_options: argparse.Namespace) -> int:

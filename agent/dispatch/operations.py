@@ -12,6 +12,7 @@ from agent.tasks.model import Task
 from agent.tasks.operations import OWN_TASKS, TaskListRequest, list_local_tasks, select_tasks
 
 READ_ONLY_REPOSITORIES = "read-only-repositories"
+POOL_FIREWALLS = "pool-firewalls"
 
 
 class TaskList(LenientModel):
@@ -39,7 +40,7 @@ def list_tasks(request: TaskListRequest) -> TaskList:
 @operation("node.features", role=Role.VIEWER, changes=False)
 def list_features(_request: Request) -> tuple[str, ...]:
     """List the shared settings that this release can read, and that an earlier one cannot."""
-    return (READ_ONLY_REPOSITORIES,)
+    return READ_ONLY_REPOSITORIES, POOL_FIREWALLS
 
 
 def list_members_without(feature: str) -> list[str]:

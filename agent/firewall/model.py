@@ -19,6 +19,7 @@ from pydantic import (
     model_validator,
 )
 
+from agent.access.model import PoolName
 from agent.core.field_types import PLAIN_NAME, Name, NodeName
 from agent.core.model import Model
 
@@ -242,6 +243,7 @@ class FirewallConfig(Table):
         policy: What happens to a connection to a node that no rule matches.
         management: The addresses that may use SSH, the web UI and the API.
         rule: The rules of all nodes.
+        pool: The firewall of which a guest gets a copy when it is created in each pool.
     """
 
     enabled: bool = False
@@ -252,13 +254,14 @@ class FirewallConfig(Table):
     group: dict[Name, SecurityGroup] = {}
     address_set: dict[Name, AddressSet] = {}
     guest: dict[GuestName, GuestFirewall] = {}
+    pool: dict[PoolName, GuestFirewall] = {}
     spellings: Spellings = {}
 
     @model_validator(mode="after")
     def _check_references(self) -> Self:
         addresses = [("management", self.management)]
-        addresses += [(f"the guest {name}", x.addresses) for name, x in self.guest.items()]
-        own_sets = {f"the guest {name}": x.address_set for name, x in self.guest.items()}
+        addresses += [(owner, x.addresses) for owner, x in self._list_guest_firewalls()]
+        own_sets = {owner: x.address_set for owner, x in self._list_guest_firewalls()}
         for owner, rules in self.list_rule_lists():
             for number, rule in enumerate(rules, 1):
                 where = f"rule {number} of {owner}"
@@ -278,7 +281,11 @@ class FirewallConfig(Table):
         yield "the cluster", self.rule
         yield from ((f"the node {name}", each.rule) for name, each in self.node.items())
         yield from ((f"the group {name}", each.rule) for name, each in self.group.items())
-        yield from ((f"the guest {name}", each.rule) for name, each in self.guest.items())
+        yield from ((owner, each.rule) for owner, each in self._list_guest_firewalls())
+
+    def _list_guest_firewalls(self) -> Iterator[tuple[str, GuestFirewall]]:
+        yield from ((f"the guest {name}", each) for name, each in self.guest.items())
+        yield from ((f"the pool {name}", each) for name, each in self.pool.items())
 
     @property
     def filtered_guests(self) -> dict[str, GuestFirewall]:

@@ -10,6 +10,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
+from agent.access.section import SECTION as ACCESS
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.corosync_conf import read_corosync_conf
 from agent.configuration import (
@@ -59,13 +60,13 @@ class EntryRequest(ChangeRequest):
 class RemoveRequest(EntryRequest):
     """Names an entry to remove."""
 
-    level: Literal["node", "guest", "group", "address_set"]
+    level: Literal["node", "guest", "pool", "group", "address_set"]
 
 
 class RulesRequest(EntryRequest):
     """Names a list of rules."""
 
-    level: Literal["cluster", "node", "guest", "group"] = "cluster"
+    level: Literal["cluster", "node", "guest", "pool", "group"] = "cluster"
 
 
 class AddRuleRequest(RulesRequest):
@@ -178,6 +179,12 @@ def change_guest_firewall(request: SetGuestRequest) -> Change:
     return _update(request, "guest", request.name)
 
 
+@operation("firewall.pool", role=ADMINISTRATOR, changes=True)
+def change_pool_firewall(request: SetGuestRequest) -> Change:
+    """Give a pool a firewall for its new guests, or change its settings."""
+    return _update(request, "pool", request.name)
+
+
 @operation("firewall.address-set", role=ADMINISTRATOR, changes=True)
 def change_address_set(request: SetAddressesRequest) -> Change:
     """Create an address set, or replace its addresses."""
@@ -257,6 +264,8 @@ def _change(
     summary = f"{verb} the firewall settings of {plan.describe_entry(level, name)}"
     change = change_section(SECTION, edit, dry_run=request.dry_run, summary=summary)
     config = read_section(SECTION)
+    if level == "pool" and name in config.pool and name not in read_section(ACCESS).pools:
+        warn(f"there is no pool {name} yet, so its settings have no effect")
     if not request.dry_run and level in ("node", "guest") and name in getattr(config, level):
         # Settings may precede their node or guest, so a misspelled name is not an error.
         if not (_is_member(name) if level == "node" else query.is_guest(name)):

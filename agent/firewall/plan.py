@@ -21,10 +21,11 @@ from agent.firewall.model import (
 )
 
 # The cluster's own settings, or the field of FirewallConfig that holds an entry for each name.
-Level = Literal["cluster", "node", "guest", "group", "address_set"]
+Level = Literal["cluster", "node", "guest", "pool", "group", "address_set"]
 _EMPTY: dict[Level, Table] = {
     "node": NodeFirewall(),
     "guest": GuestFirewall(),
+    "pool": GuestFirewall(),
     "group": SecurityGroup(),
     "address_set": AddressSet(),
 }
@@ -106,18 +107,6 @@ def replace_entry(
         reason = error.errors()[0]["msg"].removeprefix("Value error, ")
         raise SlipwayError(reason, code=ErrorCode.INVALID) from None
     return update(config, level, name, dict(entry))
-
-
-def copy_guest(config: FirewallConfig, old: str, new: str) -> FirewallConfig:
-    """Give `new` the firewall of `old`. Raises SlipwayError if it has a different one."""
-    entry = config.guest.get(old)
-    if entry and config.guest.get(new, entry) != entry:
-        raise SlipwayError(
-            f"the firewall already has other settings for a guest named {new}",
-            hint=f"To delete them, run: slipway firewall remove --guest {new}",
-            code=ErrorCode.CONFLICT,
-        )
-    return update(config, "guest", new, dict(entry)) if entry else config
 
 
 def _find(config: FirewallConfig, level: Level, name: str) -> Any:

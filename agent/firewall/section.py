@@ -2,19 +2,30 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from agent.configuration import Section, read_local_section
 from agent.configuration.node import apply_section
 from agent.core.progress import warn
+from agent.dispatch.operations import POOL_FIREWALLS, list_members_without
 from agent.firewall import enforcement
 from agent.firewall.confirmation import CONFIRM_SECONDS, could_lock_out
 from agent.firewall.enforcement import apply_firewall
 from agent.firewall.model import FirewallConfig
+
+
+def _check_members(old: FirewallConfig, new: FirewallConfig) -> Iterator[str]:
+    """Slipway 0.3.0 would reject the whole section."""
+    for node in list_members_without(POOL_FIREWALLS) if new.pool and not old.pool else ():
+        yield f"{node} must be upgraded before a pool can have a firewall"
+
 
 SECTION = Section(
     name="firewall",
     type=FirewallConfig,
     default=FirewallConfig(),
     apply=apply_firewall,
+    check=_check_members,
     confirm_within=lambda old, new: CONFIRM_SECONDS if could_lock_out(old, new) else 0,
 )
 

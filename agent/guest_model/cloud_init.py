@@ -16,6 +16,7 @@ from agent.core.model import LenientModel
 from agent.guest_model.cd_drives import with_seed_drive
 from agent.guest_model.metadata import read_record, with_record
 from agent.guest_model.nics import list_nics
+from agent.guest_model.spellings import read_label
 from agent.guest_model.vm import Vm
 
 RECORD = "cloud-init"
@@ -93,7 +94,7 @@ def render_seed(vm: Vm, settings: CloudInit) -> dict[str, str]:
         files["vendor-data"] = config
     # cloud-init applies most settings only to a new instance, so a change makes it one.
     digest = hashlib.sha256(json.dumps([vm.uuid, files]).encode()).hexdigest()
-    hostname = re.sub(r"[^A-Za-z0-9.-]+", "-", vm.name).strip(".-")[:63] or "vm"
+    hostname = re.sub(r"[^A-Za-z0-9.-]+", "-", read_label(vm, vm.name)).strip(".-")[:63] or "vm"
     return files | {"meta-data": _dump({"instance-id": digest[:32], "local-hostname": hostname})}
 
 

@@ -1,19 +1,22 @@
 """The record of how a client of the REST API has written a guest's settings. Pure.
 
-Clients compare text, so they must read back what they have written. The record has no effect on
-the guest, and only the API interprets it.
+Clients compare text, so they must read back what they have written. Only the API interprets the
+record, except that the label is also the host name that cloud-init gives a VM.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 
 from agent.core.model import LenientModel
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.document import DamagedRecordError
 from agent.guest_model.metadata import Definition, read_record, with_record
 from agent.guest_model.vm import Vm
 
 RECORD = "spellings"
+LABEL = "label"
 
 
 class Spellings(LenientModel):
@@ -34,3 +37,21 @@ def with_spellings(definition: Definition, changes: Mapping[str, str | None]) ->
     merged = {**read_spellings(definition), **changes}
     texts = {key: text for key, text in merged.items() if text is not None}
     return with_record(definition, RECORD, Spellings(texts=texts))
+
+
+def spell_label(name: str, label: str) -> dict[str, str | None]:
+    """Return the change that makes clients see `label`, until the guest gets another name."""
+    return {LABEL: None if label == name else f"{name}/{label}"}
+
+
+def get_label(spellings: Mapping[str, str], name: str) -> str:
+    """Return a guest's name as clients see it, which need not be unique."""
+    owner, _, label = spellings.get(LABEL, "").partition("/")
+    return label if owner == name else name
+
+
+def read_label(definition: Vm | ContainerConfig, name: str) -> str:
+    """Like `get_label`, for a definition whose record may be damaged."""
+    with suppress(DamagedRecordError):
+        return get_label(read_spellings(definition), name)
+    return name

@@ -11,7 +11,14 @@ from functools import cached_property
 from pathlib import Path
 from xml.etree.ElementTree import Element, SubElement
 
-from agent.guest_model.document import get_attribute, get_text, parse, remove_children, serialize
+from agent.guest_model.document import (
+    ensure_child,
+    get_attribute,
+    get_text,
+    parse,
+    remove_children,
+    serialize,
+)
 from agent.guest_model.domain import list_devices_and_settings
 from agent.guest_model.parts import DeviceKind, DeviceOrSetting, DeviceSource
 
@@ -116,6 +123,12 @@ class Vm:
             if get_attribute(disk, "target", "dev") == target:
                 _set_source(disk, source)
         return Vm(serialize(root))
+
+    def with_name(self, name: str) -> Vm:
+        """Give the VM another name, and change nothing else."""
+        root = self.copy_root()
+        ensure_child(root, "name").text = name
+        return self if name == self.name else Vm(serialize(root))
 
     def with_new_generation_id(self) -> Vm:
         """Have libvirt generate a new ID, which tells the guest that it has gone back in time."""

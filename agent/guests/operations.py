@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from pathlib import Path
 
+from agent.access.references import list_existing_keys
 from agent.access.scopes import GuestScope, ListScope, keep_guests
 from agent.cluster.names import local_node_name
 from agent.core.caller import Role
+from agent.core.errors import CommandFailed, CommandTimeout
 from agent.core.model import LenientModel
-from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
+from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
 from agent.guest_model.vm import Vm
 from agent.guests import power, query, seed, shutdown
-from agent.guests.definitions.model import GuestKind, make_guest_key
+from agent.guests.backup.schedule import list_local_schedules
+from agent.guests.definitions.model import GuestKind, make_guest_key, parse_guest_key
 from agent.guests.definitions.query import read_active_guests
 from agent.guests.definitions.running import save_stopped_vm_state
 from agent.guests.definitions.start_guard import authorize_start, transfer_claim
+from agent.guests.driver import Shutdown
 from agent.guests.ha import handover
 from agent.guests.migration.channel import TUNNELLED, adapt_options, prepare_channel
 from agent.guests.migration.firmware import send_firmware
@@ -32,6 +37,13 @@ class GuestOwnerList(LenientModel):
     """The cluster's guests."""
 
     guests: tuple[GuestOwner, ...]
+
+
+class NameProblems(LenientModel):
+    """The names that a VM and a container share, and the unknown ones in each backup schedule."""
+
+    shared: tuple[str, ...] = ()
+    unknown: dict[str, tuple[str, ...]] = {}
 
 
 class ActivityQuery(Request):
@@ -120,6 +132,26 @@ def list_cluster_guests(_request: Request) -> GuestOwnerList:
     return GuestOwnerList(guests=query.list_guest_owners())
 
 
+@operation(
+    "guest.name-problems",
+    role=Role.VIEWER,
+    changes=False,
+    scope=ListScope(lambda _problems, _visible: NameProblems()),
+)
+def find_name_problems(_request: Request) -> NameProblems:
+    """Return the names that stand for two guests, or in a backup schedule for none."""
+    try:
+        counts = Counter(parse_guest_key(key)[1] for key in list_existing_keys())
+    except (CommandFailed, CommandTimeout):
+        return NameProblems()
+    jobs = list_local_schedules().items()
+    unknown = {name: [x for x in job.guests if x not in counts] for name, job in jobs}
+    return NameProblems(
+        shared=sorted(name for name, count in counts.items() if count > 1),
+        unknown={name: guests for name, guests in unknown.items() if guests},
+    )
+
+
 @operation("guest.activity", role=Role.VIEWER, changes=False, locate=_locate)
 def read_guest_activity(request: ActivityQuery) -> GuestActivity:
     """Return whether a guest is active. Neither its storage nor its agent can delay the answer."""
@@ -134,18 +166,14 @@ def read_guest_activity(request: ActivityQuery) -> GuestActivity:
 @operation("guest.start", role=Role.OPERATOR, changes=True, locate=_locate, scope=GuestScope(None))
 def start_guest(request: StartRequest) -> Plan:
     """Start a guest, or have Pacemaker start it."""
-    with lock_guest(request.name, "guest start", skip=request.dry_run):
-        commands = power.prepare_power_plan("start", request.name, request.kind)
-        return apply_plan(commands, dry_run=request.dry_run)
+    return power.start(request.kind, request.name, dry_run=request.dry_run, wait=False)
 
 
 @operation("guest.stop", role=Role.OPERATOR, changes=True, locate=_locate, scope=GuestScope(None))
 def stop_guest(request: StopRequest) -> Plan:
     """Stop a guest, or have Pacemaker stop it."""
-    # A forced stop is for emergencies, and is like a crash, which every operation must survive.
-    with lock_guest(request.name, "guest stop", skip=request.dry_run or request.force):
-        commands = power.prepare_power_plan("stop", request.name, request.kind, force=request.force)
-        return apply_plan(commands, dry_run=request.dry_run)
+    how = Shutdown(force=request.force, kill=True, wait=False)
+    return power.stop(request.kind, request.name, how, dry_run=request.dry_run)
 
 
 @operation("guest.shut-down", role=Role.ROOT, changes=True)

@@ -1,19 +1,18 @@
-"""Starts and stops a guest: through Pacemaker if it is HA-managed, otherwise libvirt or LXC."""
+"""Starts and stops a guest: through Pacemaker if it is HA-managed, otherwise its driver."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from functools import partial
+from collections.abc import Collection, Sequence
+from dataclasses import replace
 
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.guard import plan_target_role
-from agent.core.command_plan import Command, command, plan_call
+from agent.core.command_plan import Command
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
-from agent.guests.containers import lxc
-from agent.guests.containers import query as containers
-from agent.guests.containers.model import CONFIG_FILE, container_dir
+from agent.core.operation import Plan, apply_plan
+from agent.core.wait import poll_until
 from agent.guests.definitions import owner
 from agent.guests.definitions.model import (
     JSON_GUEST_KINDS,
@@ -21,14 +20,16 @@ from agent.guests.definitions.model import (
     JsonGuestKind,
     make_guest_key,
 )
+from agent.guests.definitions.names import is_name_on_this_node, is_on_this_node
 from agent.guests.definitions.query import list_ha_markers
-from agent.guests.definitions.start_guard import authorize_start
+from agent.guests.driver import Shutdown, load_driver
 from agent.guests.ha.model import parse_ha_resources
-from agent.guests.ha.query import read_cib
+from agent.guests.ha.query import read_cib, read_placement
 from agent.guests.start_order import read_start_metadata
-from agent.node import hypervisor
+from agent.node.guest_lock import lock_guest
 
 VIRSH = ("virsh", "--connect", "qemu:///system")
+HA_POLL_SECONDS = 1.0
 
 
 def choose_power_node(name: str, kind: GuestKind | None) -> str:
@@ -46,75 +47,115 @@ def choose_power_node(name: str, kind: GuestKind | None) -> str:
     return node if view and node in view.online and owner.is_member_responding(node) else ""
 
 
-def prepare_power_plan(
-    action: str, name: str, kind: GuestKind | None, *, force: bool = False
-) -> tuple[Command, ...]:
-    """Find a local or HA-managed guest, and plan to start or stop it. Raises SlipwayError."""
-    kind = kind or _find_kind(name, action)
-    if action == "start" and read_start_metadata(make_guest_key(kind, name)).template:
+def start(kind: GuestKind | None, name: str, *, dry_run: bool, wait: bool = True) -> Plan:
+    """Start a guest, unless it runs. Raises SlipwayError."""
+    with lock_guest(name, f"{kind or 'guest'} start", skip=dry_run):
+        commands = plan_start(kind or find_kind(name, "start"), name, wait=wait)
+        return apply_plan(commands, dry_run=dry_run, undo=True)
+
+
+def stop(kind: GuestKind | None, name: str, how: Shutdown, *, dry_run: bool) -> Plan:
+    """Stop a guest, unless it is stopped. Raises SlipwayError."""
+    # A forced stop is for emergencies, and is like a crash, which every operation must survive.
+    with lock_guest(name, f"{kind or 'guest'} stop", skip=dry_run or how.force):
+        return apply_plan(plan_stop(kind or find_kind(name, "stop"), name, how), dry_run=dry_run)
+
+
+def suspend(kind: GuestKind, name: str, *, suspended: bool, dry_run: bool) -> Plan:
+    """Pause a guest, or let it continue. Raises SlipwayError."""
+    with lock_guest(name, f"{kind} {'suspend' if suspended else 'resume'}", skip=dry_run):
+        step = load_driver(kind).plan_suspension(name, suspended=suspended)
+        return apply_plan([step], dry_run=dry_run)
+
+
+def plan_start(kind: GuestKind, name: str, *, wait: bool = True) -> tuple[Command, ...]:
+    """Plan to start a local or HA-managed guest, unless it runs. Raises SlipwayError."""
+    resource = _find_existing(kind, name)
+    if not resource and load_driver(kind).read_state(name) in ("running", "paused"):
+        return ()
+    return _plan_boot(kind, name, resource, wait=wait)
+
+
+def plan_local_start(kind: GuestKind, name: str) -> tuple[Command, ...]:
+    """Plan to start a stopped guest that is not HA-managed. Raises SlipwayError."""
+    if read_start_metadata(make_guest_key(kind, name)).template:
         raise SlipwayError(
-            f"the guest {name} is a template, so it cannot start",
+            f"the guest {name} is a template, which cannot start",
             hint=f"To create a guest from it, run: slipway {kind} clone {name} NEW",
             code=ErrorCode.CONFLICT,
         )
-    resource = find_resource(kind, name)
-    here = [name] if not resource and _is_local(kind, name) else []
-    return plan_power_action(action, JSON_GUEST_KINDS[kind], name, resource, here, force=force)
+    driver = load_driver(kind)
+    return *driver.plan_repair(name), *driver.plan_start(name)
 
 
-def plan_container_start(name: str) -> tuple[Command, ...]:
-    """Plan to start a container. The plan ends when its init is running.
-
-    The check of the start hook runs first, because LXC would not show the hook's error message.
-    """
-    source = container_dir(name) / CONFIG_FILE
-    words = ("guest", "may-start", "container", name, "--from", str(source))
-    check = plan_call(partial(authorize_start, "container", name, source), *words)
-    return check, lxc.plan_lxc_start(name)
+def _plan_boot(kind: GuestKind, name: str, resource: str, *, wait: bool) -> tuple[Command, ...]:
+    if not resource:
+        return plan_local_start(kind, name)
+    # This node may only be instructing Pacemaker, because the guest's own node is offline.
+    is_own = owner.locate_guest(name, kind) in ("", local_node_name())
+    repair = load_driver(kind).plan_repair(name) if is_own else ()
+    return *repair, *plan_ha_state(kind, name, resource, "started")[: 1 + wait]
 
 
-def plan_power_action(
-    action: str,
-    kind: JsonGuestKind,
-    name: str,
-    resource: str,
-    here: Collection[str],
-    *,
-    force: bool = False,
-) -> tuple[Command, ...]:
-    """Return the commands that start or stop a guest.
+def plan_stop(kind: GuestKind, name: str, how: Shutdown = Shutdown()) -> tuple[Command, ...]:
+    """Plan to stop a local or HA-managed guest, unless it is stopped. Raises SlipwayError."""
+    driver, resource = load_driver(kind), _find_existing(kind, name)
+    # Pacemaker has its own timeout.
+    is_left_to_pacemaker = resource and not (how.force or (how.kill and how.timeout))
+    state = "stopped" if is_left_to_pacemaker else driver.read_state(name)
+    steps: Sequence[Command] = ()
+    if state != "stopped" and how.force:
+        steps = (driver.plan_power_off(name),)
+    elif state != "stopped":
+        steps = driver.plan_shutdown(name, how, is_paused=state == "paused")
+    if not resource:
+        return tuple(steps)
+    disable, wait = plan_ha_state(kind, name, resource, "stopped")
+    # The guest may have shut down already, at Pacemaker's request.
+    return disable, *(replace(x, may_fail=True) for x in steps), *([wait] if how.wait else [])
 
-    Args:
-        action: "start" or "stop".
-        resource: The guest's Pacemaker resource ID; empty if it is not HA-managed.
-        here: The names of this node's guests of that kind.
 
-    Raises:
-        SlipwayError: The guest is neither on this node nor HA-managed, or `force` is given for an
-            HA-managed guest.
-    """
-    if resource and not force:
-        return (plan_target_role(resource, started=action == "start"),)
-    if resource:
-        raise SlipwayError(
-            f"the {kind} {name} is HA-managed, so Pacemaker would restart it",
-            hint=f"without --force: slipway guest stop {kind} {name}",
-            code=ErrorCode.CONFLICT,
+def plan_restart(kind: GuestKind, name: str, how: Shutdown) -> tuple[Command, ...]:
+    """Plan to stop and start a running guest, which applies all pending changes."""
+    first, *others = plan_stop(kind, name, how)
+    if resource := find_resource(kind, name):
+        first = replace(first, undo=plan_target_role(resource, started=True).argv)
+    return first, *others, *_plan_boot(kind, name, resource, wait=True)
+
+
+def plan_ha_state(kind: GuestKind, name: str, resource: str, state: str) -> tuple[Command, Command]:
+    """Plan to have Pacemaker start or stop a guest, and to wait until it has done so."""
+    driver = load_driver(kind)
+
+    def read_state() -> str:
+        place = read_placement(make_guest_key(kind, name))
+        is_off = place is None or (place.node is None and place.state == "failed")
+        return "stopped" if is_off and state == "stopped" else place.state if place else "unknown"
+
+    def wait() -> None:
+        seen = poll_until(
+            state.__eq__, read_state, driver.ha_seconds[state], HA_POLL_SECONDS, eager=True
         )
-    if name not in here:
+        if seen != state:
+            raise SlipwayError(
+                f"Pacemaker has not {state} the {driver.noun} {name}; its state is: {seen}",
+                hint="Pacemaker keeps trying. For the reason, run: pcs status",
+            )
+
+    role = plan_target_role(resource, started=state == "started")
+    return role, Command(("crm_resource", "--wait"), call=wait)
+
+
+def _find_existing(kind: GuestKind, name: str) -> str:
+    """Return a guest's resource. Raises SlipwayError unless it has one, or is on this node."""
+    resource = find_resource(kind, name)
+    if not resource and not is_on_this_node(kind, name):
         raise SlipwayError(
-            f"there is no {kind} {name} on this node",
-            hint="see: slipway guest list --cluster",
+            f"the {load_driver(kind).noun} {name} does not exist",
+            hint="To list the guests of all nodes, run: slipway guest list --cluster",
             code=ErrorCode.NOT_FOUND,
         )
-    if kind == "container":
-        return (
-            plan_container_start(name)
-            if action == "start"
-            else (lxc.plan_lxc_stop(name, force=force),)
-        )
-    verb = "start" if action == "start" else "destroy" if force else "shutdown"
-    return (command(*VIRSH, verb, "--domain", name),)
+    return resource
 
 
 def find_ha_resource_id(kind: JsonGuestKind, name: str) -> str:
@@ -132,8 +173,7 @@ def find_resource(kind: GuestKind, name: str) -> str:
     try:
         return find_ha_resource_id(JSON_GUEST_KINDS[kind], name)
     except CommandFailed:
-        is_local = any(_is_local(each, name) for each in JSON_GUEST_KINDS)
-        if not is_local or make_guest_key(kind, name) in list_ha_markers():
+        if not is_name_on_this_node(name) or make_guest_key(kind, name) in list_ha_markers():
             raise
         return ""
 
@@ -142,15 +182,9 @@ def _list_kinds(kind: GuestKind | None) -> Collection[GuestKind]:
     return (kind,) if kind else JSON_GUEST_KINDS.keys()
 
 
-def _is_local(kind: GuestKind, name: str) -> bool:
-    if kind == "container":
-        return name in containers.list_containers()
-    return hypervisor.read_definition(name) is not None
-
-
-def _find_kind(name: str, action: str) -> GuestKind:
+def find_kind(name: str, action: str) -> GuestKind:
     """Return the kind of a local or HA-managed guest. Raises SlipwayError unless it is unique."""
-    kinds = [x for x in JSON_GUEST_KINDS if _is_local(x, name) or find_resource(x, name)]
+    kinds = [x for x in JSON_GUEST_KINDS if is_on_this_node(x, name) or find_resource(x, name)]
     if not kinds:
         raise SlipwayError(
             f"guest {name} is neither on this node nor HA-managed",

@@ -1,34 +1,38 @@
-"""What the cluster records under a VM's name: its HA resource and its replication job."""
+"""What the cluster records under a guest's name: its HA resource and its replication job."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from typing import Any
+
+from pydantic import TypeAdapter
 
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
-from agent.core.command_plan import Command, plan_call
+from agent.cluster.store import registry
+from agent.core.command_plan import Command, plan_call, run_plan
 from agent.core.errors import SlipwayError
 from agent.core.progress import warn
-from agent.guests.backup.schedule import list_local_schedules
+from agent.guests.definitions.handler import Handler
+from agent.guests.definitions.identity import GuestId
 from agent.guests.definitions.replication_records import ReplicationJob, parse_replication_jobs
 from agent.guests.definitions.sync import sync_definitions
 from agent.guests.ha import operations as ha
 from agent.guests.ha.model import HaResource, parse_ha_resources
 from agent.guests.ha.query import read_cib
 from agent.guests.replication import jobs
-from agent.guests.vms.definition import VmState
 
 
 @dataclass(frozen=True)
 class Registration:
-    """A VM's HA resource and replication job, if it has them."""
+    """A guest's HA resource and replication job, if it has them."""
 
     resource: HaResource | None = None
     job: ReplicationJob | None = None
 
     def plan_removal(self, name: str) -> tuple[Command, ...]:
-        """Plan to make the VM an ordinary one of this node. Undo registers it again."""
+        """Plan to make the guest an ordinary one of this node. Undo registers it again."""
 
         def leave_ha() -> None:
             ha.remove_ha_guest(ha.HaGuestRequest(guest=name))
@@ -45,7 +49,7 @@ class Registration:
         return tuple(steps)
 
     def plan_restoration(self, name: str) -> tuple[Command, ...]:
-        """Plan to register the VM under a name."""
+        """Plan to register the guest under a name."""
         steps = []
         if self.job:
             words = ("replicate", "add", name, *self.job.nodes)
@@ -61,7 +65,7 @@ class Registration:
     def _replicate(self, name: str) -> None:
         if self.job:
             jobs.save_job(name, self.job.nodes, self.job.every)
-        # HA accepts the VM only with current replicas.
+        # HA accepts the guest only with current replicas.
         if self.resource:
             jobs.replicate_guest(name)
 
@@ -76,6 +80,7 @@ class Registration:
                     failback=failback,
                     stopped=stopped,
                     ignore_networks=True,
+                    max_restarts=self.resource.max_restarts,
                 )
             )
 
@@ -90,16 +95,48 @@ def _with_undo(step: Command, restore: Callable[[], None]) -> Command:
     return replace(step, makes=True, undo_call=undo)
 
 
-def read_registration(vm: VmState) -> Registration:
-    """Read a VM's registration. Raises SlipwayError."""
+_JSON = TypeAdapter(Registration)
+
+
+def find_registration(key: str) -> Registration:
+    """Read a guest's registration. Raises SlipwayError."""
     if not local_daemons.is_cluster_configured():
         return Registration()
-    resource = parse_ha_resources(read_cib()).get(vm.key)
-    return Registration(resource, parse_replication_jobs(Cib().texts()).get(vm.key))
+    resource = parse_ha_resources(read_cib()).get(key)
+    return Registration(resource, parse_replication_jobs(Cib().texts()).get(key))
 
 
-def warn_of_backup_schedules(name: str) -> None:
-    """Warn of the backup schedules that list a name which no VM has any more."""
-    for schedule, settings in sorted(list_local_schedules().items()):
-        if name in settings.guests:
-            warn(f"the backup schedule {schedule} lists {name}; see: slipway backup schedule")
+def _read(guest: GuestId) -> Any:
+    found = find_registration(guest.key)
+    return None if found == Registration() else _JSON.dump_python(found, mode="json")
+
+
+def _attach(guest: GuestId, value: Any) -> None:
+    wanted, found = _JSON.validate_python(value), find_registration(guest.key)
+    if not found.resource and (wanted.resource or not found.job):
+        sync_definitions()
+        run_plan(wanted.plan_restoration(guest.name), undo=False)
+
+
+def _detach(guest: GuestId) -> None:
+    """Only a job can outlast its guest's name: an HA-managed guest is known only to Slipway."""
+    for records in (registry.REPLICATION_JOBS, registry.REPLICATED_DISKS):
+        records[guest.key].delete(Cib())
+
+
+_RECORDS = (
+    registry.REPLICATION_JOBS,
+    registry.REPLICATION_OUTCOMES,
+    registry.REPLICATED_DISKS,
+    registry.DIVERGENCES,
+)
+HANDLERS = (
+    Handler(
+        "ha",
+        "HA settings and replication job",
+        tuple(each.prefix for each in _RECORDS),
+        _read,
+        _attach,
+        _detach,
+    ),
+)

@@ -17,12 +17,8 @@ from agent.core.process import run
 from agent.core.wait import Backoff, poll_until, retry_with_backoff
 from agent.guests import power
 from agent.guests.definitions import query as definitions
-from agent.guests.definitions.model import (
-    JSON_GUEST_KINDS,
-    format_guest_key,
-    make_guest_key,
-    parse_guest_key,
-)
+from agent.guests.definitions.model import format_guest_key, make_guest_key, parse_guest_key
+from agent.guests.driver import load_driver
 from agent.guests.start_order import StartSequence, read_start_metadata
 from agent.node import config, hypervisor
 
@@ -86,7 +82,8 @@ def shut_down_local_guests(
             "%s still runs after %g seconds: forcing it off", format_guest_key(one), seconds
         )
         try:
-            run_plan(_change("stop", one, force=True), undo=False)
+            kind, name = parse_guest_key(one)
+            run_plan([load_driver(kind).plan_power_off(name)], undo=False)
         except CommandFailed as error:
             # The guest may have just stopped. In any case the remaining guests must be stopped.
             if one in definitions.read_active_guests([one]):
@@ -174,12 +171,7 @@ def _start(one: str) -> str:
     """Start a guest. Return the error message, or an empty string on success."""
     log.info("starting %s, which ran when the node was shut down", format_guest_key(one))
     try:
-        run_plan(_change("start", one), undo=False)
+        run_plan(power.plan_local_start(*parse_guest_key(one)), undo=False)
     except SlipwayError as error:
         return error.message
     return ""
-
-
-def _change(action: str, one: str, *, force: bool = False) -> Collection[Command]:
-    kind, name = parse_guest_key(one)
-    return power.plan_power_action(action, JSON_GUEST_KINDS[kind], name, "", (name,), force=force)

@@ -15,6 +15,7 @@ class GuestSettings(LenientModel):
     Attributes:
         disk: A VM's first disk.
         nics: The names that a container's NICs have inside it.
+        label: The name that clients of the REST API see, if it is not the guest's own.
     """
 
     cores: float = 0
@@ -23,6 +24,7 @@ class GuestSettings(LenientModel):
     template: bool = False
     disk: DeviceSource | None = None
     nics: tuple[str, ...] = ()
+    label: str = ""
 
 
 class GuestUsage(LenientModel):

@@ -12,6 +12,7 @@ from agent.guest_model.container import ContainerConfig
 from agent.guest_model.disks import list_disks
 from agent.guest_model.hardware import read_hardware
 from agent.guest_model.metadata import GuestMetadata, read_metadata
+from agent.guest_model.spellings import read_label
 from agent.guest_model.vm import Vm
 from agent.guests.containers import lxc, nics
 from agent.guests.definitions.model import OwnershipClaim, hash_definition, parse_guest_key
@@ -27,10 +28,12 @@ _LOCAL, _CLAIMED = Memo("local-settings", _SUMMARIES), Memo("claimed-settings", 
 
 def summarize_definition(key: str, text: str) -> GuestSettings:
     """Return a definition's summary. A damaged part is left out. Pure."""
+    kind, name = parse_guest_key(key)
     try:
-        if parse_guest_key(key)[0] == "vm":
-            return _summarize_vm(Vm(text))
-        return _summarize_container(ContainerConfig(text))
+        found = Vm(text) if kind == "vm" else ContainerConfig(text)
+        summary = _summarize_vm(found) if isinstance(found, Vm) else _summarize_container(found)
+        label = read_label(found, name)
+        return summary if label == name else summary.model_copy(update={"label": label})
     except (SlipwayError, ValueError):
         return GuestSettings()
 

@@ -14,7 +14,7 @@ import fcntl
 import os
 import secrets
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import TextIO
@@ -71,12 +71,31 @@ def lock_guest(
 
 
 @contextmanager
-def lock_guests(names: Iterable[str], operation: str, *, skip: bool = False) -> Iterator[None]:
-    """Hold the locks of several guests. They are taken in one order, which prevents deadlocks."""
+def lock_guests(
+    names: Iterable[str], operation: str, *, skip: bool = False, shared: Collection[str] = ()
+) -> Iterator[None]:
+    """Hold the locks of several guests. They are taken in one order, which prevents deadlocks.
+
+    shared: the guests that the operation only reads. Other readers may hold their locks too.
+    """
     with ExitStack() as stack:
         for name in sorted(names):
-            stack.enter_context(lock_guest(name, operation, skip=skip))
+            if name in shared and not skip:
+                _share_lock(stack.enter_context(_open_lock(name, FOLDER)), name)
+            else:
+                stack.enter_context(lock_guest(name, operation, skip=skip))
         yield
+
+
+def _share_lock(file: TextIO, name: str) -> None:
+    if not _try_lock(file, fcntl.LOCK_SH):
+        token, holder = _read_holder(file)
+        if token not in read_variable(TOKENS).split():
+            report_note(
+                f"slipway: the guest {name} is locked by {holder}; waiting for it to finish"
+            )
+            fcntl.flock(file, fcntl.LOCK_SH)
+    recent_queries.forget()
 
 
 def _open_lock(name: str, folder: Path) -> TextIO:
@@ -87,9 +106,9 @@ def _open_lock(name: str, folder: Path) -> TextIO:
     return (folder / f"{file_name}.lock").open("a+", encoding="utf-8", errors="replace")
 
 
-def _try_lock(file: TextIO) -> bool:
+def _try_lock(file: TextIO, mode: int = fcntl.LOCK_EX) -> bool:
     try:
-        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        fcntl.flock(file, mode | fcntl.LOCK_NB)
     except BlockingIOError:
         return False
     return True

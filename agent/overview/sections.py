@@ -51,7 +51,10 @@ SECTIONS: Mapping[ReportSubject, Mapping[str, Section]] = {
         "configuration": _query("config.status.here", "config status --here --json"),
         "reconcilers": _query("reconcile.status", "reconcile status --json"),
     },
-    "backups": {"backups": _query("backup.status", "backup status --json")},
+    "backups": {
+        "backups": _query("backup.status", "backup status --json"),
+        "names": _query("guest.name-problems", "guest name-problems"),
+    },
     "cluster": {
         "cluster": _query("cluster.status", "cluster status --json"),
         "guests": _query("guest.list-cluster", "guest list --cluster --json"),

@@ -21,6 +21,7 @@ from agent.firewall import enforcement
 from agent.firewall.section import reconcile_firewall
 from agent.guests.containers.model import LXC_DIR
 from agent.guests.definitions import query as definitions
+from agent.guests.lifecycle.reconcile import reconcile_identities
 from agent.guests.networks.ports import reattach_ports
 from agent.node import config, second_factor
 from agent.reconcile.guests import reconcile_guests
@@ -115,6 +116,15 @@ RECONCILERS = (
         unit="slipway-firewall-sync.service",
         period=60,
         timeout=300,
+    ),
+    Reconciler(
+        "identities",
+        reconcile_identities,
+        inputs=(definitions.LIBVIRT_DEFINITIONS_DIR,),
+        needs=(config.PATH,),
+        after=(configuration.RUNTIME / "status.json",),
+        period=60,
+        retry=5,
     ),
     Reconciler("ports", reattach_ports, needs=(config.PATH,), period=60, timeout=300),
 )

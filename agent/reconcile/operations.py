@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator
 from contextlib import suppress
 
+from agent.access.scopes import ListScope
 from agent.cluster.store.digests import get_digests_path, read_digests
 from agent.cluster.store.registry import Watcher
 from agent.configuration import node
@@ -61,7 +62,13 @@ def run_reconciler(request: RunRequest) -> tuple[str, ...]:
             hints.request_run(request.name)
 
 
-@operation("reconcile.status", role=Role.VIEWER, changes=False)
+# A reason may name any guest.
+@operation(
+    "reconcile.status",
+    role=Role.VIEWER,
+    changes=False,
+    scope=ListScope(lambda _status, _visible: ReconcileStatus()),
+)
 def read_differences(_request: Request) -> ReconcileStatus:
     """Return what the reconcilers have not repaired."""
     found = filter(None, map(read_difference, RECONCILERS))

@@ -2,6 +2,7 @@
 
 # An old module or package, and its replacement. The longest matching prefix wins.
 MODULES = {
+    "agent.access.lifecycle": "agent.released.guest_lifecycle",
     "agent.alerts.memory": "agent.alerts.state",
     "agent.alerts.metrics": "agent.alerts.prometheus",
     "agent.alerts.speaker": "agent.alerts.election",
@@ -78,6 +79,7 @@ MODULES = {
     "agent.core.values": "agent.core.field_types",
     "agent.disk": "agent.node.disk",
     "agent.disk.cli": "agent.commands.disk",
+    "agent.firewall.renaming": "agent.released.guest_lifecycle",
     "agent.guests.backup.own": "agent.guests.backup.local_guests",
     "agent.guests.backup.pieces": "agent.guests.backup.legacy_raw",
     "agent.guests.backup.work": "agent.guests.backup.executor",
@@ -107,6 +109,7 @@ MODULES = {
     "agent.guests.templates.room": "agent.guests.templates.free_space",
     "agent.guests.templates.sums": "agent.guests.templates.sha256sums",
     "agent.guests.templates.web": "agent.guests.templates.download",
+    "agent.guests.vms.registration": "agent.guests.registration",
     "agent.ha": "agent.guests.ha",
     "agent.health.cards": "agent.health.nics",
     "agent.health.disks": "agent.health.smart",
@@ -126,8 +129,8 @@ MODULES = {
     "agent.node.disk.unfinished": "agent.node.disk.install_marker",
     "agent.overview.ask": "agent.overview.client",
     "agent.overview.parts": "agent.released.overview_parts",
-    "agent.overview.server": "agent.released.overview_server",
     "agent.overview.problems.said": "agent.overview.problems.common",
+    "agent.overview.server": "agent.released.overview_server",
     "agent.plan": "agent.first_boot.plan",
     "agent.probes": "agent.first_boot.probes",
     "agent.replication": "agent.guests.replication",
@@ -247,6 +250,10 @@ MODULES = {
 # The names that a module no longer defines, by the module's current name. Each maps to a name in
 # the same module, or to a full dotted path.
 NAMES = {
+    "agent.access.plan": {
+        "with_renamed_guest": "agent.released.guest_lifecycle.with_renamed_guest",
+        "without_guest": "agent.released.guest_lifecycle.without_guest",
+    },
     "agent.alerts.election": {
         "Role": "NotifierRole",
         "role": "choose_notifier_role",
@@ -318,6 +325,9 @@ NAMES = {
         "SECONDS": "REQUEST_TIMEOUT",
         "beat": "send_heartbeat",
         "post": "post_notification",
+    },
+    "agent.api.backups.restore": {
+        "MAX_STEM_CHARACTERS": "agent.api.labels.MAX_STEM_CHARACTERS",
     },
     "agent.cluster.create": {
         "NewCluster": "ClusterSpec",
@@ -975,6 +985,9 @@ NAMES = {
     "agent.dispatch.ssh_sessions": {
         "run_in_foreground": "agent.core.foreground.run_in_foreground",
     },
+    "agent.firewall.plan": {
+        "copy_guest": "agent.released.guest_lifecycle.copy_guest",
+    },
     "agent.first_boot.banner": {
         "PATH": "BANNER_PATH",
         "show": "write_banner",
@@ -1163,11 +1176,20 @@ NAMES = {
         "ITERATIONS": "CALENDAR_ITERATIONS",
         "LATE": "LATE_INTERVALS",
         "VERY_LATE": "VERY_LATE_INTERVALS",
+        "build_backup_status": "agent.released.guest_lifecycle.build_backup_status",
         "compose": "build_backup_status",
         "read": "read_backup_status",
     },
     "agent.guests.backup.transfer.running": {
         "RESERVE_BYTES": "agent.storages.space.MAX_RESERVE_BYTES",
+    },
+    "agent.guests.container_lifecycle.creation": {
+        "check_can_add": "agent.released.guest_lifecycle.check_container_name",
+    },
+    "agent.guests.container_lifecycle.power": {
+        "plan_ha_state": "agent.released.guest_lifecycle.plan_container_ha_state",
+        "plan_start": "agent.released.guest_lifecycle.plan_container_boot",
+        "plan_stop": "agent.released.guest_lifecycle.plan_container_stop",
     },
     "agent.guests.containers.lvm": {
         "ACTIVE": "NO_ACTIVATION_SKIP",
@@ -1533,6 +1555,9 @@ NAMES = {
     },
     "agent.guests.power": {
         "plan": "plan_power_action",
+        "plan_container_start": "agent.released.guest_lifecycle.plan_container_start",
+        "plan_power_action": "agent.released.guest_lifecycle.plan_power_action",
+        "prepare_power_plan": "agent.released.guest_lifecycle.prepare_power_plan",
         "resource_of": "find_ha_resource_id",
     },
     "agent.guests.query": {
@@ -1540,6 +1565,10 @@ NAMES = {
         "of_container": "describe_container",
         "of_machine": "describe_vm",
         "owners": "list_guest_owners",
+    },
+    "agent.guests.registration": {
+        "read_registration": "agent.released.guest_lifecycle.read_registration",
+        "warn_of_backup_schedules": "agent.released.guest_lifecycle.warn_of_backup_schedules",
     },
     "agent.guests.replication.diverged_disks": {
         "OFF": "CANMOUNT_PROPERTY",
@@ -1690,6 +1719,20 @@ NAMES = {
     },
     "agent.guests.vms.cloud_init": {
         "USER_DATA_HEADERS": "agent.guests.vms.user_data.HEADERS",
+    },
+    "agent.guests.vms.definition": {
+        "check_name_unused": "agent.released.guest_lifecycle.check_vm_name",
+    },
+    "agent.guests.vms.power": {
+        "HA_POLL_SECONDS": "agent.guests.power.HA_POLL_SECONDS",
+        "plan_start": "agent.released.guest_lifecycle.plan_vm_start",
+        "plan_stop": "agent.released.guest_lifecycle.plan_vm_stop",
+    },
+    "agent.guests.vms.removal": {
+        "plan_deletion": "agent.released.guest_lifecycle.plan_vm_deletion",
+    },
+    "agent.guests.vms.renaming": {
+        "plan_rename": "agent.released.guest_lifecycle.plan_vm_rename",
     },
     "agent.health.certificates": {
         "COCKPIT": "COCKPIT_CERTIFICATE_DIR",

@@ -8,10 +8,10 @@ from agent.core.process import run
 from agent.guests.containers.plan import plan_undo_interrupted_rollback
 from agent.guests.containers.state import ContainerState
 from agent.guests.containers.volumes import VolumeBackend
-from agent.guests.power import plan_container_start
 from agent.guests.templates.fetch import TemplateFetcher
 from agent.guests.templates.node_fetcher import DownloadReporter, make_fetcher
 from agent.node.config import TemplateConfig
+from agent.released.guest_lifecycle import plan_container_start
 
 
 def start(seen: ContainerState, volumes: VolumeBackend) -> tuple[Command, ...]:

@@ -12,6 +12,9 @@ from pydantic import BaseModel
 from agent.configuration.model import load_sections
 from agent.core import recent_queries
 from agent.core.operation import load_operations
+from agent.guests.definitions.handler import load_handlers
+from agent.guests.definitions.model import SUFFIXES
+from agent.guests.driver import load_driver
 
 # Commands import these only when they need them. A node without a hypervisor has no libvirt.
 LIBRARIES = ("argcomplete", "encodings.ascii", "libvirt", "pydbus")
@@ -32,6 +35,9 @@ def preload() -> None:
         if operation.name.startswith(EVERYDAY_OPERATIONS):
             operation.prepare()
     load_sections()
+    load_handlers()
+    for kind in SUFFIXES:
+        load_driver(kind)
     for model in _list_subclasses(BaseModel):
         if model.__module__.startswith(EVERYDAY_MODELS):
             model.model_rebuild()

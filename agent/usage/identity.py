@@ -6,21 +6,27 @@ import hashlib
 from functools import lru_cache
 
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.identity import read_identity
 from agent.guest_model.vm import Vm
 from agent.guests.containers.nics import parse_nics
-from agent.guests.definitions.model import parse_guest_key
+from agent.guests.definitions.model import make_guest_key, parse_guest_key
 
 
 @lru_cache(maxsize=1024)
 def name_history(key: str, definition: str) -> str:
     """Return the name of a guest's history. Pure. Raises SlipwayError for a damaged definition.
 
-    A container has no UUID. Its MAC address alone will not do, because a pool's user can choose it.
+    An older container keeps the history that 0.3.0 has named after its key and its MAC address.
     """
     kind = parse_guest_key(key)[0]
     if kind == "vm":
         identity = Vm(definition).uuid or key
     else:
-        macs = [nic.mac for nic in parse_nics(ContainerConfig(definition)).values()]
-        identity = f"{key} {macs[0] if macs else ''}"
+        config = ContainerConfig(definition)
+        identity, macs = read_identity(config), [x.mac for x in parse_nics(config).values()]
+        mac, is_older, name = identity.partition("@")
+        if is_older or not identity:
+            identity = (
+                f"{make_guest_key(kind, name) if name else key} {mac or next(iter(macs), '')}"
+            )
     return f"{kind}-{hashlib.sha256(identity.lower().encode()).hexdigest()[:32]}"

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from agent.access.rights import pool_of
 from agent.api.errors import invalid
 from agent.api.guests import GuestRef, find_guest, list_guests, require_free
 from agent.api.inventory import call_as_reader
+from agent.api.labels import make_unique_name, plan_label
 from agent.api.steps import Step
 from agent.api.storages.catalogue import find_storage
 from agent.api.storages.contents import find_volume
@@ -13,12 +13,8 @@ from agent.api.volume_ids import parse_volume_id, resolve_storage
 from agent.core.operation import Request
 from agent.guests.backup.operations import RestoreRequest, restore_backup
 from agent.guests.definitions.model import GuestKind, parse_guest_key
-from agent.guests.numbers.model import NumberedGuest
 from agent.guests.numbers.operations import list_guest_numbers
-from agent.guests.replacement.steps import plan_replacement
-
-# This leaves room for a VMID in a container's name.
-MAX_STEM_CHARACTERS = 50
+from agent.guests.replacement.operations import ReplaceRequest, replace_guest
 
 
 def restore_steps(
@@ -37,7 +33,7 @@ def restore_steps(
 
     Args:
         archive: The backup's volume ID.
-        name: By default the saved name, followed by the VMID if another guest has that name.
+        name: By default the saved name, or that of the guest whose own backup replaces it.
         force: A stopped guest with this VMID is replaced.
         unique: The guest must get new MAC addresses, which it does under any other name.
     """
@@ -55,24 +51,28 @@ def restore_steps(
         raise invalid(parameter, "it is a backup of the other kind of guest")
     old = _find_replaced(vmid, kind, node, force)
     taken = {x.name for x in call_as_reader(list_guest_numbers, Request()) if x.number != vmid}
-    copy_name = f"{saved_name[:MAX_STEM_CHARACTERS]}-{vmid}"
-    name = name or (copy_name if unique or saved_name in taken else saved_name)
-    if unique and name == saved_name:
+    label, keeps_name = name, old and item.guest_now == old.key
+    name = name or (old.name if old and keeps_name and not unique else saved_name)
+    if unique and label == saved_name:
         raise invalid("unique", "only a guest with another name gets new MAC addresses")
-    if name in taken:
-        raise invalid("name" if kind == "vm" else "hostname", f"the guest {name} already exists")
-    restore = RestoreRequest(
-        guest=saved_name,
-        target=target.name,
-        time=item.name,
-        name=name,
-        storage=resolve_storage(storage, node) if storage else None,
-        number=vmid,
-        pool=pool or (pool_of(old.key) if old else "") or None,
-    )
+    if unique and keeps_name:
+        raise invalid("unique", "a guest that is restored in place keeps its MAC addresses")
+    if name in taken or (unique and not label):
+        name = make_unique_name(name, vmid)
+    labelling = plan_label(kind, name, label or name)
+    values = {
+        "target": target.name,
+        "time": item.name,
+        "storage": resolve_storage(storage, node) if storage else None,
+        "pool": pool or None,
+    }
     if old is None:
-        return name, [(restore_backup, restore)]
-    return name, [*plan_replacement(NumberedGuest(vmid, old.key, old.node), restore, item.label)]
+        restore = RestoreRequest(guest=saved_name, name=name, number=vmid, **values)
+        return name, [(restore_backup, restore), *labelling]
+    # A member with 0.3.0 accepts the request only without these.
+    changed = {"source": saved_name, "name": name}
+    changed = {key: each for key, each in changed.items() if each != old.name}
+    return name, [(replace_guest, ReplaceRequest(guest=old.name, **values, **changed)), *labelling]
 
 
 def _find_replaced(vmid: int, kind: GuestKind, node: str, force: bool) -> GuestRef | None:

@@ -49,7 +49,7 @@ def format_guest(entry: GuestEntry, host: HostUsage | None) -> Row:
     row: Row = {
         "vmid": guest.number,
         "type": GUEST_TYPES[guest.kind],
-        "name": guest.name,
+        "name": settings.label or guest.name,
         "status": "running" if entry.state == "paused" else entry.state,
         "template": int(settings.template),
         "cpus": math.ceil(cores),

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from agent.api.errors import invalid
 from agent.api.guest_config import assign_unused_keys, check_firewall_flag
 from agent.api.inventory import call_as_reader
+from agent.api.labels import plan_name_change
 from agent.api.lxc import disks, nics
 from agent.api.lxc.config import format_config
 from agent.api.lxc.options import parse_hostname, parse_settings
@@ -65,8 +66,8 @@ def plan_changes(details: ContainerDetails, vmid: int, texts: OptionTexts) -> li
         conversion = model.TemplateRequest(name=name, undo=details.metadata.template)
         steps.append((operations.convert_to_template, conversion))
     if "hostname" in texts:
-        renaming = model.RenameRequest(name=name, new=parse_hostname(texts["hostname"]))
-        steps.append((operations.rename_container, renaming))
+        old, new = str(before["hostname"]), parse_hostname(texts["hostname"])
+        steps += plan_name_change("container", name, old, new)
     return steps
 
 

@@ -21,6 +21,7 @@ from agent.api.guest_config import (
 )
 from agent.api.parameters import Flag, Numbered, split_words
 from agent.api.properties import OptionTexts, parse_flag_property, parse_properties
+from agent.guest_model.spellings import get_label
 from agent.guests.container_lifecycle.model import ContainerDetails, DnsRequest, RunningSettings
 from agent.guests.containers.lxc import DEFAULT_WEIGHT
 from agent.guests.containers.model import (
@@ -159,7 +160,11 @@ def _compute_quota(texts: OptionTexts) -> float:
 def format_settings(details: ContainerDetails, settings: RunningSettings) -> Config:
     """Return the keys that are neither NICs nor disks, with the limits of `settings`."""
     spellings = details.spellings
-    config: Config = {"arch": "amd64", "hostname": details.name, "unprivileged": 1}
+    config: Config = {
+        "arch": "amd64",
+        "hostname": get_label(spellings, details.name),
+        "unprivileged": 1,
+    }
     config |= format_metadata(details.metadata, spellings)
     config["onboot"] = int(details.start_at_boot)
     for key in spellings.keys() & {*NEUTRAL_VALUES, "features"} - {"unprivileged"}:

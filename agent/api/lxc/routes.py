@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from http import HTTPStatus
 from typing import Annotated, Any, Literal
 
@@ -11,7 +12,8 @@ from agent.access.model import PoolName
 from agent.api.backups import restore_steps
 from agent.api.errors import ApiError, invalid
 from agent.api.guest_config import blaming, collect_texts
-from agent.api.guests import require_free
+from agent.api.guests import GuestRef, require_free
+from agent.api.labels import plan_label, start_creation
 from agent.api.lifecycle.guest import Off, read_activity, start_guest_task
 from agent.api.lxc import disks, nics
 from agent.api.lxc.changes import check_firewall, select_keys
@@ -93,14 +95,20 @@ def create_container(params: CreateParameters) -> str:
     if params.template and params.start:
         raise invalid("start", "a template cannot start")
     if params.restore:
-        name, steps = _plan_restore(params, texts)
-    else:
-        name = parse_hostname(params.hostname or f"ct-{params.vmid}")
-        steps = [_plan_creation(params, name, texts)]
+        return _start_creation(params, "vzrestore", *_plan_restore(params, texts))
+    label = parse_hostname(params.hostname or f"ct-{params.vmid}")
+
+    def start(name: str) -> str:
+        steps = [_plan_creation(params, name, texts), *plan_label("container", name, label)]
         require_free(params.vmid)
+        return _start_creation(params, "vzcreate", name, steps)
+
+    return start_creation(label, params.vmid, start)
+
+
+def _start_creation(params: CreateParameters, kind: str, name: str, steps: list[Step]) -> str:
     if params.template:
         steps.append((operations.convert_to_template, model.TemplateRequest(name=name)))
-    kind = "vzrestore" if params.restore else "vzcreate"
     return start_task(kind, params.vmid, params.node, steps)
 
 
@@ -176,8 +184,12 @@ def _parse_new_disks(
 @route("POST", f"{CONTAINER}/clone", Role.ADMINISTRATOR)
 def clone_container(params: CloneParameters) -> str:
     """Clone a container. The clone's NICs get new MAC addresses, and use DHCP."""
-    guest, new = params.find_guest(), parse_hostname(params.hostname or f"ct-{params.newid}")
+    guest, label = params.find_guest(), parse_hostname(params.hostname or f"ct-{params.newid}")
     require_free(params.newid)
+    return start_creation(label, params.newid, partial(_start_clone, params, guest, label))
+
+
+def _start_clone(params: CloneParameters, guest: GuestRef, label: str, new: str) -> str:
     moves = params.target not in (None, guest.node)
     storage = resolve_storage(params.storage, guest.node) if params.storage else None
     if params.full is False and storage:
@@ -191,7 +203,7 @@ def clone_container(params: CloneParameters) -> str:
         description=params.description,
         pool=params.pool or None,
     )
-    steps: list[Step] = [(operations.create_clone, request)]
+    steps: list[Step] = [(operations.create_clone, request), *plan_label("container", new, label)]
     if moves:
         steps.append((migrate_to_node, MigrateRequest(name=new, node=params.target)))
     return start_guest_task(guest, "clone", *steps)

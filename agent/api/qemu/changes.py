@@ -8,6 +8,7 @@ from http import HTTPStatus
 from agent.api.errors import ApiError, invalid
 from agent.api.guest_config import blaming
 from agent.api.inventory import call_as_reader
+from agent.api.labels import plan_name_change
 from agent.api.properties import OptionTexts
 from agent.api.qemu.drives_change import DrivesChange
 from agent.api.qemu.hardware_keys import SYSTEMS
@@ -18,6 +19,7 @@ from agent.core.operation import Request
 from agent.dispatch.router import call
 from agent.firewall.operations import read_firewall
 from agent.guest_model.hardware_change import PORTABLE_CPU
+from agent.guest_model.spellings import get_label, spell_label
 from agent.guests.vms import operations
 from agent.guests.vms.clones.operations import TemplateRequest, set_template
 from agent.guests.vms.configuration import VmConfiguration
@@ -51,10 +53,14 @@ def choose_name(texts: OptionTexts, vmid: int) -> str:
 
 
 def translate_creation(
-    texts: OptionTexts, vmid: int, node: str, *, pool: str | None, start: bool
+    texts: OptionTexts, vmid: int, node: str, *, pool: str | None, start: bool, name: str = ""
 ) -> list[Step]:
-    """Return the steps that create a VM. The first does all that can fail."""
-    texts, name = _expand_cdrom(texts), choose_name(texts, vmid)
+    """Return the steps that create a VM. The first does all that can fail.
+
+    `name` is the VM's own name, if that cannot be the one in `texts`.
+    """
+    texts, label = _expand_cdrom(texts), choose_name(texts, vmid)
+    name = name or label
     texts = {"memory": "512"} | {key: text for key, text in texts.items() if text}
     is_template = texts.get("template") == "1"
     if is_template and start:
@@ -68,7 +74,7 @@ def translate_creation(
     for key in implied.keys() - texts.keys():
         settings.set_key(key, implied[key], hidden=True)
     fields = settings.translate(texts, is_filtered=_is_filtered(name, texts))
-    fields["spellings"] |= drives.spellings
+    fields["spellings"] |= drives.spellings | (spell_label(name, label) if name != label else {})
     with blaming("pool"):
         request = CreateRequest(
             **fields,
@@ -121,9 +127,8 @@ def translate_change(
     last: list[Step] = []
     if "template" in texts and (texts["template"] == "1") != vm.metadata.template:
         last.append((set_template, TemplateRequest(name=name, template=not vm.metadata.template)))
-    if texts.get("name", name) != name and (new := choose_name(texts, vmid)) != name:
-        rename = RenameRequest(name=name, new=new)
-        last.append((operations.rename_stopped_vm, rename))
+    if texts.get("name", label := get_label(vm.spellings, name)) != label:
+        last += plan_name_change("vm", name, label, choose_name(texts, vmid))
     if not (disk_steps or deletions or last):
         return [(operations.change_vm_settings, change.model_copy(update={"revision": revision}))]
     free = {slot: each for slot, each in drives.changes.items() if slot not in drives.detached}

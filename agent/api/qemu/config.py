@@ -11,6 +11,7 @@ from agent.api.qemu.boot import format_boot
 from agent.api.qemu.drives import format_drive, format_volume, list_unused
 from agent.api.qemu.keys import HIDDEN, Facts, Key, read_facts
 from agent.api.qemu.nics import format_nic
+from agent.guest_model.spellings import get_label
 from agent.guests.vms.configuration import VmConfiguration, VmSettings
 
 KEYS = hardware_keys.KEYS | device_keys.KEYS | cloud_init_keys.KEYS
@@ -25,7 +26,10 @@ def format_config(vm: VmConfiguration, vmid: int, *, current: bool = False) -> C
 
 def _format_settings(vm: VmConfiguration, settings: VmSettings, vmid: int) -> Config:
     spellings, facts = vm.spellings, read_facts(vm, settings)
-    config: Config = {"name": vm.name, **format_metadata(vm.metadata, spellings)}
+    config: Config = {
+        "name": get_label(spellings, vm.name),
+        **format_metadata(vm.metadata, spellings),
+    }
     for name, key in KEYS.items():
         if text := _choose_text(key, spellings.get(name), facts):
             if name in hardware_keys.NOMINAL_VOLUMES:

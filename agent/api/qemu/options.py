@@ -29,7 +29,7 @@ class VmParameters(NodeParameters):
 class VmOptions(MetadataOptions):
     """The keys that a client can set. An empty text deletes a key."""
 
-    name: str | None = Field(None, description="The VM's name, which is unique in the cluster.")
+    name: str | None = Field(None, description="The VM's name, which need not be unique.")
     onboot: Flag | None = Field(None, description="Start the VM when its node boots.")
     template: Flag | None = Field(None, description="The VM is only a source of clones.")
     ostype: str | None = Field(None, description="The guest's system, such as l26 or win11.")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import partial
 from http import HTTPStatus
 from typing import Literal
 
@@ -12,6 +13,7 @@ from agent.api.backups.restore import restore_steps
 from agent.api.errors import ApiError, invalid
 from agent.api.guest_config import blaming, collect_texts
 from agent.api.guests import find_guest, require_free
+from agent.api.labels import plan_label, start_creation
 from agent.api.parameters import Flag, NodeName, Vmid
 from agent.api.qemu.changes import choose_name, translate_creation
 from agent.api.qemu.drives_change import name_volumes
@@ -26,6 +28,7 @@ from agent.core.caller import Role
 from agent.guest_model.drives import SLOT
 from agent.guests.migration.operations import MigrateRequest, migrate_vm
 from agent.guests.vms.clones.operations import CloneRequest, TemplateRequest, clone_vm, set_template
+from agent.guests.vms.configuration import VmConfiguration
 from agent.guests.vms.model import VmRequest
 from agent.guests.vms.operations import boot_vm, delete_stopped_vm
 from agent.storages.volumes.query import DEFAULT_STORAGE
@@ -81,10 +84,14 @@ def create_vm(params: CreateParameters) -> str:
     for key, text in texts.items():
         if re.fullmatch(SLOT, key) and re.match(f"{DECIMAL}(,|$)", text):
             texts[key] = f"{params.storage or DEFAULT_STORAGE}:{text}"
-    steps = translate_creation(
-        texts, params.vmid, params.node, pool=params.pool, start=params.start
-    )
-    return start_task("qmcreate", params.vmid, params.node, steps)
+
+    def start(name: str) -> str:
+        steps = translate_creation(
+            texts, params.vmid, params.node, pool=params.pool, start=params.start, name=name
+        )
+        return start_task("qmcreate", params.vmid, params.node, steps)
+
+    return start_creation(choose_name(texts, params.vmid), params.vmid, start)
 
 
 def _translate_restore(params: CreateParameters, archive: str, texts: dict[str, str]) -> list[Step]:
@@ -111,7 +118,11 @@ def clone(params: CloneParameters) -> str:
     """Create a stopped copy of a VM or template."""
     vm = read_vm(params)
     require_free(params.newid)
-    name = choose_name({"name": params.name}, params.newid)
+    label = choose_name({"name": params.name}, params.newid)
+    return start_creation(label, params.newid, partial(_start_clone, params, vm, label))
+
+
+def _start_clone(params: CloneParameters, vm: VmConfiguration, label: str, name: str) -> str:
     linked = vm.metadata.template and not params.full
     for key in ("storage", "format") if linked else ():
         if getattr(params, key):
@@ -129,7 +140,7 @@ def clone(params: CloneParameters) -> str:
     request = CloneRequest(
         name=vm.name, new_name=name, linked=linked, number=params.newid, **values, **naming
     )
-    steps: list[Step] = [(clone_vm, request)]
+    steps: list[Step] = [(clone_vm, request), *plan_label("vm", name, label)]
     if params.target and params.target != params.node:
         if linked and list_local_disks(vm, params.node, params.target):
             raise invalid("target", "a linked clone of local disks cannot move; set full=1")

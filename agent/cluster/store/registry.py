@@ -123,6 +123,8 @@ FIRMWARE_VERSIONS = _declare_family("firmware-", TEXT)
 FIRMWARE_REQUESTS = _declare_family("behind-", WORDS, Watcher.GUESTS)
 # The number of each guest, from the first time that one is read or chosen.
 GUEST_NUMBERS = _declare("numbers", TEXT)
+# kept-DIGEST: a guest's settings while it is renamed or replaced, and some after its deletion.
+KEPT_SETTINGS = _declare_family("kept-", TEXT)
 
 # replica-KEY: a replication job.
 REPLICATION_JOBS = _declare_family("replica-", TEXT, Watcher.GUESTS)

@@ -73,12 +73,14 @@ def make_restored_definition(
     uuid: str,
     sources: Mapping[str, DeviceSource],
     boot_files: Mapping[str, Path],
+    *,
+    is_copy: bool | None = None,
 ) -> tuple[Vm, tuple[DeviceOrSetting, ...]]:
     """Return the definition of a restored VM, and the parts that were left out of it.
 
     A backup is not trusted, so the result names only files that the restore creates: the sources of
-    drives by their targets, and boot files by their names. Under another name the VM gets a new
-    identity, with `uuid`.
+    drives by their targets, and boot files by their names. A copy gets a new identity, with
+    `uuid`. By default, a VM with another name is a copy.
     """
     replaced = {DeviceKind.HOST_FILE: boot_files.keys(), DeviceKind.NETWORK_DISK: sources.keys()}
     omitted = [
@@ -92,9 +94,12 @@ def make_restored_definition(
     )
     # A backup has neither snapshots nor detached disks.
     new = without_volume_record(restore.restrict_host_access(new)).with_new_generation_id()
-    if vm.name != name:
+    if vm.name != name if is_copy is None else is_copy:
         new = new.as_clone(name, uuid)
-    return new.with_variables_at(_choose_variables(new)), tuple(dict.fromkeys(omitted))
+    # Another VM may have, or may get, the file that is named after the saved VM.
+    is_changed = (vm.name == name) != (vm.uuid == new.uuid)
+    variables = firmware.get_default_nvram_path(new.uuid) if is_changed else _choose_variables(new)
+    return new.with_name(name).with_variables_at(variables), tuple(dict.fromkeys(omitted))
 
 
 def make_disk_source(place: Path) -> DeviceSource:

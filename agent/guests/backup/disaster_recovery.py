@@ -172,7 +172,7 @@ def _read_local_schedules() -> dict[str, str]:
 
 def _read_standalone_guests() -> dict[str, str]:
     """Return each guest's definition by its key."""
-    keys = (make_guest_key(kind, name) for name, kind in executor.list_guests_to_back_up().items())
+    keys = (make_guest_key(kind, name) for kind, name in executor.list_kinds_to_back_up())
     return {key: read_definition(key) or "" for key in keys}
 
 

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from typing import Protocol
+from uuid import uuid4
 from xml.etree import ElementTree
 
-from agent.access.lifecycle import joining_pool
 from agent.cluster import local_daemons
 from agent.core import schema_version
 from agent.core.cancellation import uninterruptible
@@ -22,6 +22,7 @@ from agent.core.operation import Plan, apply_plan
 from agent.core.process import run
 from agent.core.progress import report_note, warn
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.identity import with_identity
 from agent.guests.backup import (
     container_sizes,
     containers,
@@ -43,6 +44,7 @@ from agent.guests.backup.model import (
     Backup,
     BackupKind,
     guest_backup_dir,
+    identify_backup,
     list_backups,
     make_backup_name,
     select_backup,
@@ -51,9 +53,11 @@ from agent.guests.backup.model import (
 from agent.guests.containers import query as containers_query
 from agent.guests.containers.model import CONFIG_FILE
 from agent.guests.containers.model import check_name as check_container_name
-from agent.guests.containers.model import container_dir as container_folder
-from agent.guests.definitions.limits import check_guest_limit
-from agent.guests.definitions.model import check_name, make_guest_key
+from agent.guests.definitions.identity import GuestId, find_guests
+from agent.guests.definitions.model import check_name, format_guest_key, make_guest_key
+from agent.guests.definitions.names import check_name_free
+from agent.guests.lifecycle.events import creating
+from agent.guests.lifecycle.kept import read_kept
 from agent.guests.numbers.holding import reserving_number
 from agent.node import config, hypervisor
 from agent.node.guest_lock import GuestBusy, lock_guest
@@ -75,17 +79,23 @@ class RestoreChanges:
         disk_storages: The storage of single disks of a VM, by their targets.
         root_bytes: The size of a container's root disk.
         edit: Changes a container's configuration.
+        replaces: The guest that has been deleted for it.
     """
 
     disk_storages: Mapping[str, str] = field(default_factory=dict)
     root_bytes: int | None = None
     edit: Callable[[ContainerConfig], ContainerConfig] = lambda config: config
+    replaces: GuestId | None = None
 
 
 def list_guests_to_back_up() -> dict[str, BackupKind]:
     """Return the kind of every guest that this node backs up, by name."""
-    owned = local_guests.list_owned_guests()
-    return {name: kind for name, kind in owned.items() if not TEST_COPY_PATTERN.fullmatch(name)}
+    return {name: kind for kind, name in list_kinds_to_back_up()}
+
+
+def list_kinds_to_back_up() -> list[tuple[BackupKind, str]]:
+    """Return the kind and name of every guest that this node backs up. Two may share a name."""
+    return [x for x in local_guests.list_owned_kinds() if not TEST_COPY_PATTERN.fullmatch(x[1])]
 
 
 def report_busy() -> None:
@@ -134,16 +144,24 @@ def try_each_guest(
     names: Sequence[str], action: Callable[[str, BackupKind], None]
 ) -> tuple[str, ...]:
     """Call the action with each guest's name and kind, and return a message for each failure."""
-    known, failed = list_guests_to_back_up(), []
+    known, failed = set(list_kinds_to_back_up()), list[str]()
     for name in names:
-        try:
-            kind = known.get(check_name(name))
-            if kind is None:
+        kinds = [kind for kind in KINDS if (kind, name) in known]
+        with _collecting(failed, name):
+            if check_name(name) and not kinds:
                 raise SlipwayError(f"{UNKNOWN_GUEST} {name}")
-            action(name, kind)
-        except (SlipwayError, OSError) as error:
-            failed.append(f"{name}: {error}")
+            for kind in kinds:
+                with _collecting(failed, name):
+                    action(name, kind)
     return tuple(failed)
+
+
+@contextmanager
+def _collecting(failed: list[str], name: str) -> Iterator[None]:
+    try:
+        yield
+    except (SlipwayError, OSError) as error:
+        failed.append(f"{name}: {error}")
 
 
 def _outdated(name: str, kind: BackupKind, place: Path, keep: int) -> tuple[Backup, ...]:
@@ -231,13 +249,16 @@ def restore_backup(
         reserving_number(number, backup.kind, name, dry_run=dry_run),
     ):
         _check_possible(backup, name, changes)
+        backup = replace(backup, restored_as=_choose_identity(backup, name, changes.replaces))
+        saved = GuestId(make_guest_key(backup.kind, backup.guest), identify_backup(backup))
+        former = changes.replaces or (None if backup.is_copy(name) else saved)
         if backup.kind == "vm":
             commands = plan_vm(backup, name, storage, dry_run=dry_run)
         else:
             commands = _restore_container(backup, name, storage, changes)
         if not dry_run:
             verify_checksums(backup.path)
-        with joining_pool(backup.kind, name, pool, dry_run=dry_run):
+        with creating(backup.kind, name, pool, dry_run=dry_run, former=former):
             try:
                 return _apply(commands, dry_run=dry_run)
             except CommandFailed as error:
@@ -246,14 +267,28 @@ def restore_backup(
             return _restore_to_larger_disks(backup, name, storage, changes)
 
 
+def _choose_identity(backup: Backup, name: str, replaced: GuestId | None) -> str:
+    """A guest returns under its own name, or in its own place. No two guests share an identity."""
+    saved = GuestId(make_guest_key(backup.kind, name), identify_backup(backup))
+    if saved.identity and replaced and replaced.identity == saved.identity:
+        return saved.identity
+    # A replacement may have failed after it had deleted the guest.
+    is_awaited = saved.identity and (record := read_kept(saved)) and saved.key in record.keys
+    if name == backup.guest or is_awaited:
+        # The name is free, so a claim of that name is the lost guest's own.
+        if (holder := find_guests(saved.identity).get(saved.identity, saved.key)) == saved.key:
+            return saved.identity
+        warn(f"{name} is a copy with new MAC addresses, because {format_guest_key(holder)} exists")
+    return (replaced and replaced.identity) or str(uuid4())
+
+
 def _check_possible(backup: Backup, name: str, changes: RestoreChanges) -> None:
-    if name in local_guests.list_used_names():
-        raise SlipwayError(
-            f"a guest named {name} already exists",
-            hint="delete it first, or use --as NEW_NAME",
-            code=ErrorCode.CONFLICT,
-        )
-    check_guest_limit(make_guest_key(backup.kind, name))
+    try:
+        check_name_free(backup.kind, name)
+    except SlipwayError as error:
+        if error.code is ErrorCode.CONFLICT:
+            error.hint = "delete it first, or use --as NEW_NAME"
+        raise
     if changes.root_bytes and backup.kind == "vm":
         raise SlipwayError("--size applies only to containers", code=ErrorCode.INVALID)
     if changes.disk_storages:
@@ -367,12 +402,8 @@ def _restore_container(
     *,
     has_failed: bool = False,
 ) -> tuple[Command, ...]:
-    if containers_query.is_name_used(name if name == backup.guest else check_container_name(name)):
-        raise SlipwayError(
-            "the container's directory already exists",
-            where=str(container_folder(name)),
-            code=ErrorCode.CONFLICT,
-        )
+    if name != backup.guest:
+        check_container_name(name)
     record = containers_query.read_metadata(backup.path)
     settings = config.load()
     # A backup is not trusted, so it may name only storage that this node has configured.
@@ -396,7 +427,9 @@ def _restore_container(
         lines = [f"  {line}" for line in left]
         for line in ("these configuration lines were not restored; review them:", *lines):
             warn(line)
-    if name != backup.guest:
+    if backup.is_copy(name):
         text = containers.make_copy_config(text, containers_query.generate_mac)
-    text = changes.edit(ContainerConfig(text)).text
+    text = with_identity(
+        changes.edit(ContainerConfig(text)), backup.restored_as or str(uuid4())
+    ).text
     return containers.plan_container_restore(backup, record, volumes, text, name=name)

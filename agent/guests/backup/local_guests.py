@@ -6,7 +6,7 @@ VM.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from xml.etree import ElementTree
 
 from agent.cluster import local_daemons
@@ -36,24 +36,25 @@ def list_used_names() -> dict[str, GuestKind]:
     cluster = corosync_conf.read_corosync_conf()
     others = {node.name for node in cluster.nodes} - {local_node_name()} if cluster else set()
     elsewhere = (parse_guest_key(key) for key, claim in _claims().items() if claim.node in others)
-    return _list_local_guests() | {name: kind for kind, name in elsewhere}
+    return {name: kind for kind, name in (*_list_local_guests(), *elsewhere)}
 
 
 def list_owned_guests() -> dict[str, GuestKind]:
     """Return the kind of every guest that this node backs up, by name."""
-    name = local_node_name()
-    claimed = _claims()
-    elsewhere = {parse_guest_key(key)[1] for key, claim in claimed.items() if claim.node != name}
-    mine = (parse_guest_key(key) for key, claim in claimed.items() if claim.node == name)
-    here = {each: kind for each, kind in _list_local_guests().items() if each not in elsewhere}
-    return here | {each: kind for kind, each in mine}
+    return {name: kind for kind, name in list_owned_kinds()}
 
 
-def _list_local_guests() -> dict[str, GuestKind]:
-    machines: dict[str, GuestKind] = {
-        each.name: "vm" for each in hypervisor.list_domain_definitions()
-    }
-    return machines | {name: "container" for name in containers_query.list_containers()}
+def list_owned_kinds() -> list[tuple[GuestKind, str]]:
+    """Return the kind and name of every guest that this node backs up. Two may share a name."""
+    own, claimed = local_node_name(), _claims()
+    owners = {parse_guest_key(key): claim.node for key, claim in claimed.items()}
+    guests = dict.fromkeys(_list_local_guests(), own) | owners
+    return [guest for guest, node in guests.items() if node == own]
+
+
+def _list_local_guests() -> Iterator[tuple[GuestKind, str]]:
+    yield from (("vm", each.name) for each in hypervisor.list_domain_definitions())
+    yield from (("container", name) for name in containers_query.list_containers())
 
 
 def _claims() -> dict[str, OwnershipClaim]:

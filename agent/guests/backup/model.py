@@ -11,8 +11,8 @@ from typing import Literal, Protocol, TypeVar
 
 from agent.core.bounded import read_bounded
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.guest_model.container import ContainerConfig
-from agent.guest_model.vm import Vm
+from agent.guest_model.identity import abbreviate, qualify
+from agent.guests.definitions.identity import GuestId, parse_identity
 
 BackupKind = Literal["vm", "container"]
 KINDS: tuple[BackupKind, ...] = ("vm", "container")
@@ -37,8 +37,9 @@ class Backup:
 
     Attributes:
         path: The backup's directory.
-        owner: The VM's UUID or the container's MAC address. Nodes that share a target may each have
-            a guest of this name.
+        owner: The guest's identity; see `identify_backup`. Several guests may have had this name.
+        restored_as: The identity of the guest that is restored from it. Another one than the saved
+            makes that guest a copy. If it is empty, a guest with another name is a copy.
     """
 
     kind: BackupKind
@@ -46,6 +47,11 @@ class Backup:
     time: str
     path: Path
     owner: str = ""
+    restored_as: str = ""
+
+    def is_copy(self, name: str) -> bool:
+        """Return whether the guest that is restored under a name is another one than the saved."""
+        return self.restored_as != identify_backup(self) if self.restored_as else name != self.guest
 
 
 class NamedBackup(Protocol):
@@ -65,7 +71,7 @@ class NamedBackup(Protocol):
 
     @property
     def owner(self) -> str:
-        """The VM's UUID or the container's MAC address."""
+        """The guest's identity."""
 
 
 BackupT = TypeVar("BackupT", bound=NamedBackup)
@@ -121,9 +127,22 @@ def _owner(kind: BackupKind, folder: Path) -> str:
         return ""
     try:
         text = read_bounded(path, MAX_TEXT_BYTES).decode(errors="replace")
-        return Vm(text).uuid if kind == "vm" else ContainerConfig(text).mac
+        return abbreviate(parse_identity(kind, text), folder.parent.name)
     except SlipwayError:
         return ""
+
+
+def identify_backup(backup: NamedBackup) -> str:
+    """Return the identity of a backup's guest; empty if it is not known."""
+    return qualify(backup.owner, backup.guest)
+
+
+def is_backup_of(backup: NamedBackup, guest: GuestId) -> bool:
+    """Return whether a backup is the guest's, under any name. Without an identity, names count."""
+    is_same = (
+        identify_backup(backup) == guest.identity if guest.identity else backup.guest == guest.name
+    )
+    return is_same and backup.kind == guest.kind
 
 
 def select_backup(backups: Sequence[BackupT], guest: str, time: str | None) -> BackupT:

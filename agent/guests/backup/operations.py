@@ -26,13 +26,22 @@ from agent.dispatch import router
 from agent.guests.backup import disaster_recovery, executor, failures, schedule, status
 from agent.guests.backup.folders import resolve_backup_target
 from agent.guests.backup.job_references import check_schedule_references
-from agent.guests.backup.model import DEFAULT_RETENTION, KEEP_ALL, BackupKind, list_all_backups
+from agent.guests.backup.lookup import find_own_backup
+from agent.guests.backup.model import (
+    DEFAULT_RETENTION,
+    KEEP_ALL,
+    KINDS,
+    BackupKind,
+    list_all_backups,
+)
 from agent.guests.backup.permissions import RestoreScope
 from agent.guests.backup.plan import plan_delete_backup
 from agent.guests.backup.repository import access, editing, settings_backup, snapshots
 from agent.guests.backup.section import SECTION, BackupJob
 from agent.guests.backup.transfer import executor as transfer
 from agent.guests.containers.model import MIN_DISK_BYTES
+from agent.guests.definitions.identity import GuestId, identify
+from agent.guests.definitions.model import make_guest_key
 from agent.guests.definitions.owner import locate_guest
 from agent.guests.numbers.model import GuestNumber
 
@@ -279,8 +288,20 @@ def _record_result(target: str, tried: Sequence[str], failed: Mapping[str, str])
 )
 def restore_backup(request: RestoreRequest) -> Plan:
     """Restore a guest; it is not started."""
+    if request.name and request.name != request.guest:
+        guests = (identify(make_guest_key(kind, request.guest)) for kind in KINDS)
+        guest = next((each for each in guests if each.identity), None)
+        own = guest and find_own_backup(request.target, guest, request.time)
+        # An existing guest may have had another name at that time.
+        if own and own.guest != request.guest:
+            request = request.model_copy(update={"guest": own.guest, "time": own.time})
+    return restore_guest(request)
+
+
+def restore_guest(request: RestoreRequest, replaces: GuestId | None = None) -> Plan:
+    """Restore a backup, in the place of a guest that has been deleted for it, if one is given."""
     name = request.name or request.guest
-    changes = executor.RestoreChanges(request.disk_storages, request.size_bytes)
+    changes = executor.RestoreChanges(request.disk_storages, request.size_bytes, replaces=replaces)
     if access.is_repository(request.target):
         restic = access.open_repository(request.target)
         return transfer.restore_guest(

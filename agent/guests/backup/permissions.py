@@ -5,7 +5,6 @@ A name proves nothing, because another user can give a deleted guest's name to a
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import replace
 from typing import Any, TypeVar
 
@@ -14,11 +13,11 @@ from agent.access.rights import read_rights
 from agent.access.scopes import CreationScope
 from agent.core.caller import Caller, Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.guest_model.container import ContainerConfig
-from agent.guest_model.vm import Vm
+from agent.guest_model.identity import qualify
 from agent.guests.backup.labels import BackupLabel, read_label
 from agent.guests.backup.model import Backup
 from agent.guests.backup.repository.snapshots import RepositoryBackup
+from agent.guests.definitions.identity import parse_identity
 from agent.guests.definitions.model import make_guest_key, parse_guest_key
 
 AnyBackup = TypeVar("AnyBackup", Backup, RepositoryBackup)
@@ -40,17 +39,19 @@ def role_for_backup(caller: Caller, key: str, label: BackupLabel, owner: str) ->
     """
     rights, limited = read_rights(), replace(caller, role=Role.ANYONE)
     role, on_guest = rights.role_for_pool(limited, label.pool), rights.granted_role(limited, key)
-    # Unlike a UUID, a container's MAC address can be chosen.
-    is_traceable = parse_guest_key(key)[0] == "vm" or label.pool == rights.pool_of(key)
-    is_same = on_guest > role and is_traceable and owner and owner == _read_owner(key)
+    # Unlike a UUID, the MAC address that identifies an older container can be chosen.
+    is_traceable = ":" not in owner or label.pool == rights.pool_of(key)
+    is_same = (
+        on_guest > role
+        and is_traceable
+        and owner
+        and qualify(owner, parse_guest_key(key)[1]) == _read_owner(key)
+    )
     return on_guest if is_same else role
 
 
 def _read_owner(key: str) -> str:
-    with suppress(SlipwayError):
-        if text := read_definition(key):
-            return Vm(text).uuid if parse_guest_key(key)[0] == "vm" else ContainerConfig(text).mac
-    return ""
+    return parse_identity(key, text) if (text := read_definition(key)) else ""
 
 
 def is_own_backup(backup: Backup | RepositoryBackup) -> bool:

@@ -263,6 +263,7 @@ def plan_vm_restore(
     copies: Mapping[Path, Path] | None = None,
     autostart: bool = False,
     folders: Mapping[str, Path] | None = None,
+    stem: str = "",
 ) -> tuple[Command, ...]:
     """Plan to restore a VM as `name`. Its disks become qcow2 files, or volumes of a pool.
 
@@ -274,6 +275,7 @@ def plan_vm_restore(
         state: The UEFI variables and TPM state; by default, those in the backup.
         copies: The saved file for each new medium or boot file.
         folders: `images` for single disks, by target.
+        stem: The beginning of the files' names; by default, `name`.
     """
     state = read_firmware_state(backup.path, Vm(xml)) if state is None else state
     new = volumes or {}
@@ -282,7 +284,7 @@ def plan_vm_restore(
     # These are safe to delete: one restore per name runs at a time, and they hold no VM's disk.
     temporary = work.values() or [images / f".restore-{name}"]
     removals = {x: destructive_command(*delete_tree_argv(x), proofs=()) for x in temporary}
-    places = {x: restored_disk_path(homes[x], name, x, new.get(x)) for x in disks}
+    places = {x: restored_disk_path(homes[x], stem or name, x, new.get(x)) for x in disks}
     restored = RestoredVm(xml, state, copies or {}, autostart)
     return (
         *removals.values(),

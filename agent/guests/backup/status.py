@@ -14,10 +14,17 @@ from agent.core.model import Model
 from agent.core.process import run
 from agent.guests.backup import executor, failures, folder_verification, schedule
 from agent.guests.backup.folders import resolve_backup_target
-from agent.guests.backup.model import TIME_FORMAT, BackupKind, NamedBackup, list_all_backups
+from agent.guests.backup.model import (
+    TIME_FORMAT,
+    NamedBackup,
+    identify_backup,
+    is_backup_of,
+    list_all_backups,
+)
 from agent.guests.backup.repository import access, query, snapshots
 from agent.guests.backup.schedule import BackupSchedule
-from agent.guests.definitions.model import JSON_GUEST_KINDS, JsonGuestKind
+from agent.guests.definitions.identity import GuestId, identify
+from agent.guests.definitions.model import JSON_GUEST_KINDS, JsonGuestKind, make_guest_key
 
 # A guest may miss one run of its schedule.
 LATE_INTERVALS = 2
@@ -81,7 +88,7 @@ def _list_target(place: str) -> Sequence[NamedBackup]:
 
 
 def read_backup_status() -> BackupStatus:
-    own, known = executor.list_guests_to_back_up(), schedule.list_local_schedules()
+    own, known = executor.list_kinds_to_back_up(), schedule.list_local_schedules()
     found: dict[str, Sequence[NamedBackup]] = {}
     errors: dict[str, str] = {}
     for place in {each.place for each in known.values()} if own else ():
@@ -90,8 +97,9 @@ def read_backup_status() -> BackupStatus:
         except (SlipwayError, OSError) as error:
             errors[place] = str(error)
     pauses = {name: _pause(each.calendar) for name, each in known.items()}
-    built = build_backup_status(
-        own, known, found, errors, pauses, datetime.now(UTC), failures.load()
+    guests = [identify(make_guest_key(kind, name)) for kind, name in own]
+    rows = build_status_rows(
+        guests, known, found, errors, pauses, datetime.now(UTC), failures.load()
     )
     repositories = tuple(
         RepositoryStatus(
@@ -104,36 +112,38 @@ def read_backup_status() -> BackupStatus:
         if each.node == local_node_name()
     )
     damaged = folder_verification.list_damaged_backups()
-    return BackupStatus(guests=built.guests, repositories=repositories, damaged=damaged)
+    return BackupStatus(guests=rows, repositories=repositories, damaged=damaged)
 
 
-def build_backup_status(
-    own: Mapping[str, BackupKind],
+def build_status_rows(
+    guests: Iterable[GuestId],
     known: Mapping[str, BackupSchedule],
     found: Mapping[str, Sequence[NamedBackup]],
     errors: Mapping[str, str],
     pauses: Mapping[str, float],
     now: datetime,
     failed: failures.BackupFailures,
-) -> BackupStatus:
-    """Build the status. Pure.
+) -> tuple[GuestBackupStatus, ...]:
+    """Build the status of each guest. Pure.
 
     Args:
-        own: This node's guests.
         known: The schedules by name.
         found: The backups by target.
         errors: The read errors by target.
         pauses: The longest interval of each schedule, in seconds.
     """
     rows = []
-    by_guest: defaultdict[tuple[str, str], list[NamedBackup]] = defaultdict(list)
+    index: defaultdict[tuple[str, str], list[NamedBackup]] = defaultdict(list)
     for place, backups in found.items():
         for backup in backups:
-            by_guest[place, backup.guest].append(backup)
-    for guest, kind in sorted(own.items()):
+            for word in (backup.guest, identify_backup(backup)):
+                index[place, word].append(backup)
+    for own in sorted(guests, key=lambda each: (each.name, each.key)):
+        guest, kind = own.name, own.kind
         mine = {name: each for name, each in known.items() if guest in (each.guests or (guest,))}
         places = {each.place for each in mine.values()}
-        made = [each for place in places for each in by_guest[place, guest]]
+        likely = (each for place in places for each in index[place, own.identity or guest])
+        made = [each for each in likely if is_backup_of(each, own)]
         age = min((_age(each, now) for each in made), default=None)
         pause = min((pauses[name] for name in mine), default=0)
         reasons = (failed.get(place, {}).get(guest) for place in sorted(places))
@@ -149,7 +159,7 @@ def build_backup_status(
                 failure="; ".join(filter(None, reasons)),
             )
         )
-    return BackupStatus(guests=tuple(rows))
+    return tuple(rows)
 
 
 def _age(backup: NamedBackup, now: datetime) -> int:

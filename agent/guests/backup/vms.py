@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
 from itertools import count
@@ -22,6 +23,8 @@ from agent.guests.backup.definition import RAW
 from agent.guests.backup.extras import MAX_MEDIUM_BYTES, VmNonDiskData
 from agent.guests.backup.model import Backup
 from agent.guests.definitions.disk_dependencies import resolve_disk_path
+from agent.guests.definitions.identity import read_all_definitions
+from agent.guests.definitions.model import make_guest_key
 from agent.storages.activation import plan_activate_disks
 from agent.storages.volumes.query import avoid_container_snapshot_name
 
@@ -110,17 +113,19 @@ def plan_restore(
         others: `images` and `pool` for single disks, by their targets.
     """
     running, stored = backup_files.read_definitions(backup.path)
-    disks, stem = _find_disks(backup, running, stored), avoid_container_snapshot_name(name)
+    disks, stem = _find_disks(backup, running, stored), _choose_stem(name)
     stores = {target: (others or {}).get(target, (images, pool)) for target in disks}
     volumes = {
         target: plan.RestoreVolume(
-            own, f"{stem}-{target}", _read_size(backup, target, disks[target])
+            own,
+            f"{avoid_container_snapshot_name(stem)}-{target}",
+            _read_size(backup, target, disks[target]),
         )
         for target, (_, own) in stores.items()
         if own
     }
     folders = {target: folder for target, (folder, _) in stores.items()}
-    places = {x: plan.restored_disk_path(folders[x], name, x, volumes.get(x)) for x in disks}
+    places = {x: plan.restored_disk_path(folders[x], stem, x, volumes.get(x)) for x in disks}
     sources = {target: definition.make_disk_source(place) for target, place in places.items()}
     if taken := [str(path) for path in places.values() if path.exists()]:
         raise SlipwayError(
@@ -140,7 +145,20 @@ def plan_restore(
         copies=new.copies,
         autostart=new.autostart,
         folders=folders,
+        stem=stem,
     )
+
+
+def _choose_stem(name: str) -> str:
+    """A VM that has been renamed still has volumes that are named after its old name."""
+    texts = [
+        text for key, text in read_all_definitions().items() if key != make_guest_key("vm", name)
+    ]
+    stems = (name if number == 1 else f"{name}-{number}" for number in count(1))
+    patterns = (
+        (x, re.compile(rf"[/'\"]{re.escape(x)}-[a-z]+[0-9]*(\.qcow2)?['\"]")) for x in stems
+    )
+    return next(stem for stem, pattern in patterns if not any(map(pattern.search, texts)))
 
 
 def prepare_restored_vm(
@@ -159,8 +177,9 @@ def prepare_restored_vm(
         if saved.is_file() or (saved := backup.path / path.name).is_file():
             new = _name_new_file(files, f"{name}-{role}")
             copies[new], boot_files[role] = saved, new
+    is_copy = backup.is_copy(name) if backup.restored_as else stored.name != name
     vm, omitted = definition.make_restored_definition(
-        stored, name, str(uuid4()), sources, boot_files
+        stored, name, backup.restored_as or str(uuid4()), sources, boot_files, is_copy=is_copy
     )
     _check_identity(vm, name)
     state = backup_files.read_firmware_state(backup.path, running)
@@ -173,7 +192,7 @@ def prepare_restored_vm(
         warn(f"{name}: {note}")
     xml = (restore.mask_passwords(vm) if dry_run else vm).xml
     # A copy beside the original must not start with the node.
-    autostart = stored.name == name and (backup.path / backup_files.AUTOSTART_MARKER).exists()
+    autostart = not is_copy and (backup.path / backup_files.AUTOSTART_MARKER).exists()
     return plan.RestoredVm(xml, state, copies, autostart)
 
 

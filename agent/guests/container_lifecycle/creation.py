@@ -6,10 +6,9 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 
-from agent.access.lifecycle import joining_pool
 from agent.access.node_access import check_clone_source
 from agent.core.command_plan import Command
-from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.errors import SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.process import run
 from agent.core.progress import warn
@@ -28,9 +27,8 @@ from agent.guests.containers.model import (
     ContainerSpec,
 )
 from agent.guests.definitions import owner
-from agent.guests.definitions.limits import check_guest_limit
-from agent.guests.definitions.model import make_guest_key
-from agent.guests.definitions.query import list_ha_markers
+from agent.guests.definitions.names import check_name_free
+from agent.guests.lifecycle.events import creating
 from agent.guests.metadata import MetadataRequest
 from agent.guests.networking import DEFAULT_BRIDGE
 from agent.guests.numbers.holding import reserving_number
@@ -94,7 +92,7 @@ def create_container(request: CreateRequest) -> Plan:
         lock_guest(container.name, "container create", skip=request.dry_run),
         reserving_number(request.number, "container", container.name, dry_run=request.dry_run),
     ):
-        check_can_add(container.name)
+        check_name_free("container", container.name)
         archive = TemplateStore().get(request.template).path
         volumes = query.read_volume_backend(record.storage)
         root = volumes.path(container.name)
@@ -109,7 +107,7 @@ def create_container(request: CreateRequest) -> Plan:
             customize=customize,
             edit=lambda made: with_dns(request.apply_weight(request.apply_metadata(made)), dns),
         )
-        with joining_pool("container", container.name, request.pool, dry_run=request.dry_run):
+        with creating("container", container.name, request.pool, dry_run=request.dry_run):
             return apply_plan(
                 recheck_name(container.name, commands), dry_run=request.dry_run, undo=True
             )
@@ -158,8 +156,8 @@ def clone_container(request: CloneRequest) -> Plan:
     """Clone a container, and warn about the parts that are not copied."""
     new = model.check_name(request.new)
     with (
-        lock_guests((request.name, new), "container clone", skip=request.dry_run),
         reserving_number(request.number, "container", new, dry_run=request.dry_run),
+        lock_guests((request.name, new), "container clone", skip=request.dry_run),
     ):
         source = read_container(request.name)
         check_clone_source(source.name, source.config)
@@ -171,7 +169,7 @@ def clone_container(request: CloneRequest) -> Plan:
         if request.interface:
             networks.check_interface_unused(first, own)
         container = ContainerSpec(new, first, 0, 0, False, more)
-        check_can_add(new)
+        check_name_free("container", new)
         storage = query.choose_storage(config.load(), request.storage) if request.storage else None
         target = (storage, query.read_volume_backend(storage)) if storage else None
         seen, release = attachment.plan_release(source.seen)
@@ -181,18 +179,8 @@ def clone_container(request: CloneRequest) -> Plan:
             seen, container, source.volumes, linked=request.linked, target=target
         )
         _warn_about_uncopied_parts(source, new)
-        with joining_pool("container", new, request.pool, dry_run=request.dry_run):
+        with creating("container", new, request.pool, dry_run=request.dry_run):
             return apply_plan(recheck_name(new, commands), dry_run=request.dry_run, undo=True)
-
-
-def check_can_add(name: str) -> None:
-    """Raise SlipwayError unless a new container can have this name."""
-    query.check_name_unused(name)
-    owner.check_name_unused_elsewhere(name)
-    # An HA-managed container of this node may have no files in LXC's directory.
-    if make_guest_key("container", name) in list_ha_markers():
-        raise ContainerError(f"a container named {name} already exists", code=ErrorCode.CONFLICT)
-    check_guest_limit(make_guest_key("container", name))
 
 
 def recheck_name(name: str, commands: Iterable[Command]) -> Iterator[Command]:

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Protocol
+from uuid import uuid4
 
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
@@ -14,6 +15,7 @@ from agent.core.command_plan import Command, plan_replace_file, plan_write_file
 from agent.core.errors import ErrorCode
 from agent.core.progress import report_note
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.identity import read_identity, with_identity
 from agent.guests.containers import attachment, plan, query, running
 from agent.guests.containers.model import (
     CONFIG_FILE,
@@ -28,12 +30,11 @@ from agent.guests.definitions import owner
 from agent.guests.definitions.copies import write_copy
 from agent.guests.definitions.ha_containers import read_owned_container
 from agent.guests.definitions.model import hash_definition, make_guest_key
-from agent.guests.definitions.sync import sync_definitions
+from agent.guests.driver import lock_owned_guest
 from agent.guests.ha import query as ha
 from agent.guests.ha.model import HaResource, parse_ha_resources
 from agent.guests.power import find_resource
 from agent.guests.vms.definition import plan_publish
-from agent.node.guest_lock import lock_guest
 
 
 class _Named(Protocol):
@@ -76,6 +77,15 @@ class Container:
         return ContainerConfig(self.seen.configuration)
 
     @property
+    def is_run_by_ha(self) -> bool:
+        """Whether Pacemaker runs the container on this node."""
+        return bool(self.resource) and self.seen.is_active
+
+    def keep_identity(self, config: ContainerConfig) -> ContainerConfig:
+        """Return a changed configuration with the container's identity, or with its first one."""
+        return with_identity(config, read_identity(self.config) or str(uuid4()))
+
+    @property
     def revision(self) -> str:
         """A value that changes with its configuration."""
         return hash_definition(self.seen.configuration)
@@ -100,15 +110,8 @@ def read_container(name: str) -> Container:
 @contextmanager
 def lock_container(name: str, operation: str, *, skip: bool = False) -> Iterator[Container]:
     """Lock and read a container. Raises SlipwayError unless this node may change it."""
-    with lock_guest(name, f"container {operation}", skip=skip):
-        found = read_container(name)
-        # The claim follows a container that Pacemaker has moved only at the next synchronization.
-        is_claim_late = bool(found.resource) and found.seen.is_active
-        if is_claim_late and not skip:
-            sync_definitions()
-            found = read_container(name)
-        if not (is_claim_late and skip):
-            owner.check_owned_locally("container", name)
+    verb = f"container {operation}"
+    with lock_owned_guest("container", name, verb, read_container, skip=skip) as found:
         yield found
 
 
@@ -145,6 +148,7 @@ def plan_store(
         )
     if local_daemons.is_cluster_configured():
         ha.require_quorate_cluster(local_node_name())
+    config = container.keep_identity(config)
     text = with_disks(config.text, name, record) if record else config.text
     commands = []
     if copy:

@@ -4,24 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import replace
-from functools import cache, partial
+from functools import cache
 
-from agent.access.lifecycle import carrying_access, forget_deleted_guest
 from agent.access.scopes import CONTAINER, CreationScope, ListScope, Visibility
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker.cib import Cib
 from agent.core.caller import Role
-from agent.core.command_plan import Command, plan_call
+from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode
 from agent.core.operation import Plan, Request, apply_plan, operation
 from agent.core.progress import warn
-from agent.firewall.renaming import carrying_rules
 from agent.guest_model.document import parsing_definition
 from agent.guest_model.metadata import read_metadata, with_metadata
-from agent.guests.container_lifecycle import creation, power, renaming, snapshots
+from agent.guests import changes
+from agent.guests.container_lifecycle import creation, power, snapshots
 from agent.guests.container_lifecycle.definition import (
-    Container,
     locate_container,
     locate_unless_replica,
     lock_container,
@@ -52,21 +49,12 @@ from agent.guests.container_lifecycle.networks import plan_change_with_network_f
 from agent.guests.containers import lxc, model, plan, query, running
 from agent.guests.containers.dns import read_dns, with_dns
 from agent.guests.containers.model import ContainerError
-from agent.guests.containers.state import FROZEN, RUNNING, STOPPED
+from agent.guests.containers.state import RUNNING, STOPPED
 from agent.guests.definitions.ha_containers import list_containers_with_state
-from agent.guests.definitions.replication_records import parse_replication_jobs
-from agent.guests.ha.operations import (
-    AddGuestRequest,
-    HaGuestRequest,
-    add_ha_guest,
-    remove_ha_guest,
-)
+from agent.guests.driver import Shutdown, load_driver
 from agent.guests.ha.query import require_quorate_cluster
-from agent.guests.metadata import check_unprotected
-from agent.guests.numbers.holding import carrying_number
-from agent.guests.power import choose_power_node, plan_container_start
-from agent.guests.vms.definition import plan_publish
-from agent.node.guest_lock import lock_guest, lock_guests
+from agent.guests.power import choose_power_node, plan_stop, start, stop, suspend
+from agent.node.guest_lock import lock_guest
 
 
 def _keep_containers(rows: Iterable[ContainerSummary], visible: Visibility) -> object:
@@ -117,8 +105,8 @@ def create_from_template(request: CreateRequest) -> Plan:
     """Create a container from a template. If that fails, nothing is left behind."""
     with lock_guest(model.check_name(request.name), "container create", skip=request.dry_run):
         created = creation.create_container(request)
-        start = plan_container_start(request.name) if request.start else ()
-        return created + apply_plan(start, dry_run=request.dry_run)
+        boot = load_driver("container").plan_start(request.name) if request.start else ()
+        return created + apply_plan(boot, dry_run=request.dry_run)
 
 
 @operation(
@@ -195,82 +183,30 @@ def convert_to_template(request: TemplateRequest) -> Plan:
     scope=CONTAINER,
 )
 def rename_container(request: RenameRequest) -> Plan:
-    """Rename a stopped container, its disks and its host name. It keeps its HA settings."""
-    name, new, dry_run = request.name, model.check_name(request.new), request.dry_run
-    with (
-        lock_guests((name, new), "container rename", skip=dry_run),
-        lock_container(name, "rename", skip=dry_run) as container,
-    ):
-        renaming.check_not_renaming(name, new)
-        if not renaming.read_unfinished_rename(name):
-            creation.check_can_add(new)
-        _check_not_replicated(container)
-        container = prepare_offline_change(container, dry_run=dry_run)
-        resource, commands = container.read_ha_resource(), renaming.plan_rename(container, new)
-        with (
-            carrying_rules(name, new, skip=dry_run),
-            carrying_access("container", name, new, skip=dry_run),
-            carrying_number("container", name, new, skip=dry_run),
-        ):
-            if resource is None:
-                return _apply(request, commands)
-            removed = _remove_from_ha(request)
-            try:
-                container = container if dry_run else read_container(name)
-                renamed = _apply(request, renaming.plan_rename(container, new))
-            except BaseException:
-                warn(f"{name} is no longer HA-managed; to add it again, run: slipway ha add {name}")
-                raise
-        again = AddGuestRequest(
-            guest=new,
-            group=resource.group,
-            failback=resource.failback,
-            stopped=True,
-            ignore_networks=True,
-        )
-        add = plan_call(partial(add_ha_guest, again), "ha", "add", new)
-        return removed + renamed + _apply(request, (add,))
+    """Rename a stopped container, its disks and its host name."""
+    new = model.check_name(request.new)
+    return changes.rename_guest("container", request.name, new, dry_run=request.dry_run)
 
 
-def _remove_from_ha(request: ContainerRequest) -> Plan:
-    removed = remove_ha_guest(HaGuestRequest(guest=request.name, dry_run=request.dry_run))
-    # Until this node has noticed the removal, it would restore a missing configuration.
-    return removed + _apply(request, [plan_publish(required=True)])
-
-
-def _check_not_replicated(container: Container) -> None:
-    is_clustered = local_daemons.is_cluster_configured()
-    if is_clustered and container.key in parse_replication_jobs(Cib().texts()):
-        raise ContainerError(
-            f"the container {container.name} is replicated, and its replicas have its name",
-            hint=f"run: slipway replicate remove {container.name}",
-            code=ErrorCode.CONFLICT,
-        )
-
-
-def _locate_stop(request: ContainerRequest) -> str:
+def _locate_power(request: ContainerRequest) -> str:
     return choose_power_node(request.name, "container")
 
 
 @operation(
-    "container.start", role=Role.OPERATOR, changes=True, locate=locate_container, scope=CONTAINER
+    "container.start", role=Role.OPERATOR, changes=True, locate=_locate_power, scope=CONTAINER
 )
 def boot_container(request: ContainerRequest) -> Plan:
     """Start a container, and wait until its init is running."""
-    with lock_guest(request.name, "container start", skip=request.dry_run):
-        renaming.check_not_renaming(request.name)
-        return _apply(request, power.plan_start(read_container(request.name)))
+    return start("container", request.name, dry_run=request.dry_run)
 
 
-@operation("container.stop", role=Role.OPERATOR, changes=True, locate=_locate_stop, scope=CONTAINER)
+@operation(
+    "container.stop", role=Role.OPERATOR, changes=True, locate=_locate_power, scope=CONTAINER
+)
 def shut_down_container(request: StopRequest) -> Plan:
     """Shut down a container, and wait until it has stopped."""
-    # A forced stop is for emergencies, so it does not wait for a backup.
-    with lock_guest(request.name, "container stop", skip=request.dry_run or request.force):
-        commands = power.plan_stop(
-            request.name, force=request.force, timeout=request.timeout, kill=not request.no_kill
-        )
-        return _apply(request, commands)
+    how = Shutdown(request.force, request.timeout, kill=not request.no_kill)
+    return stop("container", request.name, how, dry_run=request.dry_run)
 
 
 @operation(
@@ -290,9 +226,7 @@ def reboot_container(request: RebootRequest) -> Plan:
 )
 def suspend_container(request: ContainerRequest) -> Plan:
     """Freeze a container's processes. They keep their memory."""
-    with lock_guest(request.name, "container suspend", skip=request.dry_run):
-        power.check_state(read_container(request.name), RUNNING)
-        return _apply(request, (lxc.plan_lxc_freeze(request.name),))
+    return suspend("container", request.name, suspended=True, dry_run=request.dry_run)
 
 
 @operation(
@@ -300,9 +234,7 @@ def suspend_container(request: ContainerRequest) -> Plan:
 )
 def resume_container(request: ContainerRequest) -> Plan:
     """Let a suspended container continue."""
-    with lock_guest(request.name, "container resume", skip=request.dry_run):
-        power.check_state(read_container(request.name), FROZEN)
-        return _apply(request, (lxc.plan_lxc_unfreeze(request.name),))
+    return suspend("container", request.name, suspended=False, dry_run=request.dry_run)
 
 
 @operation(
@@ -318,19 +250,7 @@ def remove_container(request: ContainerRequest) -> Plan:
     with lock_guest(name, "container remove", skip=dry_run):
         if commands := leftovers.plan_discard(name):
             return _apply(request, commands)
-        with lock_container(name, "remove", skip=dry_run) as container:
-            renaming.check_not_renaming(name)
-            check_unprotected(name, container.config)
-            container = prepare_offline_change(container, dry_run=dry_run)
-            removed = Plan()
-            if container.resource:
-                removed = _remove_from_ha(request)
-                container = read_container(name)
-            deleted = _apply(request, plan.plan_delete(container.seen, container.volumes))
-            forget_deleted_guest("container", name, skip=dry_run)
-            # A claim that lingers would keep the name in use on the other members.
-            is_clustered = local_daemons.is_cluster_configured()
-            return removed + deleted + _apply(request, [plan_publish()] if is_clustered else [])
+        return changes.delete_guest("container", name, "remove", dry_run=dry_run)
 
 
 @operation(
@@ -397,7 +317,7 @@ def roll_back_to_snapshot(request: RollbackRequest) -> Plan:
             # The rollback is planned first, so that an impossible one does not stop the container.
             stopped = replace(container.seen, state=STOPPED)
             later = plan.plan_rollback(stopped, request.snapshot, container.volumes)
-            killed = _apply(request, power.plan_stop(request.name, force=True))
+            killed = _apply(request, plan_stop("container", request.name, Shutdown(force=True)))
             if request.dry_run:
                 return killed + _apply(request, later)
             container = read_container(request.name)

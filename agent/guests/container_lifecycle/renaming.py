@@ -55,7 +55,7 @@ def plan_rename(container: Container, new: str) -> list[Command]:
             renames += disk.volumes.rename(disk.name, renamed, disk.snapshots)
     free = [plan.require_no_disk(x.volumes, new, x.disk.name_for(new)) for x in container.disks]
     proofs = (*plan.require_stopped(container.seen), *(() if resumes else free))
-    config = container.config.with_values({"lxc.uts.name": (new,)})
+    config = container.keep_identity(container.config.with_values({"lxc.uts.name": (new,)}))
     volumes, root = container.volumes, record.root.name_for(new)
     return [
         replace(plan_replace_file(old_dir / MARKER, f"{new}\n"), proofs=proofs),

@@ -1,4 +1,4 @@
-"""Plans the commands of container operations. Pure.
+"""Plans the commands of container operations. Pure, except that identities are random.
 
 A function's `volumes` is the backend of the root disk.
 """
@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
+from uuid import uuid4
 
 from agent.core.command_plan import (
     Command,
@@ -20,6 +21,7 @@ from agent.core.command_plan import (
 from agent.core.errors import ErrorCode
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.identity import with_identity
 from agent.guest_model.metadata import read_metadata, with_metadata
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guests.containers import lxc, nics, rootfs
@@ -260,12 +262,13 @@ def require_no_disk(volumes: VolumeBackend, container: str, name: str) -> Precon
 
 
 def _configure(name: str, text: str) -> tuple[Command, ...]:
-    """Write the configuration, and distribute it to the cluster's members.
+    """Write the configuration with a new identity, and distribute it to the cluster's members.
 
     The service is started explicitly, because systemd notices new directories but not their files.
     """
     sync = Command(("systemctl", "--no-block", "start", "slipway-guests.service"), may_fail=True)
-    return plan_write_file(container_dir(name) / CONFIG_FILE, text), sync
+    config = with_identity(ContainerConfig(text), str(uuid4()))
+    return plan_write_file(container_dir(name) / CONFIG_FILE, config.text), sync
 
 
 def check_stopped(seen: ContainerState) -> None:

@@ -24,6 +24,7 @@ class StoredItem(LenientModel):
         size_bytes: The size that a guest sees for a disk, and otherwise that of the files.
         created: The time at which a file was written; 0 for a disk.
         guest: The key of the guest that a disk or backup belongs to.
+        guest_now: The key that a backup's guest has now; empty if it no longer exists.
         disk: The name by which a container's operations know its disk.
         label, owner, protected: See agent.guests.backup.
     """
@@ -35,6 +36,7 @@ class StoredItem(LenientModel):
     path: str
     created: int = 0
     guest: str = ""
+    guest_now: str = ""
     disk: str = ""
     label: BackupLabel = BackupLabel()
     owner: str = ""

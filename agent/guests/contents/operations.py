@@ -17,6 +17,7 @@ from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest, Request, Secret, operation
 from agent.core.progress import report_output
+from agent.guest_model.identity import qualify
 from agent.guests.backup.permissions import role_for_backup
 from agent.guests.contents import query, staging
 from agent.guests.contents.model import (
@@ -27,6 +28,8 @@ from agent.guests.contents.model import (
     RemoteFile,
     StoredItem,
 )
+from agent.guests.definitions.identity import find_guests
+from agent.guests.definitions.model import parse_guest_key
 from agent.guests.templates.download import HttpClient
 from agent.guests.templates.node_fetcher import DownloadReporter
 from agent.node import config
@@ -103,10 +106,16 @@ class DownloadRequest(ChangeRequest):
     checksum: Checksum | None = None
 
 
+def _identify(item: StoredItem) -> str:
+    return qualify(item.owner, parse_guest_key(item.guest)[1])
+
+
 def _keep_own_items(items: tuple[StoredItem, ...], visible: Visibility) -> tuple[StoredItem, ...]:
     def is_visible(item: StoredItem) -> bool:
         if item.kind == "backup":
-            role = role_for_backup(visible.caller, item.guest, item.label, item.owner)
+            role = role_for_backup(
+                visible.caller, item.guest_now or item.guest, item.label, _identify(item)
+            )
             return role >= Role.VIEWER
         return not item.guest or visible.has_key(item.guest)
 
@@ -116,7 +125,16 @@ def _keep_own_items(items: tuple[StoredItem, ...], visible: Visibility) -> tuple
 @operation("storage.contents", role=Role.VIEWER, changes=False, scope=ListScope(_keep_own_items))
 def list_contents(request: ContentsRequest) -> tuple[StoredItem, ...]:
     """List the guests' disks, and the images, templates and backups in a storage of this node."""
-    return tuple(query.list_items(request.storage, request.kinds, request.guest))
+    items = tuple(query.list_items(request.storage, request.kinds, request.guest))
+    keys = find_guests(*map(_identify, items))
+    return tuple(
+        (
+            x.model_copy(update={"guest_now": keys.get(_identify(x), "") if x.owner else x.guest})
+            if x.kind == "backup"
+            else x
+        )
+        for x in items
+    )
 
 
 @operation("storage.upload.begin", role=ADMINISTRATOR, changes=True)

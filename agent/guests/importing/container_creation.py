@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from agent.access.lifecycle import joining_pool
 from agent.core.operation import Plan, apply_plan
 from agent.guest_model.container import ContainerConfig
-from agent.guests.container_lifecycle.creation import check_can_add, recheck_name
+from agent.guests.container_lifecycle.creation import recheck_name
 from agent.guests.containers import model, nics, plan, query, rootfs
 from agent.guests.containers.model import ContainerMetadata, ContainerNetwork, ContainerSpec
+from agent.guests.definitions.names import check_name_free
 from agent.guests.importing import adaptation
 from agent.guests.importing.container_source import CONFIG_FOLDER, ContainerSource
 from agent.guests.importing.model import ForeignContainer
 from agent.guests.importing.streams import find_decompressor
+from agent.guests.lifecycle.events import creating
 from agent.guests.metadata import MetadataRequest
 from agent.node import config
 from agent.node.guest_lock import lock_guest
@@ -33,7 +34,7 @@ def create_container(source: ContainerSource, storage: str | None, *, dry_run: b
         template="",
     )
     with lock_guest(container.name, "guest import", skip=dry_run):
-        check_can_add(container.name)
+        check_name_free("container", container.name)
         adaptation.check_identity_unused(foreign)
         decompressor = find_decompressor(source.path)
         commands = plan.plan_create(
@@ -47,7 +48,7 @@ def create_container(source: ContainerSource, storage: str | None, *, dry_run: b
             customize=(),
             edit=lambda text: _configure(text, foreign),
         )
-        with joining_pool("container", container.name, None, dry_run=dry_run):
+        with creating("container", container.name, None, dry_run=dry_run):
             return apply_plan(recheck_name(container.name, commands), dry_run=dry_run, undo=True)
 
 

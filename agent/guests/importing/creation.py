@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from agent.access.lifecycle import joining_pool
 from agent.core.command_plan import Command
 from agent.core.operation import Plan, apply_plan
 from agent.guest_model.disks import list_disks
 from agent.guest_model.firmware import has_uefi_or_tpm_state
 from agent.guest_model.nics import with_ovs_ports
 from agent.guest_model.volume_record import update_volume_record
+from agent.guests.definitions.names import check_name_free
 from agent.guests.images.store import read_storage_folders
 from agent.guests.importing import adaptation, domain, firmware
 from agent.guests.importing.bundle import Scratch
@@ -20,8 +20,9 @@ from agent.guests.importing.image_source import Choices, ImageSource
 from agent.guests.importing.model import Drive
 from agent.guests.importing.request import ImportRequest, ImportResult
 from agent.guests.importing.sources import VmSource, derive_name, open_source
+from agent.guests.lifecycle.events import creating
 from agent.guests.power import VIRSH
-from agent.guests.vms.definition import check_name_unused, plan_new_definition
+from agent.guests.vms.definition import plan_new_definition
 from agent.guests.vms.disks.ownership import name_disk
 from agent.node.guest_lock import lock_guests
 from agent.node.ovs import query as ovs
@@ -62,7 +63,7 @@ def _create_vm(source: VmSource, storage: str | None, *, dry_run: bool) -> Plan:
     vm = source.vm
     # Two imports of one source under different names would share the directory of its TPM state.
     with lock_guests({vm.name, vm.uuid}, "guest import", skip=dry_run):
-        check_name_unused(vm.name)
+        check_name_free("vm", vm.name)
         adaptation.check_identity_unused(vm)
         has_kvm, storages = adaptation.adapt_to_hypervisor(vm), read_storages()
         disks: list[tuple[Drive, Volume]] = []
@@ -84,5 +85,5 @@ def _create_vm(source: VmSource, storage: str | None, *, dry_run: bool) -> Plan:
             commands.append(firmware.plan_write_state(definition, source.read_state))
         *define, publish = plan_new_definition(definition)
         autostart = [Command((*VIRSH, "autostart", vm.uuid))] if vm.start_at_boot else []
-        with joining_pool("vm", vm.name, None, dry_run=dry_run):
+        with creating("vm", vm.name, None, dry_run=dry_run):
             return apply_plan((*commands, *define, *autostart, publish), dry_run=dry_run, undo=True)

@@ -20,7 +20,7 @@ from agent.guests.numbers.model import Entry
 def reserving_number(
     number: int | None, kind: GuestKind, name: str, *, dry_run: bool = False
 ) -> Iterator[None]:
-    """Give a number to the guest that the block creates. The caller holds the name's lock.
+    """Give a number to the guest that the block creates.
 
     Of several callers with one number, in the whole cluster, all but one get SlipwayError. The
     number is free again if the guest does not exist afterwards. With None, nothing is stored.
@@ -34,8 +34,29 @@ def reserving_number(
         plan.plan_reservation(table.plan_entries(seen), seen.owners, entry)
         yield
         return
-    with _holding(entry.key, lambda entries, keys: plan.plan_reservation(entries, keys, entry)):
+
+    def reserve(entries: Sequence[Entry], keys: Collection[str]) -> Sequence[Entry]:
+        is_leased = entry in entries and local.read_lease(entry.number) == entry.key
+        return entries if is_leased else plan.plan_reservation(entries, keys, entry)
+
+    with _holding(entry.key, reserve):
+        local.end_lease(number)
         yield
+
+
+def lease_number(number: int, kind: GuestKind, name: str) -> None:
+    """Reserve a number and a name for a task of this node, which then calls `reserving_number`.
+
+    Raises SlipwayError like that function.
+    """
+    entry = Entry(number, make_guest_key(kind, name), holder=local_node_name())
+
+    def reserve(entries: Sequence[Entry], keys: Collection[str]) -> Sequence[Entry]:
+        changed = plan.plan_reservation(entries, keys, entry)
+        local.write_lease(number, entry.key)
+        return changed
+
+    table.update_table(reserve)
 
 
 @contextmanager

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import fcntl
 import re
+import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from agent.cluster.local_store import LocalRecordStore
+from agent.core.files import write_atomically
 from agent.core.operation import Request
 from agent.guests.definitions.model import make_guest_key
 from agent.guests.definitions.operations import list_local_keys
@@ -17,12 +19,15 @@ from agent.guests.numbers.model import TABLE, NodeNumbers, NumberTable
 
 STORE = LocalRecordStore(Path("/var/lib/slipway/numbers"))
 LOCKS = Path("/run/slipway/numbers")
+# The time in which a task must begin to create the guest for which a number was leased.
+LEASE_SECONDS = 120
 
 
 def read_node_numbers() -> NodeNumbers:
     """Read what other members need to know. Raises OSError."""
-    # The locks come first: a creation defines its guest before it releases its lock.
-    held = frozenset(int(path.stem) for path in LOCKS.glob("*.held") if _is_locked(path))
+    # In this order, because a creation locks before its lease ends, and defines before it unlocks.
+    held = frozenset(int(x.stem) for x in LOCKS.glob("*.lease") if read_lease(int(x.stem)))
+    held |= {int(path.stem) for path in LOCKS.glob("*.held") if _is_locked(path)}
     keys = list_ha_markers().union(list_local_keys(Request()))
     entries = (TABLE.read(STORE.texts()) or NumberTable()).entries
     return NodeNumbers(keys=keys, held=held, former={x.key: x.number for x in entries})
@@ -50,6 +55,24 @@ def hold_number(number: int) -> Iterator[None]:
     """Show that this node is working on the guest with this number, until the process ends."""
     with _lock(f"{number}.held"):
         yield
+
+
+def write_lease(number: int, key: str) -> None:
+    """Hold a number for a guest that another process is about to create."""
+    write_atomically(LOCKS / f"{number}.lease", f"{time.monotonic() + LEASE_SECONDS} {key}")
+
+
+def read_lease(number: int) -> str:
+    """Return the key of the guest for which a number is leased, or ""."""
+    with suppress(FileNotFoundError):
+        deadline, key = (LOCKS / f"{number}.lease").read_text().split()
+        return key if time.monotonic() < float(deadline) else ""
+    return ""
+
+
+def end_lease(number: int) -> None:
+    """End a number's lease, if it has one."""
+    (LOCKS / f"{number}.lease").unlink(missing_ok=True)
 
 
 @contextmanager

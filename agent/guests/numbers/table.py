@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import logging
-import zlib
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
 
+from agent.access.references import digest_identity
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import crm_mon
@@ -19,8 +19,8 @@ from agent.cluster.store.records import UPDATE_ATTEMPTS, Transaction
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.operation import Request
 from agent.dispatch import router
-from agent.guest_model.vm import Vm
 from agent.guests.definitions import owner
+from agent.guests.definitions.identity import parse_identity
 from agent.guests.definitions.model import OwnershipClaim, parse_claims
 from agent.guests.definitions.query import read_known_definition
 from agent.guests.definitions.sealing import DefinitionCipher
@@ -81,8 +81,7 @@ def plan_entries(seen: Snapshot) -> tuple[Entry, ...]:
         with suppress(SlipwayError):
             if key.startswith("vm-"):
                 text = read_known_definition(key, (seen.claims or {}).get(key), cipher)
-                uuid = Vm(text).uuid if text else ""
-                return f"{zlib.crc32(uuid.encode()):08x}" if uuid else ""
+                return digest_identity(parse_identity(key, text or ""))
         return ""
 
     answers = _ask_members(nodes) if seen.claims is not None else _ask_standalone_node(nodes)

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any, cast
 from uuid import uuid4
 
-from agent.access.lifecycle import joining_pool
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.core.command_plan import Command
@@ -27,16 +26,18 @@ from agent.guest_model.new_vm import (
 )
 from agent.guest_model.nics import with_ovs_ports
 from agent.guest_model.vm import Vm
-from agent.guests import power
+from agent.guests.definitions.names import check_name_free
+from agent.guests.driver import load_driver
 from agent.guests.ha.query import require_quorate_cluster
 from agent.guests.images import store
 from agent.guests.images.formats import DiskImage, needs_uefi
 from agent.guests.images.lookup import find_iso, obtain_cloud_image
+from agent.guests.lifecycle.events import creating
 from agent.guests.networking import DEFAULT_BRIDGE, check_bridge
 from agent.guests.placement.choice import choose_node
 from agent.guests.placement.operations import GuestNeeds
 from agent.guests.vms import capabilities, osinfo
-from agent.guests.vms.definition import check_name_unused, plan_new_definition
+from agent.guests.vms.definition import plan_new_definition
 from agent.guests.vms.disks.allocation import plan_allocation
 from agent.guests.vms.disks.attachment import NewDrive
 from agent.guests.vms.disks.ownership import name_disk
@@ -70,11 +71,11 @@ def create_vm(request: CreateRequest) -> Plan:
     """Create a VM, whose lock the caller holds. A failure leaves only a downloaded image."""
     if local_daemons.is_cluster_configured():
         require_quorate_cluster(local_node_name())
-    check_name_unused(request.name)
+    check_name_free("vm", request.name)
     plan = _plan_recommended_vm if request.slot_disks is None else _plan_exact_vm
     commands = plan(request, _choose_kind(request))
     commands += [plan_autostart(request.name, True)] if request.start_at_boot else []
-    with joining_pool("vm", request.name, request.pool, dry_run=request.dry_run):
+    with creating("vm", request.name, request.pool, dry_run=request.dry_run):
         created = apply_plan(commands, dry_run=request.dry_run, undo=True)
     return created + _start(request)
 
@@ -192,7 +193,7 @@ def _list_disk_sizes(request: CreateRequest, os: str, image: DiskImage | None) -
 def _start(request: CreateRequest) -> Plan:
     if not (bool(request.image or request.isos) if request.start is None else request.start):
         return Plan()
-    commands = power.plan_power_action("start", "machine", request.name, "", (request.name,))
+    commands = load_driver("vm").plan_start(request.name)
     try:
         return apply_plan(commands, dry_run=request.dry_run)
     except CommandFailed as error:

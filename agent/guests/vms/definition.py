@@ -24,18 +24,17 @@ from agent.core.process import run
 from agent.core.progress import warn
 from agent.guest_model.live import copy_disks_from_running_vm
 from agent.guest_model.vm import Vm
-from agent.guests.containers.query import list_containers
 from agent.guests.definitions import owner, running
 from agent.guests.definitions.archive import archive_definition
 from agent.guests.definitions.copies import write_copy
-from agent.guests.definitions.limits import MAX_DEFINITION_BYTES, check_guest_limit
+from agent.guests.definitions.limits import MAX_DEFINITION_BYTES
 from agent.guests.definitions.model import definition_copy_path, make_guest_key
 from agent.guests.definitions.query import LIBVIRT_DEFINITIONS_DIR
 from agent.guests.definitions.sync import sync_definitions
+from agent.guests.driver import lock_owned_guest
 from agent.guests.ha.query import require_quorate_cluster
 from agent.guests.power import VIRSH, find_resource
 from agent.node import hypervisor
-from agent.node.guest_lock import lock_guest
 
 Edit = Callable[[Vm], Vm]
 
@@ -63,6 +62,11 @@ class VmState:
     def key(self) -> str:
         """The VM's key in the cluster."""
         return make_guest_key("vm", self.name)
+
+    @property
+    def is_run_by_ha(self) -> bool:
+        """Whether Pacemaker runs the VM on this node."""
+        return bool(self.resource and self.running)
 
     @property
     def revision(self) -> str:
@@ -96,20 +100,7 @@ def lock_vm(name: str, operation: str, *, skip: bool = False) -> Iterator[VmStat
 
     skip: take no lock, for a dry run.
     """
-    with lock_guest(name, operation, skip=skip):
-        vm = read_vm(name)
-        if local_daemons.is_cluster_configured():
-            require_quorate_cluster(local_node_name())
-            try:
-                owner.check_owned_locally("vm", name)
-            except SlipwayError:
-                # The claim follows a VM that Pacemaker has moved only at the next synchronization.
-                if not (vm.resource and vm.running):
-                    raise
-                if not skip:
-                    sync_definitions()
-                    owner.check_owned_locally("vm", name)
-                    vm = read_vm(name)
+    with lock_owned_guest("vm", name, operation, _read_with_quorum, skip=skip) as vm:
         if not vm.resource and vm.running and name not in hypervisor.list_persistent_vms():
             raise SlipwayError(
                 f"the VM {name} is transient, so it has no definition to change",
@@ -117,6 +108,13 @@ def lock_vm(name: str, operation: str, *, skip: bool = False) -> Iterator[VmStat
                 code=ErrorCode.CONFLICT,
             )
         yield vm
+
+
+def _read_with_quorum(name: str) -> VmState:
+    vm = read_vm(name)
+    if local_daemons.is_cluster_configured():
+        require_quorate_cluster(local_node_name())
+    return vm
 
 
 def plan_definition_change(vm: VmState, edit: Edit) -> tuple[Command, ...]:
@@ -184,20 +182,6 @@ def _find_problem(definition: Vm) -> str:
 
 def _define(definition: Vm) -> None:
     run((*VIRSH, "define", "/dev/stdin"), input=definition.xml)
-
-
-def check_name_unused(name: str) -> None:
-    """Raise SlipwayError unless a new guest can have this name. Hold the name's lock first."""
-    key = make_guest_key("vm", name)
-    is_here = hypervisor.read_definition(name) or name in list_containers()
-    if is_here or find_resource("vm", name) or find_resource("container", name):
-        raise SlipwayError(
-            f"a guest named {name} already exists",
-            hint="Names are unique in a cluster; see: slipway guest list --cluster",
-            code=ErrorCode.CONFLICT,
-        )
-    owner.check_name_unused_elsewhere(name)
-    check_guest_limit(key)
 
 
 def plan_new_definition(definition: Vm) -> tuple[Command, ...]:

@@ -4,36 +4,25 @@ from __future__ import annotations
 
 from pydantic import JsonValue
 
-from agent.access.lifecycle import carrying_access, forget_deleted_guest
 from agent.access.scopes import VM, CreationScope, GuestScope
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.network.libvirt import member_uri
 from agent.core.caller import Role
-from agent.core.command_plan import command
 from agent.core.model import LenientModel
 from agent.core.operation import Plan, apply_plan, operation
-from agent.firewall.renaming import carrying_rules
 from agent.guest_model.document import parsing_definition
 from agent.guest_model.vm import Vm
-from agent.guests.numbers.holding import carrying_number, reserving_number
-from agent.guests.power import VIRSH, choose_power_node
-from agent.guests.vms import (
-    creation,
-    details,
-    interaction,
-    model,
-    power,
-    removal,
-    renaming,
-    settings,
-)
+from agent.guests import changes
+from agent.guests.driver import Shutdown
+from agent.guests.numbers.holding import reserving_number
+from agent.guests.power import choose_power_node, start, stop, suspend
+from agent.guests.vms import creation, details, interaction, model, power, removal, settings
 from agent.guests.vms.configuration import VmConfiguration, read_configuration
 from agent.guests.vms.definition import lock_vm, read_vm
 from agent.guests.vms.details import VmDetails
 from agent.guests.vms.model import VmQuery, VmRequest, locate_vm
-from agent.guests.vms.registration import warn_of_backup_schedules
-from agent.node.guest_lock import lock_guest, lock_guests
+from agent.node.guest_lock import lock_guest
 from agent.node.hypervisor import SYSTEM_URI
 
 ADMINISTRATOR = Role.ADMINISTRATOR
@@ -131,30 +120,13 @@ def remove_vm_nic(request: model.NicRequest) -> Plan:
 )
 def rename_stopped_vm(request: model.RenameRequest) -> Plan:
     """Rename a stopped VM."""
-    with (
-        lock_guests({request.name, request.new}, "vm rename", skip=request.dry_run),
-        lock_vm(request.name, "vm rename", skip=request.dry_run) as vm,
-    ):
-        commands = renaming.plan_rename(vm, request.new)
-        with (
-            carrying_rules(request.name, request.new, skip=request.dry_run),
-            carrying_access("vm", request.name, request.new, skip=request.dry_run),
-            carrying_number("vm", request.name, request.new, skip=request.dry_run),
-        ):
-            plan = apply_plan(commands, dry_run=request.dry_run, undo=True)
-    warn_of_backup_schedules(request.name)
-    return plan
+    return changes.rename_guest("vm", request.name, request.new, dry_run=request.dry_run)
 
 
 @operation("vm.delete", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM)
 def delete_stopped_vm(request: VmRequest) -> Plan:
     """Delete a stopped VM with its volumes, HA resource, replication job and firmware state."""
-    with lock_vm(request.name, "vm delete", skip=request.dry_run) as vm:
-        commands = removal.plan_deletion(vm, delete_vm_leftovers)
-        plan = apply_plan(commands, dry_run=request.dry_run, undo=True)
-        forget_deleted_guest("vm", request.name, skip=request.dry_run)
-    warn_of_backup_schedules(request.name)
-    return plan
+    return changes.delete_guest("vm", request.name, "delete", dry_run=request.dry_run)
 
 
 @operation("vm.delete-leftovers", role=ADMINISTRATOR, changes=True)
@@ -166,21 +138,14 @@ def delete_vm_leftovers(request: model.LeftoversRequest) -> None:
 @operation("vm.start", role=Role.OPERATOR, changes=True, task=True, locate=_locate_power, scope=VM)
 def boot_vm(request: VmRequest) -> Plan:
     """Start a VM, and wait until it runs."""
-    with lock_guest(request.name, "vm start", skip=request.dry_run):
-        return apply_plan(power.plan_start(request.name), dry_run=request.dry_run)
+    return start("vm", request.name, dry_run=request.dry_run)
 
 
 @operation("vm.stop", role=Role.OPERATOR, changes=True, task=True, locate=_locate_power, scope=VM)
 def shut_down_vm(request: model.StopRequest) -> Plan:
-    """Stop a VM, and wait until it is off. Like `guest.stop`, a forced stop takes no lock."""
-    with lock_guest(request.name, "vm stop", skip=request.dry_run or request.force):
-        commands = power.plan_stop(
-            request.name,
-            force=request.force,
-            timeout=request.timeout,
-            force_after_timeout=request.force_after_timeout,
-        )
-        return apply_plan(commands, dry_run=request.dry_run)
+    """Stop a VM, and wait until it is off."""
+    how = Shutdown(request.force, request.timeout, request.force_after_timeout)
+    return stop("vm", request.name, how, dry_run=request.dry_run)
 
 
 @operation("vm.reboot", role=Role.OPERATOR, changes=True, task=True, locate=locate_vm, scope=VM)
@@ -189,26 +154,19 @@ def reboot_running_vm(request: model.RebootRequest) -> Plan:
     with lock_guest(request.name, "vm reboot", skip=request.dry_run or request.force):
         vm = read_vm(request.name)
         commands = power.plan_reboot(vm, force=request.force, timeout=request.timeout)
-        return apply_plan(commands, dry_run=request.dry_run)
+        return apply_plan(commands, dry_run=request.dry_run, undo=True)
 
 
 @operation("vm.suspend", role=Role.OPERATOR, changes=True, locate=locate_vm, scope=VM)
 def pause_vm(request: VmRequest) -> Plan:
     """Pause a VM's vCPUs. It keeps its RAM."""
-    return _run_virsh("suspend", request)
+    return suspend("vm", request.name, suspended=True, dry_run=request.dry_run)
 
 
 @operation("vm.resume", role=Role.OPERATOR, changes=True, locate=locate_vm, scope=VM)
 def continue_vm(request: VmRequest) -> Plan:
     """Let a suspended VM continue."""
-    return _run_virsh("resume", request)
-
-
-def _run_virsh(verb: str, request: VmRequest) -> Plan:
-    with lock_guest(request.name, f"vm {verb}", skip=request.dry_run):
-        power.require_running(read_vm(request.name))
-        step = command(*VIRSH, verb, "--domain", request.name)
-        return apply_plan([step], dry_run=request.dry_run)
+    return suspend("vm", request.name, suspended=False, dry_run=request.dry_run)
 
 
 @operation("vm.console", role=ADMINISTRATOR, changes=False, locate=locate_vm)

@@ -29,11 +29,11 @@ from agent.guests.definitions.query import LIBVIRT_DEFINITIONS_DIR
 from agent.guests.definitions.replication_records import parse_replicated_disks
 from agent.guests.metadata import check_unprotected
 from agent.guests.power import VIRSH
+from agent.guests.registration import find_registration
 from agent.guests.vms.definition import VmState, plan_publish
 from agent.guests.vms.disks.ownership import plan_delete_volumes
 from agent.guests.vms.model import LeftoversRequest
 from agent.guests.vms.power import require_stopped
-from agent.guests.vms.registration import read_registration
 from agent.node import hypervisor
 from agent.storages.disks import ZVOLS
 from agent.storages.volumes.query import read_storages
@@ -42,14 +42,14 @@ Cleaner = Operation[LeftoversRequest, None]
 UNDEFINE_OPTIONS = ("--managed-save", "--snapshots-metadata", "--checkpoints-metadata")
 
 
-def plan_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
-    """Plan to delete a stopped VM. Raises SlipwayError if it is protected, or others need it.
+def plan_local_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
+    """Plan to delete a VM once it has left HA. Raises SlipwayError if it must stay.
 
     clean: the operation that runs `delete_leftovers` on another member.
     """
     check_unprotected(vm.name, vm.stored)
     require_stopped(vm)
-    volumes, registration = plan_delete_volumes(vm), read_registration(vm)
+    volumes, registration = plan_delete_volumes(vm), find_registration(vm.key)
     stopped = require_output(
         *(*VIRSH, "domstate", "--domain", vm.stored.uuid),
         says="shut off",
@@ -69,7 +69,6 @@ def plan_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
     datasets = parse_replicated_disks(Cib().texts(), vm.key) if nodes else ()
 
     return (
-        *registration.plan_removal(vm.name),
         replace(undefine, guard=archive_and_run, final=True),
         plan_publish(),
         *volumes,

@@ -10,36 +10,25 @@ from agent.guest_model import firmware
 from agent.guests.power import VIRSH
 from agent.guests.vms.definition import (
     VmState,
-    check_name_unused,
     make_identity_check,
     plan_definition_change,
     plan_publish,
 )
 from agent.guests.vms.power import require_stopped
-from agent.guests.vms.registration import read_registration
 from agent.guests.vms.removal import find_own_variables
 from agent.node import hypervisor
 
 
-def plan_rename(vm: VmState, new: str) -> tuple[Command, ...]:
-    """Plan to rename a VM, and its HA resource and replication job. Raises SlipwayError."""
+def plan_local_rename(vm: VmState, new: str) -> tuple[Command, ...]:
+    """Plan to rename a VM once it has left HA. Raises SlipwayError."""
     require_stopped(vm)
-    check_name_unused(new)
-    registration = read_registration(vm)
     rename = plan_create_with_undo(
         *(*VIRSH, "domrename", "--domain", vm.name, "--new-name", new),
         undo=(*VIRSH, "domrename", "--domain", new, "--new-name", vm.name),
         mine=make_identity_check(new, vm.stored.uuid),
     )
     move, forget = _plan_move_variables(vm)
-    return (
-        *registration.plan_removal(vm.name),
-        *move,
-        rename,
-        plan_publish(),
-        *forget,
-        *registration.plan_restoration(new),
-    )
+    return *move, rename, plan_publish(), *forget
 
 
 def _plan_move_variables(vm: VmState) -> tuple[Sequence[Command], Sequence[Command]]:

@@ -16,6 +16,7 @@ from agent.overview.problems.common import (
     parse_structured_error,
     problem_from_obstacle,
 )
+from agent.overview.problems.names import evaluate_names
 from agent.overview.problems.node import evaluate_node
 from agent.overview.problems.upgrade import evaluate_upgrade
 
@@ -29,6 +30,7 @@ def find_problems(found: Overview) -> tuple[Problem, ...]:
     detected = [
         *_isolate(evaluate_cluster(found), "cluster"),
         *_isolate(evaluate_upgrade(found), "upgrade"),
+        *_isolate(evaluate_names(found), "names"),
         *evaluate_ceph(found),
     ]
     for name, answer in found.nodes.items():

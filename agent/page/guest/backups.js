@@ -54,7 +54,7 @@ export const replaceForm = (guest, backup, offer) => ({
     title: `Restore ${guest.name} from its backup?`, submit: "Restore", confirm: guest.name, success: `Restored ${guest.name}`,
     text: "The backup is first restored as a temporary copy, to verify it. The storage needs room for that copy. The restored guest is not started.",
     danger: `${guest.name} will be ${isActive(guest) ? "shut down and " : ""}replaced with the backup of ${time(backup.created)}. ` +
-        "Its current disks, snapshots, HA settings and replication job, and the roles granted on it, will be deleted.",
+        "Its current disks and snapshots will be deleted.",
     fields: () => [storageField(offer(), guest.kind, { required: false, placeholder: "The guest's own" })],
     steps: ({ storage }) => [
         isActive(guest) && guestStep(guest, "stop"),
@@ -73,7 +73,7 @@ function readBackups(guest, offer) {
     places.push(...(offer.repositories ?? []).map(storage => ({ node: guest.node, storage, shared: true, isRepository: true })));
     const states = places.map(place => ({ place, ...query("storage.contents", { storage: place.storage, kinds: ["backup"] }, { node: place.node, seconds: 60 }) }));
     const isOwn = item => {
-        const { kind, name } = parseGuestKey(item.guest);
+        const { kind, name } = parseGuestKey(item.guest_now ?? item.guest);
         return kind === guest.kind && name === guest.name;
     };
     const near = states.filter(state => state.place.node === guest.node);

@@ -37,7 +37,7 @@ export const cloneForm = (guest, offer, pools) => ({
 
 export const renameForm = guest => ({
     title: `Rename ${guest.name}`, submit: "Rename", edit: true, success: ({ name }) => `Renamed ${guest.name} to ${name}`,
-    text: "Existing backups keep the old name.",
+    text: "It keeps its firewall, backup schedules, permissions and backups.",
     fields: [{ ...newNameField(), value: guest.name }],
     steps: ({ name }) => [guestStep(guest, "rename", { new: name }, [name])],
     done: thenGo(({ name }) => ["guests", guest.kind, name]),

@@ -13,6 +13,7 @@ import pytest
 from agent.configuration import paths
 from agent.core import event_log
 from agent.core.cli_progress import printing_messages
+from agent.guests.lifecycle import kept, known
 from agent.sign_in import query as sign_in_query
 from agent.tasks import files, runner
 from tests.unit.agent.configuration.members import Members
@@ -43,6 +44,8 @@ def operations_in_this_process(tmp_path_factory: pytest.TempPathFactory) -> Iter
         patched.setattr(paths, "STATE", folder / "configuration")
         patched.setattr(paths, "RUNTIME", folder / "configuration-runtime")
         patched.setattr(paths, "INITIAL_FILE", folder / "initial-configuration.toml")
+        patched.setattr(kept, "FOLDER", folder / "kept")
+        patched.setattr(known, "PATH", folder / "identities/known.json")
         patched.setattr(sign_in_query, "ROOT", folder / "sign-in")
         yield
     shutil.rmtree(folder, ignore_errors=True)

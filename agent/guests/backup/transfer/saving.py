@@ -16,6 +16,7 @@ from agent.core.process import ERROR_CHARACTERS, Program, export_variable, start
 from agent.core.progress import report_output, report_progress, warn
 from agent.guest_model import firmware, restore
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.identity import abbreviate, read_identity
 from agent.guest_model.vm import Vm
 from agent.guests.backup import containers, definition, files, local_guests, vms
 from agent.guests.backup.extras import VmNonDiskData
@@ -163,7 +164,7 @@ def _read_small_files(vm: Vm, extras: VmNonDiskData) -> Iterator[tuple[str, byte
 def plan_container_backup(name: str, restic: Restic, label: BackupLabel) -> tuple[Command, ...]:
     """Plan a container's backup, with one tar archive for each disk. Raises SlipwayError."""
     source = containers.read_backup_source(name)
-    owner = ContainerConfig(source.seen.configuration).mac
+    owner = abbreviate(read_identity(ContainerConfig(source.seen.configuration)), name)
     destination = Destination(restic, "container", name, owner, label)
     stable = containers.plan_stable_disks(source.seen, source.volumes, staging=source.staging)
     save = destination.plan_step(

@@ -285,7 +285,7 @@ class _Move:
     def _restart(self) -> None:
         try:
             if self.may_restart and not self.stopped:
-                run_plan(power.plan_container_start(self.container.name))
+                run_plan(power.plan_local_start("container", self.container.name))
         except (SlipwayError, OSError) as error:
             warn(f"{self.container.name} did not start again: {error}")
 

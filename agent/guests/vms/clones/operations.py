@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
-from agent.access.lifecycle import joining_pool
 from agent.access.model import PoolName
 from agent.access.node_access import check_clone_source
 from agent.access.scopes import VM, CreationScope
 from agent.core.caller import Role
 from agent.core.command_plan import Command
-from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import Plan, apply_plan, operation
 from agent.guest_model.metadata import read_metadata, with_metadata
 from agent.guest_model.vm import Vm
 from agent.guest_model.volume_record import read_volume_record
+from agent.guests.definitions.model import make_guest_key
+from agent.guests.definitions.names import check_name_free
+from agent.guests.lifecycle.events import creating
 from agent.guests.metadata import Description
 from agent.guests.numbers.holding import reserving_number
 from agent.guests.numbers.model import GuestNumber
+from agent.guests.start_order import read_start_metadata
 from agent.guests.vms.clones import plan
-from agent.guests.vms.definition import VmState, check_name_unused, lock_vm, plan_definition_change
+from agent.guests.vms.definition import VmState, lock_vm, plan_definition_change
 from agent.guests.vms.disks import checks
 from agent.guests.vms.disks.changes import apply_with_new_volumes
 from agent.guests.vms.disks.live import virsh_argv
@@ -62,12 +65,17 @@ class TemplateRequest(VmRequest):
 def clone_vm(request: CloneRequest) -> Plan:
     """Create a stopped copy of a VM, with a new identity, on the original's node."""
     name, linked, dry_run = request.new_name, request.linked, request.dry_run
+    # Cloning only reads a template, so any number of clones can do that at once.
+    is_template = read_start_metadata(make_guest_key("vm", request.name)).template
+    shared = [request.name] if is_template else []
     with (
-        lock_guests((request.name, name), "vm clone", skip=dry_run),
-        lock_vm(request.name, "vm clone", skip=dry_run) as vm,
         reserving_number(request.number, "vm", name, dry_run=dry_run),
+        lock_guests((request.name, name), "vm clone", skip=dry_run, shared=shared),
+        lock_vm(request.name, "vm clone", skip=dry_run or is_template) as vm,
     ):
-        check_name_unused(name)
+        if is_template and (vm.running or not read_metadata(vm.stored).template):
+            raise TransientError(f"{vm.name} is no longer a stopped template", hint="Try again.")
+        check_name_free("vm", name)
         check_clone_source(vm.name, vm.stored)
         _check_original(vm, request)
         copies = plan.choose_volumes(vm, name, request.storage, read_storages(), request)
@@ -75,7 +83,7 @@ def clone_vm(request: CloneRequest) -> Plan:
         define = plan.plan_definition(vm, name, copies, request.description, linked=linked)
         steps = (*plan.plan_live_copy(vm, copies), *define)
         volumes = [each.new for each in copies.values()]
-        with joining_pool("vm", name, request.pool, dry_run=dry_run):
+        with creating("vm", name, request.pool, dry_run=dry_run):
             return apply_with_new_volumes((vm.name, name), volumes, create, steps, dry_run=dry_run)
 
 

@@ -14,9 +14,9 @@ from agent.core.command_plan import Command, plan_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import report_note, warn
+from agent.guests.registration import Registration, find_registration
 from agent.guests.replication import jobs
 from agent.guests.vms.definition import VmState
-from agent.guests.vms.registration import Registration, read_registration
 from agent.storages.volumes.model import Volume
 from agent.storages.volumes.zfs import ZfsVolume
 
@@ -35,7 +35,7 @@ def apply_disk_change(
     """
     if not vm.resource or all(volume.shared for volume in (*gained, *lost)):
         return change()
-    registration = read_registration(vm)
+    registration = find_registration(vm.key)
     for volume in gained:
         _check_replicable(vm, volume, registration)
     resource = replace(registration, job=None)

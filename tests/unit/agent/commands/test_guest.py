@@ -1,7 +1,6 @@
 """`slipway guest start|stop` with and without the guest's kind, and what operators may run."""
 
 import re
-from types import SimpleNamespace
 
 import pytest
 
@@ -9,13 +8,13 @@ from agent.__main__ import dispatch, make_parser
 from agent.core.errors import SlipwayError
 from agent.core.template import TEMPLATES
 from agent.guests import power
+from agent.guests.driver import load_driver
 
 
 @pytest.fixture(autouse=True)
 def guests(monkeypatch):
-    vms = [SimpleNamespace(name=name) for name in ("web", "twin", "container")]
-    monkeypatch.setattr(power.hypervisor, "read_definition", {x.name: "" for x in vms}.get)
-    monkeypatch.setattr(power.containers, "list_containers", lambda: ("mail", "twin"))
+    names = {"vm": ("web", "twin", "container"), "container": ("mail", "twin")}
+    monkeypatch.setattr(power, "is_on_this_node", lambda kind, name: name in names[kind])
     resources = {("machine", "db"): "vm-db"}
     monkeypatch.setattr(power, "find_ha_resource_id", lambda *key: resources.get(key, ""))
 
@@ -35,7 +34,10 @@ def guests(monkeypatch):
         ("stop db", "vm-db --meta --set-parameter target-role --parameter-value Stopped"),
     ],
 )
-def test_spellings(line, expected, capsys):
+def test_spellings(line, expected, capsys, monkeypatch):
+    state = "stopped" if line.startswith("start") else "running"
+    for kind in ("vm", "container"):
+        monkeypatch.setattr(load_driver(kind), "read_state", lambda _name: state)
     assert dispatch(["guest", *line.split(), "--dry-run"]) == 0
     assert expected in capsys.readouterr().out
 

@@ -105,6 +105,7 @@ UNLOCKED = {
         "backup schedule",
         "backup set",
         "backup verify",
+        "guest name-problems",
         "guest numbers",
         "guest sync",
         "ha enable",
@@ -165,7 +166,7 @@ def test_every_command_is_classified():
 @pytest.mark.usefixtures("node_in_memory")
 def test_the_lock_comes_first(name, monkeypatch, tmp_path):
     new_node(STORAGES["zfs"])
-    monkeypatch.setattr(backup, "list_guests_to_back_up", lambda: {"web": "vm"})
+    monkeypatch.setattr(backup, "list_kinds_to_back_up", lambda: [("vm", "web")])
     monkeypatch.setattr(
         backup, "select_backup", lambda *_: SimpleNamespace(guest="web", path=tmp_path)
     )

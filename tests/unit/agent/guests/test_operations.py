@@ -8,6 +8,7 @@ import pytest
 from agent.__main__ import dispatch
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.guests import operations, power
+from agent.guests.container_lifecycle import driver
 from agent.guests.container_lifecycle import operations as lifecycle
 from agent.guests.container_lifecycle.model import ContainerRequest
 from agent.guests.containers import query
@@ -45,13 +46,15 @@ def test_only_a_guest_without_ha_is_stopped_while_pacemaker_is_down(monkeypatch)
     def fail(*_):
         raise CommandFailed(("cibadmin",), 102, "")
 
+    disks = new_node(STORAGES["zfs"])
+    for name in ("mail", "db"):
+        slipway(f"container create {name} --template debian --start")
+    assert disks.states["mail"] == "RUNNING"
     monkeypatch.setattr(power, "find_ha_resource_id", fail)
-    monkeypatch.setattr(power.hypervisor, "read_definition", lambda _name: None)
-    monkeypatch.setattr(query, "list_containers", lambda: ("mail", "db"))
     monkeypatch.setattr(power, "list_ha_markers", lambda: {"container-db"})
-    assert power.prepare_power_plan("stop", "mail", None)[0].argv[0] == "lxc-stop"
+    assert power.plan_stop(power.find_kind("mail", "stop"), "mail")[0].argv[0] == "lxc-stop"
     with pytest.raises(CommandFailed):
-        power.prepare_power_plan("stop", "db", None)
+        slipway("guest stop db")
 
 
 def test_a_refused_start_does_not_reach_lxc(monkeypatch):
@@ -60,7 +63,7 @@ def test_a_refused_start_does_not_reach_lxc(monkeypatch):
 
     disks = new_node(STORAGES["zfs"])
     slipway("container create web --template debian")
-    monkeypatch.setattr(power, "authorize_start", refuse)
+    monkeypatch.setattr(driver, "authorize_start", refuse)
     with pytest.raises(SlipwayError, match="container web from /var/lib/lxc/web/config"):
         slipway("container start web")
     assert "web" not in disks.states

@@ -74,5 +74,5 @@ def test_an_ha_managed_vm_is_disabled_before_it_loses_power(api, path, monkeypat
         patched.setattr(guest, "start_task", plan)
         assert api.post(f"{path}/status/stop", skiplock=1).status == 200
         assert api.post(f"{path}/status/shutdown", forceStop=1).status == 200
-    for (disable, middle, _), verb in zip(plans, ("destroy", "domstate"), strict=True):
+    for (disable, *_, middle, _), verb in zip(plans, ("destroy", "domstate"), strict=True):
         assert "--resource vm-web" in disable and disable.endswith(" Stopped") and verb in middle

@@ -125,7 +125,7 @@ def test_the_life_of_a_container_under_ansible(api, monkeypatch):
     assert "net1" not in api.get(f"{path}/config", current=1).data
     (row,) = (row for row in api.get(f"{path}/pending").data if row["key"] == "net1")
     assert "value" not in row and "bridge=vmbr1" in row["pending"]
-    assert api.put(f"{path}/config", hostname="other", memory=400).status == 500
+    assert api.put(f"{path}/config", hostname="no.dots", memory=400).status == 400
     assert api.get(f"{path}/config").data["memory"] == 384
 
     assert api.delete(path).message.endswith(" is running")

@@ -152,7 +152,7 @@ def test_the_requests_of_ansible(client, capsys):
     assert config["scsi0"].endswith(",size=6G") and config["memory"] == "64"
     assert config["scsi1"] == "local:7100/vm-7100-disk-1.qcow2,backup=0,size=1G"
     assert client.put(f"{VM}/cloudinit").data is None
-    assert "is running" in client.put(f"{VM}/config", name="other", cores=2).message
+    assert client.put(f"{VM}/config", name="no/slash", cores=2).status == 400
     assert client.put(f"{VM}/config", revert="memory").data is None
     assert list(list_pending(client)) == ["ipconfig0"]
 

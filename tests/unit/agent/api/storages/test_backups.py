@@ -109,8 +109,8 @@ def test_a_guest_is_replaced_only_by_a_backup_that_can_be_restored(api):
     assert api.put(config, protection=1).data is None
     api.finish(api.post(DUMP, vmid=MAIL, storage="files"))
     [archive], [data] = list_ids(api, "files"), FILES.glob("backup/container/mail/*/root.tar.zst")
-    with acting_as(ADMINISTRATOR), pytest.raises(SlipwayError, match="protected"):
-        restore_steps("container", MAIL, "node1", archive, force=True)
+    with pytest.raises(SlipwayError, match="protected"):
+        restore(api, MAIL, archive, force=True)
     assert api.put(config, protection=0).data is None
     letter.write_text("changed")
     # Without checksums, as from 0.2.0, only the trial restore finds the damage.
@@ -266,15 +266,19 @@ def test_a_pools_user_reaches_only_the_pools_backups(api):
     assert restore(shop, 200, archive, pool="shop") == "mail-200"
 
 
-def test_a_guest_is_not_deleted_for_a_restore_that_would_then_be_refused(api):
+def test_a_guest_is_not_deleted_for_a_restore_that_would_then_be_refused(api, monkeypatch):
+    monkeypatch.setattr("agent.guests.replacement.operations.list_vm_disks", lambda _query: ())
     add_old_backup()
     api.finish(api.post(DUMP, ANSIBLE))
     shop = give_pool("shop", "nobody", "web")
     with acting_as(shop):
         with pytest.raises(SlipwayError, match="before it joined the pool"):
-            restore_steps("vm", WEB, "node1", OLD, force=True)
+            start_task(
+                "qmrestore", WEB, "node1", restore_steps("vm", WEB, "node1", OLD, force=True)[1]
+            )
         with pytest.raises(SlipwayError, match="a number or a UUID"):
-            restore_steps("vm", WEB, "node1", OLD, force=True, name="7")
+            _, steps = restore_steps("vm", WEB, "node1", OLD, force=True, name="7")
+            start_task("qmrestore", WEB, "node1", steps)
     [archive] = list_ids(api, content="backup", vmid=MAIL)
     with pytest.raises(SlipwayError, match="invalid container name"):
         restore(api, MAIL, archive, force=True, name="mail.example.org")

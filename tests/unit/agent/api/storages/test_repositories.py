@@ -2,13 +2,13 @@
 
 import pytest
 
-from agent.api import steps
 from agent.api.storages import status_routes
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
 from agent.dispatch.router import call
 from agent.guests.backup import schedule
 from agent.guests.backup.repository.operations import ChangeBackupRequest, change_backup
+from agent.guests.replacement import operations as replacement
 from tests.unit.agent.api.storages.conftest import LOCAL, MAIL, STORAGE, give_pool, list_ids
 from tests.unit.agent.api.storages.test_backups import DUMP, restore
 from tests.unit.agent.guests.backup.conftest import own_repository_files, vault  # noqa: F401
@@ -74,12 +74,12 @@ def test_a_job_leaves_retention_to_the_repository(api):
 
 def test_a_forced_restore_locks_the_repository_until_its_end(api, tmp_path, monkeypatch):
     api.finish(api.post(DUMP, vmid=MAIL, storage="vault"))
-    [archive], call_step = list_ids(api, "vault"), steps._call_separately
+    [archive], delete = list_ids(api, "vault"), replacement.delete_guest
 
-    def check_lock(operation, request):
-        assert request.dry_run or list(tmp_path.glob("vault/locks/*"))
-        call_step(operation, request)
+    def check_lock(*arguments, **options):
+        assert list(tmp_path.glob("vault/locks/*"))
+        delete(*arguments, **options)
 
-    monkeypatch.setattr(steps, "_call_separately", check_lock)
+    monkeypatch.setattr(replacement, "delete_guest", check_lock)
     assert restore(api, MAIL, archive, force=True) == "mail"
     assert not list(tmp_path.glob("vault/locks/*"))

@@ -220,7 +220,7 @@ def test_nothing_is_restored_over_a_container(mail: Path, tmp_path: Path) -> Non
         executor.restore_guest("mail", tmp_path, None, "mail")
     # A container that others made.
     (LXC_DIR / "mail/slipway.json").unlink()
-    with pytest.raises(SlipwayError, match="the container's directory already exists"):
+    with pytest.raises(SlipwayError, match="named mail already exists"):
         executor.restore_guest("mail", tmp_path, None, "mail")
     # Only the disk is left, as where it was replicated to.
     shutil.rmtree(LXC_DIR / "mail")
@@ -284,8 +284,8 @@ def test_what_would_be_done_is_only_told(
     assert sorted(tmp_path.rglob("*")) == before
     remove(disks)
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(executor.local_guests, "list_used_names", dict)
-        patched.setattr(executor, "check_guest_limit", lambda _key: None)
+        patched.setattr(executor, "check_name_free", lambda *_: None)
+        patched.setattr(executor, "find_guests", lambda _identity: {})
         patched.setattr(executor.local_daemons, "is_cluster_configured", lambda: True)
         print(
             *executor.restore_guest("mail", tmp_path, None, "mail", dry_run=True).commands, sep="\n"

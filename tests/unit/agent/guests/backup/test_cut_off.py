@@ -15,7 +15,8 @@ import pytest
 from agent.core import process
 from agent.core.errors import SlipwayError
 from agent.core.process import sh
-from agent.guests.backup import executor, local_guests
+from agent.guests.backup import executor
+from agent.guests.definitions import names
 from tests.accidents.actions import CUTS, FAILURES, Incident
 
 XML = """<domain type='qemu'><name>web</name><uuid>1</uuid><devices>
@@ -45,11 +46,9 @@ class Node:
         (self.images / "mail-vda.qcow2").write_text("mail")
         self.machines, self.said = {"mail"}, {}
         monkeypatch.setattr(process, "sh", self)
-        monkeypatch.setattr(
-            local_guests, "list_used_names", lambda: dict.fromkeys(self.machines, "vm")
-        )
+        monkeypatch.setattr(names, "is_name_on_this_node", lambda name: name in self.machines)
         monkeypatch.setattr(executor, "_images", lambda: self.images)
-        monkeypatch.setattr(executor, "check_guest_limit", lambda _key: None)
+        monkeypatch.setattr(executor.local_daemons, "is_cluster_configured", lambda: False)
 
     def __getattr__(self, name):
         return getattr(sh, name)

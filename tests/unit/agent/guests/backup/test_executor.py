@@ -26,12 +26,12 @@ def test_backups_wait_for_each_other(
     begun: list[str] = []
     free = threading.Event()
 
-    def guests() -> dict[str, BackupKind]:
+    def guests() -> list[tuple[BackupKind, str]]:
         begun.append(threading.current_thread().name)
         assert free.wait(30)
-        return {}
+        return []
 
-    monkeypatch.setattr(executor, "list_guests_to_back_up", guests)
+    monkeypatch.setattr(executor, "list_kinds_to_back_up", guests)
 
     def back_up() -> None:
         executor.back_up_guests([], tmp_path, 1, lock=tmp_path / "lock")

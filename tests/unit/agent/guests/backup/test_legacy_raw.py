@@ -94,7 +94,7 @@ def test_who_restores_is_told_what_is_not_in_the_backup(
     (backup,) = tmp_path.glob("vm/old/*")
     raw = plan.get_virtnbdbackup_file_path(backup, "vdb")
     image(raw, MIB, {0: os.urandom(64 * KIB), second: b"then"})
-    monkeypatch.setattr(executor.local_guests, "list_used_names", dict)
+    monkeypatch.setattr(executor.local_daemons, "is_cluster_configured", lambda: False)
     monkeypatch.setattr(executor, "_pool", lambda _: (tmp_path, True))
     print(
         *executor.restore_guest("old", tmp_path, None, "old", "tank", dry_run=True).commands,

@@ -75,7 +75,7 @@ def test_a_backup_that_fails_is_a_problem_until_one_works(
         monkeypatch.setattr(executor, "back_up_guests", lambda *_words, **_options: failed)
         main(["backup", "run", *words])
 
-    monkeypatch.setattr(executor, "list_guests_to_back_up", lambda: {"web": "vm", "db": "vm"})
+    monkeypatch.setattr(executor, "list_kinds_to_back_up", lambda: [("vm", "web"), ("vm", "db")])
     place = tmp_path / "nas"
     run_plan(schedule.plan_add_schedule("nightly", (), str(place), 7, "daily"))
     back_up("--all", "--to", "/mistyped")

@@ -73,7 +73,7 @@ def test_ages_are_those_in_the_places_of_the_schedules(tmp_path: Path, monkeypat
         "a": BackupSchedule(7, str(tmp_path), (), "daily"),
         "b": BackupSchedule(7, "/gone", (), "weekly"),
     }
-    monkeypatch.setattr(status.executor, "list_guests_to_back_up", lambda: {"web": "vm"})
+    monkeypatch.setattr(status.executor, "list_kinds_to_back_up", lambda: [("vm", "web")])
     monkeypatch.setattr(status.schedule, "list_local_schedules", lambda: known)
     (row,) = status.read_backup_status().guests
     assert (row.age // DAY, row.very_late) == (9, True)

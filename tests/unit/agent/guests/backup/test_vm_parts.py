@@ -132,8 +132,9 @@ def test_the_state_of_a_renamed_vm_is_not_overwritten(tmp_path):
     define_windows()
     back_up("win", tmp_path)
     run(["virsh", "domrename", "win", "renamed"])
-    with pytest.raises(SlipwayError, match="the VM renamed has the same UUID"):
-        executor.restore_guest("win", tmp_path, None, "win")
+    executor.restore_guest("win", tmp_path, None, "win")
+    old, new = (Vm(hypervisor.read_definition(name)) for name in ("renamed", "win"))
+    assert set(firmware.state_files(old).values()).isdisjoint(firmware.state_files(new).values())
 
 
 @pytest.mark.parametrize("name", ["win", "copy"])

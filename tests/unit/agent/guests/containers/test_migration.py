@@ -22,11 +22,11 @@ from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.dispatch import router, ssh_sessions
 from agent.guests import power
-from agent.guests.container_lifecycle import creation, definition
+from agent.guests.container_lifecycle import definition, driver
 from agent.guests.container_lifecycle.migration import departure
 from agent.guests.containers import query
 from agent.guests.containers.model import container_dir
-from agent.guests.definitions import owner
+from agent.guests.definitions import names, owner
 from agent.guests.definitions.claims import write_claim
 from agent.guests.definitions.model import OwnershipClaim, parse_claims
 from agent.guests.vms import definition as vm_definition
@@ -122,11 +122,12 @@ def cluster(tmp_path_factory, monkeypatch):
         for module, name in (
             (departure, "sync_definitions"),
             (vm_definition, "sync_definitions"),
-            (creation, "check_guest_limit"),
+            (names, "check_guest_limit"),
+            (names, "_is_ha_managed"),
             (owner, "check_name_unused_elsewhere"),
             (definition, "find_resource"),
             (power, "find_resource"),
-            (power, "authorize_start"),
+            (driver, "authorize_start"),
         ):
             monkeypatch.setattr(module, name, lambda *_: "")
         yield made

@@ -8,9 +8,9 @@ import pytest
 from agent.core.errors import SlipwayError
 from agent.core.operation import Plan
 from agent.guest_model.vm import Vm
+from agent.guests import registration
 from agent.guests.definitions.replication_records import ReplicationJob
 from agent.guests.ha.model import HaResource
-from agent.guests.vms import registration
 from agent.guests.vms.definition import VmState
 from agent.guests.vms.disks import ha
 from agent.storages.volumes.files import FileVolume
@@ -38,7 +38,7 @@ def cluster(monkeypatch):
 
     seen.change = change
     monkeypatch.setattr(
-        ha, "read_registration", lambda _: registration.Registration(resource, seen.job)
+        ha, "find_registration", lambda _: registration.Registration(resource, seen.job)
     )
     monkeypatch.setattr(registration, "sync_definitions", lambda: None)
     monkeypatch.setattr(registration.ha, "remove_ha_guest", lambda _: seen.calls.append("leave"))

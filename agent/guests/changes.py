@@ -1,0 +1,49 @@
+"""Renames and deletes a guest of either kind, together with everything that is kept for it."""
+
+from __future__ import annotations
+
+from agent.core.operation import Plan, apply_plan
+from agent.guests.definitions.identity import identify
+from agent.guests.definitions.model import GuestKind, make_guest_key
+from agent.guests.definitions.names import check_name_free
+from agent.guests.driver import load_driver
+from agent.guests.lifecycle import events
+from agent.guests.numbers.holding import carrying_number
+from agent.guests.registration import find_registration
+from agent.node.guest_lock import lock_guests
+
+
+def rename_guest(kind: GuestKind, name: str, new: str, *, dry_run: bool) -> Plan:
+    """Rename a stopped guest of this node. Raises SlipwayError or OSError."""
+    driver, key = load_driver(kind), make_guest_key(kind, name)
+    with (
+        lock_guests({name, new}, f"{kind} rename", skip=dry_run),
+        driver.lock(name, "rename", skip=dry_run),
+    ):
+        if not driver.is_renaming(name, new):
+            check_name_free(kind, new)
+        commands, registration = driver.plan_rename(name, new, dry_run=dry_run), find_registration(
+            key
+        )
+        with (
+            events.renaming(identify(key), new, dry_run=dry_run),
+            carrying_number(kind, name, new, skip=dry_run),
+        ):
+            plan = apply_plan(registration.plan_removal(name), dry_run=dry_run)
+            plan += apply_plan(commands, dry_run=dry_run, undo=True)
+    return plan + apply_plan(registration.plan_restoration(new) if dry_run else (), dry_run=True)
+
+
+def delete_guest(
+    kind: GuestKind, name: str, verb: str, *, dry_run: bool, successor: str = ""
+) -> Plan:
+    """Delete a stopped guest of this node. Raises SlipwayError or OSError.
+
+    verb: that of the command. successor: the key of the guest that will replace it.
+    """
+    driver, key = load_driver(kind), make_guest_key(kind, name)
+    with driver.lock(name, verb, skip=dry_run):
+        commands = driver.plan_deletion(name, dry_run=dry_run)
+        with events.deleting(identify(key), dry_run=dry_run, successor=successor):
+            plan = apply_plan(find_registration(key).plan_removal(name), dry_run=dry_run)
+            return plan + apply_plan(commands, dry_run=dry_run, undo=True)

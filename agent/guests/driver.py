@@ -1,0 +1,125 @@
+"""The interface to a guest of either kind. A driver knows only its kind's own tools.
+
+The guards and waits that both kinds share are in agent.guests.power and agent.guests.changes.
+"""
+
+from __future__ import annotations
+
+import importlib
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass
+from typing import Protocol, TypeVar
+
+from agent.core.command_plan import Command
+from agent.core.errors import SlipwayError
+from agent.guests.definitions import owner
+from agent.guests.definitions.model import GuestKind
+from agent.guests.definitions.sync import sync_definitions
+from agent.guests.model import GuestPowerState
+from agent.node.guest_lock import lock_guest
+
+# Each has a driver DRIVER.
+MODULES = {"vm": "agent.guests.vms.driver", "container": "agent.guests.container_lifecycle.driver"}
+
+
+@dataclass(frozen=True)
+class Shutdown:
+    """How to stop a guest.
+
+    Attributes:
+        force: Power it off at once.
+        timeout: The seconds that it has to shut down; None leaves that to its driver or Pacemaker.
+        kill: Power it off after the timeout.
+        wait: End only when it has stopped.
+    """
+
+    force: bool = False
+    timeout: int | None = None
+    kill: bool = False
+    wait: bool = True
+
+
+class Driver(ABC):
+    """Plans the changes of this node's guests of one kind. Methods raise SlipwayError."""
+
+    # The kind in messages.
+    noun: str
+    # Pacemaker's timeouts for reaching each state, and the time to schedule that.
+    ha_seconds: dict[str, int]
+
+    @abstractmethod
+    def read_state(self, name: str) -> GuestPowerState:
+        """Return the guest's state, without reading its storage, which may be what has failed."""
+
+    @abstractmethod
+    def lock(self, name: str, verb: str, *, skip: bool) -> AbstractContextManager[object]:
+        """Lock a guest that this node may change."""
+
+    def plan_repair(self, _name: str) -> Sequence[Command]:
+        """Plan to undo what an interrupted change has left, or refuse the guest's start."""
+        return ()
+
+    @abstractmethod
+    def plan_start(self, name: str) -> Sequence[Command]:
+        """Plan to start a stopped guest."""
+
+    @abstractmethod
+    def plan_power_off(self, name: str) -> Command:
+        """Plan to stop an active guest at once."""
+
+    @abstractmethod
+    def plan_shutdown(self, name: str, how: Shutdown, *, is_paused: bool) -> Sequence[Command]:
+        """Plan to have an active guest shut down."""
+
+    @abstractmethod
+    def plan_suspension(self, name: str, *, suspended: bool) -> Command:
+        """Plan to pause a guest, or to let it continue."""
+
+    def is_renaming(self, _name: str, _new: str) -> bool:
+        """Return whether an interrupted rename has taken the new name already."""
+        return False
+
+    @abstractmethod
+    def plan_rename(self, name: str, new: str, *, dry_run: bool) -> Sequence[Command]:
+        """Plan to rename a stopped guest. The plan runs after the guest has left HA."""
+
+    @abstractmethod
+    def plan_deletion(self, name: str, *, dry_run: bool) -> Sequence[Command]:
+        """Plan to delete a stopped guest. The plan runs after the guest has left HA."""
+
+
+def load_driver(kind: GuestKind) -> Driver:
+    """Return the driver of a kind."""
+    driver: Driver = importlib.import_module(MODULES[kind]).DRIVER
+    return driver
+
+
+class _State(Protocol):
+    @property
+    def is_run_by_ha(self) -> bool:
+        """Whether Pacemaker runs the guest on this node."""
+
+
+StateT = TypeVar("StateT", bound=_State)
+
+
+@contextmanager
+def lock_owned_guest(
+    kind: GuestKind, name: str, operation: str, read: Callable[[str], StateT], *, skip: bool
+) -> Iterator[StateT]:
+    """Lock and read a guest. Raises SlipwayError unless this node owns it."""
+    with lock_guest(name, operation, skip=skip):
+        guest = read(name)
+        try:
+            owner.check_owned_locally(kind, name)
+        except SlipwayError:
+            # The claim follows a guest that Pacemaker has moved only at the next synchronization.
+            if not guest.is_run_by_ha:
+                raise
+            if not skip:
+                sync_definitions()
+                owner.check_owned_locally(kind, name)
+                guest = read(name)
+        yield guest

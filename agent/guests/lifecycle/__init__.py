@@ -1,0 +1,1 @@
+"""Keeps each guest's settings with it when it is created, renamed, replaced or deleted."""
