@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
+from functools import reduce
 from typing import Any
 
 from agent.access.scopes import CreationScope, GuestScope
@@ -17,7 +18,13 @@ _NUMBER = re.compile(r"[1-9][0-9]{2,8}")
 
 def resolve_numbers(operation: Operation[RequestT, Any], request: RequestT) -> RequestT:
     """Replace each guest's number with its name. A guest whose name is that number comes first."""
-    field = _find_field(operation, request)
+    fields = (
+        ("add", "remove") if operation.name == "pool.set" else [_find_field(operation, request)]
+    )
+    return reduce(_resolve_field, fields, request)
+
+
+def _resolve_field(request: RequestT, field: str) -> RequestT:
     value = getattr(request, field, None) or ()
     words = (value,) if isinstance(value, str) else value
     if not any(isinstance(word, str) and _NUMBER.fullmatch(word) for word in words):

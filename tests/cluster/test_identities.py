@@ -18,7 +18,6 @@ from tests.cluster.api import (
     is_serving,
     slipway,
 )
-from tests.cluster.guests import start_bridge
 from tests.cluster.laboratory import laboratory
 from tests.cluster.members import define, domain, said, wait_for_owner
 from tests.cluster.person import cable
@@ -68,8 +67,6 @@ def upgraded(lab, tmp_path_factory):
     run(["cp", "--recursive", builds / REPOSITORY, second.root / "srv"])
     slipway(second, f"upgrade start --from /srv/{REPOSITORY} --accept space")
     wait_for_steps(members, ["done", "done", "done"])
-    for node in members:
-        start_bridge(node)
     return members, before
 
 
@@ -85,16 +82,17 @@ def read_settings(node, name):
     found = json.loads(config.stdout)
     access, records = found["access"], read_cib(node)
     status = [x for x in said(node, "backup", "status")["guests"] if x["guest"] == name]
+    numbers = said(node, "guest", "numbers")["guests"]
     managed = [x for x in said(node, "ha", "list")["guests"] if x["name"] == name]
     return {
-        "numbers": [x["number"] for x in said(node, "guest", "numbers") if x["name"] == name],
+        "numbers": [x["number"] for x in numbers if x["name"] == name],
         "pool": name in map(name_of, access["pools"]["shop"].get("guests", ())),
         "roles": [x["role"] for x in access.get("grants", ()) if name_of(x["guest"]) == name],
         "firewall": found.get("firewall", {}).get("guest", {}).get(name),
-        "jobs": [x for x, job in found["backup-jobs"].items() if name in job["guests"]],
+        "jobs": [x for x, job in found["backup-jobs"].items() if name in job.get("guests", ())],
         "backed up": [x["age"] is not None for x in status],
         "rule": any(f"slipway-rule-{kind}-{name}-text" in records for kind in ("vm", "container")),
-        "ha": [(x["wanted"], x["max_restarts"]) for x in managed],
+        "ha": [(x["wanted"], x.get("max_restarts")) for x in managed],
     }
 
 

@@ -270,8 +270,8 @@ def restore_backup(
 def _choose_identity(backup: Backup, name: str, replaced: GuestId | None) -> str:
     """A guest returns under its own name, or in its own place. No two guests share an identity."""
     saved = GuestId(make_guest_key(backup.kind, name), identify_backup(backup))
-    if saved.identity and replaced and replaced.identity == saved.identity:
-        return saved.identity
+    if saved.identity and replaced and replaced.identity:
+        return replaced.identity
     # A replacement may have failed after it had deleted the guest.
     is_awaited = saved.identity and (record := read_kept(saved)) and saved.key in record.keys
     if name == backup.guest or is_awaited:

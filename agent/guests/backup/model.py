@@ -156,10 +156,15 @@ def select_backup(backups: Sequence[BackupT], guest: str, time: str | None) -> B
             hint=f"available backups: {times or 'none'}",
             code=ErrorCode.NOT_FOUND,
         )
-    if len({backup.kind for backup in matching}) > 1:
+    if len(kinds := {backup.kind: backup.time for backup in matching}) > 1:
+        times = ", ".join(f"{time} ({kind})" for kind, time in kinds.items())
         raise SlipwayError(
             f"both a VM and a container are named {guest}",
-            hint="rename the directory of one of them in vm/ or container/",
+            hint=(
+                f"choose one with --time; the newest of each is: {times}"
+                if len(set(kinds.values())) > 1
+                else "rename the directory of one of them in vm/ or container/"
+            ),
             code=ErrorCode.CONFLICT,
         )
     newest = {backup.owner: backup.time for backup in matching}

@@ -7,13 +7,13 @@ trying, which is an alert.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 
 from agent.access.rights import pool_of
 from agent.core.caller import current_caller
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import SlipwayError
-from agent.core.progress import warn
+from agent.core.progress import listening, warn
 from agent.guests.definitions.identity import GuestId, identify
 from agent.guests.definitions.model import GuestKind, make_guest_key
 from agent.guests.definitions.names import is_on_this_node
@@ -39,6 +39,7 @@ def creating(
     defaults, own = settings.list_pool_settings(pool), record.settings if record else {}
     if current_caller().is_delegated:
         settings.check_new_name(new, own)
+    settings.warn_of_replaced(new, own)
     if dry_run:
         yield
         return
@@ -109,7 +110,8 @@ def deleting(guest: GuestId, *, dry_run: bool = False, successor: str = "") -> I
 def _retire(guest: GuestId, own: settings.Settings, pool: str, successor: str) -> None:
     try:
         with uninterruptible():
-            settings.detach(guest)
+            with listening(lambda _message: None) if successor else nullcontext():
+                settings.detach(guest)
             if successor or not own:
                 return
             record = kept.make_record(

@@ -40,7 +40,11 @@ def reconcile_identities() -> list[str]:
     }
     try:
         for old, new in renamed.items():
-            _keep_settings(old, new)
+            # The name's settings are another guest's, so these stay until the clash has ended.
+            if old.key not in now and settings.has_twin(new):
+                now[old.key] = now.pop(new.key)
+            else:
+                _keep_settings(old, new)
         known.update_known(lambda _old: now)
         owed = [guests[x.identity] for x in kept.list_kept() if x.identity in guests]
     except CommandFailed:

@@ -9,7 +9,7 @@ from typing import Any
 from agent.access.references import list_existing_keys
 from agent.core.caller import current_caller
 from agent.core.errors import CommandFailed, CommandTimeout, ErrorCode, SlipwayError
-from agent.core.progress import listening
+from agent.core.progress import listening, warn
 from agent.guests.definitions.handler import load_handlers
 from agent.guests.definitions.identity import GuestId, identify
 from agent.guests.definitions.model import SUFFIXES, make_guest_key
@@ -59,6 +59,13 @@ def check_new_name(new: GuestId, own: Mapping[str, Any]) -> bool:
                     code=ErrorCode.CONFLICT,
                 )
     return is_prepared
+
+
+def warn_of_replaced(new: GuestId, own: Mapping[str, Any]) -> None:
+    """Name the settings that a restored guest loses, because its name has others."""
+    for each in load_handlers():
+        if each.is_exclusive and each.name in own and each.read(new) not in (None, own[each.name]):
+            warn(f"{new.name} gets the {each.title} that its name has now, not its former ones")
 
 
 def clear_name(new: GuestId) -> None:

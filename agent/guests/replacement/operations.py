@@ -70,7 +70,7 @@ def _find_backup(request: ReplaceRequest) -> tuple[NamedBackup, BackupLabel]:
             name, time = own.guest, own.time
         elif not time:
             raise SlipwayError(
-                f"there is no backup of {request.guest}",
+                f"there is no backup of {request.guest} itself",
                 hint="To use one of a former guest of that name, give its --time; see: "
                 f"slipway backup list --from {request.target}",
                 code=ErrorCode.NOT_FOUND,

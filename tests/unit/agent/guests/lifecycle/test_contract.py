@@ -223,10 +223,10 @@ def test_a_namesakes_backup_neither_counts_nor_replaces_a_guest_unasked(kind):
     assert list_backed_up() == {WEB: False}
     with pytest.raises(SlipwayError, match="no backup"):
         call("backup.replace", guest=WEB, target="local")
-    assert read_identity(kind, WEB) != first
+    second = read_identity(kind, WEB)
     (backup,) = call("backup.list", target="local")
     call("backup.replace", guest=WEB, target="local", time=backup.time)
-    assert read_identity(kind, WEB) == first
+    assert read_identity(kind, WEB) == second != first
 
 
 def test_a_restore_beside_its_renamed_guest_is_a_copy(kind):
@@ -323,6 +323,19 @@ def test_the_settings_follow_a_vm_that_virsh_renames():
     assert reconcile_identities() == []
     assert (read_ports(SHOP), read_jobs(SHOP), read_ports(WEB)) == ([22], ["job-22"], [])
     assert read_access("vm", SHOP) == ("shop", False)
+
+
+def test_a_vm_that_virsh_gives_a_containers_name_for_a_while_keeps_its_settings():
+    define(WEB)
+    create("container", SHOP)
+    protect(WEB)
+    protect(SHOP, 443)
+    for old, new in ((WEB, SHOP), (SHOP, WEB)):
+        reconcile_identities()
+        run(["virsh", "domrename", old, new])
+    reconcile_identities()
+    assert (read_ports(WEB), read_jobs(WEB)) == ([22], ["job-22"])
+    assert (read_ports(SHOP), read_jobs(SHOP)) == ([443], ["job-443"])
 
 
 def test_a_rename_that_is_killed_or_cannot_move_a_setting_is_finished_later(kind, monkeypatch):
