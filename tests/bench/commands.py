@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from xml.etree.ElementTree import Element
 
+from agent.guests.ha.memory import AUTOSET_OPTIONS
 from agent.guests.ha.plan import VM_OPERATIONS
 from agent.guests.ha.resource_xml import build_primitive, plan_create_resource, plan_delete_resource
 from tests.bench import guests
@@ -36,7 +37,7 @@ MEMORY_GOAL_MIB, CPU_GOAL = 160, 0.2
 COMPLETE = "_ARGCOMPLETE=1 COMP_LINE='slipway vm s' COMP_POINT=12 slipway 8>&1"
 HOOKS = "/etc/libvirt/hooks/qemu.d/slipway /usr/share/lxc/config/common.conf.d/50-slipway.conf"
 # Slipway also gives each change of a definition to the other members.
-RECORD = "crm_attribute --name bench --update $(date +%N)"
+RECORD = "crm_attribute --name bare --update $(date +%N)"
 RESOURCE = "crm_resource --resource bare"
 ROLE = f"{RESOURCE} --meta --set-parameter target-role --parameter-value"
 RUNS = f"{RESOURCE} --locate 2>&1 | grep -q 'is running'"
@@ -45,8 +46,10 @@ STARTED = "crm_mon -1 --output-as=xml | grep 'id=.bare.*role=.Started' | grep -q
 UNTIL_IT_RUNS = f"until {STARTED}; do sleep 0.1; done"
 # Pacemaker may stop the VM first.
 BARE_STOP = f"{ROLE} Stopped; virsh destroy bare || true; while {RUNS}; do sleep 0.1; done"
+# No member offers the capacities that the agent would declare.
+BARE_OPTIONS = ["config=/root/diskless.xml", *(f"{each}=0" for each in AUTOSET_OPTIONS)]
 BARE_RESOURCE = plan_create_resource(
-    build_primitive("bare", "VirtualDomain", ["config=/root/diskless.xml"], [], VM_OPERATIONS),
+    build_primitive("bare", "VirtualDomain", BARE_OPTIONS, [], VM_OPERATIONS),
     [Element("rsc_location", id="bare-here", rsc="bare", node="node1", score="INFINITY")],
     {},
 )
