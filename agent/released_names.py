@@ -10,11 +10,12 @@ from __future__ import annotations
 import importlib
 import sys
 from collections.abc import Sequence
+from functools import partialmethod
 from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
 
-from agent.released.aliases import MODULES, NAMES
+from agent.released.aliases import METHODS, MODULES, NAMES
 
 
 def successor(name: str) -> str:
@@ -83,10 +84,22 @@ def _add_old_names(module: ModuleType) -> None:
     def resolve(name: str) -> object:
         if name not in aliases:
             raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
-        target_module, _, target_name = aliases[name].rpartition(".")
-        return getattr(importlib.import_module(target_module or module.__name__), target_name)
+        return _load(aliases[name], module.__name__)
 
     module.__dict__["__getattr__"] = resolve
+    for name, adapter in METHODS.get(module.__name__, {}).items():
+        getattr(module, name).__getattr__ = partialmethod(_bind_old_method, adapter)
+
+
+def _bind_old_method(instance: object, adapter: str, name: str) -> object:
+    if name.startswith("_") or name not in (methods := vars(_load(adapter))):
+        raise AttributeError(f"{type(instance).__name__!r} object has no attribute {name!r}")
+    return methods[name].__get__(instance)
+
+
+def _load(target: str, default_module: str = "") -> object:
+    module, _, name = target.rpartition(".")
+    return getattr(importlib.import_module(module or default_module), name)
 
 
 def install() -> None:

@@ -8,4 +8,4 @@ TOP = Path(__file__).resolve().parents[1]
 # Above all what real programs have said, in a folder for each. Its VERSION is the program's.
 DATA = TOP / "tests/data"
 # The tests in these folders need a built ISO.
-INTEGRATION_FOLDERS = ("tests/lab/", "tests/cluster/")
+INTEGRATION_FOLDERS = ("tests/lab/", "tests/cluster/", "tests/kernel/")

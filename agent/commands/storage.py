@@ -10,7 +10,7 @@ from typing import get_origin
 
 from pydantic import SecretStr, ValidationError
 
-from agent.commands.calls import add_node_option, call_change, call_operation
+from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.input_files import read_text_file
 from agent.commands.parsers import (
     INTERNAL,
@@ -24,6 +24,7 @@ from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
+from agent.guests.containers.model import parse_size
 from agent.storages.management import operations
 from agent.storages.model import KINDS, Storage, list_storage_fields, needs_secret, parse_storage
 
@@ -81,9 +82,9 @@ def add_parser(commands: Subcommands) -> None:
     parser = add_command(
         actions,
         "set",
-        "change the nodes or the password of a storage",
-        "Change which members use a storage, or its password or key. To change its location, "
-        "remove the storage and add it again.",
+        "change the nodes, password or LUNs of a storage",
+        "Change which members use a storage, or its password or key, or give a shared-lvm storage "
+        "further LUNs or portals. To change its location, remove the storage and add it again.",
         "slipway storage set nas --nodes node1,node2",
     )
     parser.add_argument("name", metavar="NAME", help="name of the storage")
@@ -98,8 +99,11 @@ def add_parser(commands: Subcommands) -> None:
         type=Path,
         help='file with the new password or key; "-" reads standard input',
     )
+    _add_list_option(parser, "--wwid", "the WWIDs of further LUNs")
+    _add_list_option(parser, "--portal", "further portals")
     add_dry_run_option(parser)
     set_handler(parser, change_storage, report="Changed storage {name}.")
+    _add_grow(actions)
 
     parser = add_command(
         actions,
@@ -138,6 +142,36 @@ def add_parser(commands: Subcommands) -> None:
         "--once", action="store_true", help="try once, and skip unreachable storages"
     )
     set_handler(parser, wait_for_storages)
+
+
+def _add_list_option(parser: argparse.ArgumentParser, option: str, what: str) -> None:
+    how = "separate them by commas, or repeat the option"
+    parser.add_argument(
+        option, action=ListOption, type=split_commas, default=[], help=f"{what}; {how}"
+    )
+
+
+def _add_grow(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "grow",
+        "give a storage more space",
+        "Grow a storage onto disks that were enlarged, free space in its volume group, or new "
+        "disks. Its guests keep running. A storage cannot shrink again.",
+        "slipway storage grow local --disk /dev/sdc",
+    )
+    parser.add_argument("name", metavar="NAME", help="name of the storage")
+    _add_list_option(parser, "--disk", "blank disks")
+    parser.add_argument("--size", help="what a thin pool gains, such as +50G; default: all")
+    add_node_option(parser)
+    add_dry_run_option(parser)
+    add_no_wait_option(parser)
+    set_handler(
+        parser,
+        grow_storage,
+        question="Grow storage {name}? It cannot shrink again.",
+        report="Enlarged storage {name}.",
+    )
 
 
 def _add_kind(kinds: Subcommands, kind: str) -> None:
@@ -246,15 +280,30 @@ def show_storages(options: argparse.Namespace) -> int:
 
 def change_storage(options: argparse.Namespace) -> int:
     """Change the nodes or the secret of a storage. Raises SlipwayError."""
-    if options.nodes is None and options.secret_file is None:
-        raise SlipwayError("give --nodes, --secret-file or both", code=ErrorCode.INVALID)
+    if options.nodes is None and options.secret_file is None and not options.wwid + options.portal:
+        raise SlipwayError(
+            "give --nodes, --secret-file, --wwid or --portal", code=ErrorCode.INVALID
+        )
     request = operations.SetStorageRequest(
         name=options.name,
         nodes=None if options.nodes is None else _parse_nodes(options.nodes or None),
         secret=options.secret_file and _read_secret_file(options.secret_file),
+        wwids=options.wwid,
+        portals=options.portal,
         dry_run=options.explain,
     )
     return call_change(options, operations.change_storage, request)
+
+
+def grow_storage(options: argparse.Namespace) -> int:
+    """Give a storage more space."""
+    request = operations.GrowRequest(
+        name=options.name,
+        disks=options.disk,
+        size_bytes=parse_size(options.size.removeprefix("+"), 1) if options.size else 0,
+        dry_run=options.explain,
+    )
+    return call_change(options, operations.grow_storage, request)
 
 
 def remove_storage(options: argparse.Namespace) -> int:

@@ -13,6 +13,7 @@ from agent.tasks.operations import OWN_TASKS, TaskListRequest, list_local_tasks,
 
 READ_ONLY_REPOSITORIES = "read-only-repositories"
 POOL_FIREWALLS = "pool-firewalls"
+GROWING_GROUPS = "growing-groups"
 
 
 class TaskList(LenientModel):
@@ -40,7 +41,7 @@ def list_tasks(request: TaskListRequest) -> TaskList:
 @operation("node.features", role=Role.VIEWER, changes=False)
 def list_features(_request: Request) -> tuple[str, ...]:
     """List the shared settings that this release can read, and that an earlier one cannot."""
-    return READ_ONLY_REPOSITORIES, POOL_FIREWALLS
+    return READ_ONLY_REPOSITORIES, POOL_FIREWALLS, GROWING_GROUPS
 
 
 def list_members_without(feature: str) -> list[str]:

@@ -12,8 +12,11 @@ from functools import cached_property
 from itertools import takewhile
 from pathlib import PurePosixPath
 
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.parts import DeviceKind, DeviceOrSetting, DeviceSource
 
+# The prefix of the snapshots that Slipway takes for clones.
+CLONE_SNAPSHOT_PREFIX = "slipway-clone-"
 LINE = re.compile(r"\s*(?P<key>lxc\.[^\s=]+)\s*=(?P<value>.*)", re.DOTALL)
 # Settings that work alike on every node.
 PORTABLE_KEYS = re.compile(
@@ -32,6 +35,12 @@ COMMON_DEVICES = ("/dev/net/tun", "/dev/net", "/dev/fuse", "/dev/kvm", "/dev/kms
 VIRTUAL_FILESYSTEMS = ("tmpfs", "proc", "sysfs", "devpts", "mqueue", "cgroup", "cgroup2")
 # The file system type in the mount entries of a container's own volumes. A bind mount ignores it.
 VOLUME_TYPE = "slipway"
+
+
+class ContainerError(SlipwayError):
+    """A container operation is invalid or impossible."""
+
+    code = ErrorCode.INVALID
 
 
 @dataclass(frozen=True)

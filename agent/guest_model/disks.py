@@ -10,7 +10,7 @@ from typing import Literal
 from xml.etree.ElementTree import Element, SubElement
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.guest_model.document import get_attribute, serialize
+from agent.guest_model.document import get_attribute, parse, serialize
 from agent.guest_model.domain import parse_source
 from agent.guest_model.excluded_disks import list_excluded_disks, with_exclusion
 from agent.guest_model.parts import DeviceSource
@@ -173,6 +173,17 @@ def format_copy_destination(source: DeviceSource) -> str:
     (disk,) = _find(holder.with_source("copy", source).copy_root(), "copy")
     del disk[0]
     return serialize(disk)
+
+
+def list_snapshot_files(xml: str) -> dict[str, set[str]]:
+    """Return a libvirt snapshot's overlay and base by target. The key "" has its memory."""
+    root = parse(xml, "domainsnapshot")
+    found = {"": {get_attribute(root, "memory", "file")}}
+    bases = {get_attribute(x, "target", "dev"): x for x in root.findall("domain/devices/disk")}
+    for overlay in root.findall("disks/disk[@snapshot='external']"):
+        both = (overlay, bases.get(target := overlay.get("name", ""), overlay))
+        found[target] = {get_attribute(each, "source", "file") for each in both}
+    return {target: files - {""} for target, files in found.items()}
 
 
 def format_memory_snapshot(running: Vm, path: Path) -> str:

@@ -282,6 +282,13 @@ def list_vm_snapshots_and_saved_state(name: str, uri: str = SYSTEM_URI) -> tuple
         return tuple(said)
 
 
+def read_snapshot_definitions(name: str) -> list[str]:
+    """Return the XML of a VM's snapshots in libvirt; none if it lacks the VM. Raises Retry."""
+    with connect(SYSTEM_URI) as connection:
+        domains = (each for each in connection.listAllDomains() if each.name() == name)
+        return [x.getXMLDesc(0) for domain in domains for x in domain.listAllSnapshots()]
+
+
 def _starts_with_node(domain: Any) -> bool:
     # libvirt refuses to report autostart for a transient VM.
     return bool(domain.isPersistent() and domain.autostart())

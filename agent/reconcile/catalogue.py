@@ -27,7 +27,11 @@ from agent.node import config, second_factor
 from agent.reconcile.guests import reconcile_guests
 from agent.reconcile.model import Reconciler, Repair
 from agent.reconcile.records import reconcile_records
+from agent.reconcile.storages import reconcile_discard, reconcile_guest_devices
 from agent.sign_in.second_factors.operations import synchronize_secrets
+from agent.storages import registry
+from agent.storages.guest_devices import LVM_CONFIG
+from agent.storages.images import grow_with_pools
 from agent.upgrade import rollback
 
 MEMBER = ClusterStateDir().member
@@ -127,4 +131,21 @@ RECONCILERS = (
         retry=5,
     ),
     Reconciler("ports", reattach_ports, needs=(config.PATH,), period=60, timeout=300),
+    Reconciler("thin-pools", grow_with_pools, needs=(config.PATH,), period=60),
+    Reconciler(
+        "guest-devices",
+        reconcile_guest_devices,
+        inputs=(registry.FOLDER,),
+        needs=(config.PATH, LVM_CONFIG),
+        period=300,
+        retry=60,
+    ),
+    Reconciler(
+        "discard",
+        reconcile_discard,
+        needs=(config.PATH,),
+        period=3600,
+        retry=3600,
+        timeout=6 * 3600,
+    ),
 )

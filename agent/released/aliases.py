@@ -83,8 +83,15 @@ MODULES = {
     "agent.guests.backup.own": "agent.guests.backup.local_guests",
     "agent.guests.backup.pieces": "agent.guests.backup.legacy_raw",
     "agent.guests.backup.work": "agent.guests.backup.executor",
+    "agent.guests.containers.btrfs": "agent.storages.volumes.btrfs",
     "agent.guests.containers.guest": "agent.guests.containers.rootfs",
+    "agent.guests.containers.images": "agent.storages.volumes.ext4_images",
+    "agent.guests.containers.krbd": "agent.storages.volumes.krbd",
     "agent.guests.containers.look": "agent.guests.containers.query",
+    "agent.guests.containers.lvm": "agent.storages.volumes.lvm",
+    "agent.guests.containers.meters": "agent.storages.volumes.meters",
+    "agent.guests.containers.raw_files": "agent.storages.volumes.raw_files",
+    "agent.guests.containers.zfs": "agent.storages.volumes.zfs",
     "agent.guests.definitions.away": "agent.guests.definitions.unavailable_nodes",
     "agent.guests.definitions.clash": "agent.guests.definitions.name_conflicts",
     "agent.guests.definitions.history": "agent.guests.definitions.archive",
@@ -1086,6 +1093,7 @@ NAMES = {
     "agent.guests.backup.definition": {
         "SAVED": "SUPPORTED_DISK_TYPES",
         "disks_of": "list_disk_formats",
+        "make_disk_source": "agent.released.backup.make_disk_source",
         "restored": "agent.released.backup.restored",
         "variables_of": "find_uefi_variables_path",
     },
@@ -1126,8 +1134,10 @@ NAMES = {
         "outdated": "select_expired_backups",
     },
     "agent.guests.backup.executor": {
+        "BLOCK_POOL_TYPES": "agent.released.backup.BLOCK_POOL_TYPES",
         "DEVICES": "BLOCK_POOL_TYPES",
         "FILES": "FILE_POOL_TYPES",
+        "FILE_POOL_TYPES": "agent.released.backup.FILE_POOL_TYPES",
         "FOLDER": "agent.guests.backup.folders.BACKUP_DIR_NAME",
         "guests": "list_guests_to_back_up",
         "place_of": "agent.guests.backup.folders.resolve_backup_target",
@@ -1138,6 +1148,7 @@ NAMES = {
         "ARCHIVE": "ROOTFS_ARCHIVE",
         "IMAGE": "QCOW2_IMAGE_FORMAT",
         "PIECES": "LEGACY_LZ4_FORMAT",
+        "RestoreVolume": "agent.released.backup.RestoreVolume",
         "SCRATCH": "SCRATCH_DIR",
         "TAR": "TAR_OPTIONS",
         "TELL": "SYNC_DEFINITIONS_COMMAND",
@@ -1150,8 +1161,10 @@ NAMES = {
         "disk_place": "restored_disk_path",
         "forget": "plan_prune",
         "image_of": "disk_image_path",
+        "plan_vm_restore": "agent.released.backup.plan_vm_restore",
         "restore_container": "agent.guests.backup.containers.plan_container_restore",
         "restore_vm": "plan_vm_restore",
+        "restored_disk_path": "agent.released.backup.restored_disk_path",
     },
     "agent.guests.backup.schedule": {
         "NAME": "NAME_PATTERN",
@@ -1183,6 +1196,10 @@ NAMES = {
     "agent.guests.backup.transfer.running": {
         "RESERVE_BYTES": "agent.storages.space.MAX_RESERVE_BYTES",
     },
+    "agent.guests.backup.vms": {
+        "MEGABYTE": "agent.storages.volumes.model.MIB",
+        "plan_restore": "agent.released.backup.plan_restore",
+    },
     "agent.guests.container_lifecycle.creation": {
         "check_can_add": "agent.released.guest_lifecycle.check_container_name",
     },
@@ -1190,9 +1207,6 @@ NAMES = {
         "plan_ha_state": "agent.released.guest_lifecycle.plan_container_ha_state",
         "plan_start": "agent.released.guest_lifecycle.plan_container_boot",
         "plan_stop": "agent.released.guest_lifecycle.plan_container_stop",
-    },
-    "agent.guests.containers.lvm": {
-        "ACTIVE": "NO_ACTIVATION_SKIP",
     },
     "agent.guests.containers.lxc": {
         "LOGS": "LOG_DIR",
@@ -1228,6 +1242,7 @@ NAMES = {
         "gateways_of": "parse_gateways",
         "moment_of": "temporary_snapshot_name",
         "rootfs_of": "rootfs_dir",
+        "temporary_snapshot_name": "agent.storages.volumes.file_systems.temporary_snapshot_name",
     },
     "agent.guests.containers.plan": {
         "RECORD": "METADATA_FILE",
@@ -1244,6 +1259,7 @@ NAMES = {
     },
     "agent.guests.containers.query": {
         "INTERFACES": "SYSFS_NET_DIR",
+        "INTERNAL_SNAPSHOTS": "agent.released.container_volumes.INTERNAL_SNAPSHOTS",
         "RESOLVER": "RESOLV_CONF",
         "addresses": "agent.released.guests.addresses",
         "check_new": "check_name_unused",
@@ -1271,12 +1287,10 @@ NAMES = {
         "unpack": "plan_extract_template",
     },
     "agent.guests.containers.volumes": {
+        "VolumeBackend": "agent.released.container_volumes.VolumeBackend",
         "Volumes": "VolumeBackend",
+        "make_volume_backend": "agent.released.container_volumes.make_volume_backend",
         "volumes_of": "make_volume_backend",
-    },
-    "agent.guests.containers.zfs": {
-        "MARK": "agent.storages.volumes.zfs.RUN_ID_PROPERTY",
-        "PROPERTIES": "DATASET_PROPERTIES",
     },
     "agent.guests.definitions.archive": {
         "FOLDER": "ARCHIVE_DIR",
@@ -2131,6 +2145,30 @@ NAMES = {
         "Fill": "StorageUsage",
         "look": "storage_usage",
         "sizes": "read_pool_sizes",
+    },
+    "agent.storages.volumes.btrfs": {
+        "BtrfsVolumes": "agent.released.container_volumes.VolumeBackend",
+    },
+    "agent.storages.volumes.devices": {
+        "LvmVolume": "agent.storages.volumes.lvm.LvmVolume",
+        "created_this_run": "agent.storages.volumes.lvm.created_this_run",
+        "plan_create_logical_volume": "agent.storages.volumes.lvm.plan_create_logical_volume",
+    },
+    "agent.storages.volumes.ext4_images": {
+        "ImageVolumes": "agent.released.container_volumes.VolumeBackend",
+        "RbdVolumes": "agent.released.container_volumes.VolumeBackend",
+    },
+    "agent.storages.volumes.lvm": {
+        "ACTIVE": "NO_ACTIVATION_SKIP",
+        "LvmVolumes": "agent.released.container_volumes.VolumeBackend",
+    },
+    "agent.storages.volumes.raw_files": {
+        "FileVolumes": "agent.released.container_volumes.VolumeBackend",
+    },
+    "agent.storages.volumes.zfs": {
+        "MARK": "RUN_ID_PROPERTY",
+        "PROPERTIES": "DATASET_PROPERTIES",
+        "ZfsVolumes": "agent.released.container_volumes.VolumeBackend",
     },
     "agent.storages.zvols": {
         "are_thin": "is_thin_for_new_zvols",
@@ -3472,5 +3510,12 @@ NAMES = {
         "ManyWidget": "MultiChoiceWidget",
         "Pressed": "PressableLine",
         "same_kind": "can_display_field",
+    },
+}
+
+# A module's class, and the adapter that has the methods which its instances have lost.
+METHODS = {
+    "agent.guests.containers.volumes": {
+        "ContainerVolumes": "agent.released.container_volumes.VolumeBackend",
     },
 }

@@ -7,14 +7,14 @@ from agent.core.command_plan import Command
 from agent.core.process import run
 from agent.guests.containers.plan import plan_undo_interrupted_rollback
 from agent.guests.containers.state import ContainerState
-from agent.guests.containers.volumes import VolumeBackend
+from agent.guests.containers.volumes import ContainerVolumes
 from agent.guests.templates.fetch import TemplateFetcher
 from agent.guests.templates.node_fetcher import DownloadReporter, make_fetcher
 from agent.node.config import TemplateConfig
 from agent.released.guest_lifecycle import plan_container_start
 
 
-def start(seen: ContainerState, volumes: VolumeBackend) -> tuple[Command, ...]:
+def start(seen: ContainerState, volumes: ContainerVolumes) -> tuple[Command, ...]:
     """Plan to start a container. The plan ends when its init is running."""
     return (*plan_undo_interrupted_rollback(seen, volumes), *plan_container_start(seen.name))
 

@@ -12,10 +12,14 @@ from pathlib import Path
 
 from agent.core.command_plan import Command
 from agent.core.errors import OperatorRequiredError
+from agent.core.lock import file_lock
 from agent.core.operation import apply_plan
 from agent.core.process import run
 from agent.core.template import render
-from agent.node.storage import LvmThin, StorageKind, Zfs
+from agent.node.storage import MOUNTS, LvmThin, StorageKind, Zfs
+from agent.storages.data_pools import DATA_POOLS
+from agent.storages.mounts import read_mount_sources
+from agent.storages.thin import IGNORE_THRESHOLD, MAPPER, read_pool_of
 
 # libvirt's own folder for disks.
 POOL_PATH = Path("/var/lib/libvirt/images")
@@ -25,6 +29,7 @@ UNFINISHED_VOLUME = "images.new"
 # ZFS: a record holds one cluster of qcow2, so that a small write does not copy a large record.
 RECORD_SIZE = "64K"
 UNITS = Path("/etc/systemd/system")
+GROWTH_LOCK = Path("/run/slipway/images-growth.lock")
 # As in Debian, any user may traverse the directory, because QEMU must.
 MODE = 0o711
 
@@ -97,6 +102,23 @@ class VmImageDirectoryMount:
         yield Command(("systemctl", "enable", "--now", unit))
 
 
+def grow_with_pools() -> None:
+    """Keep each mounted `images` as large as its thin pool, however that has grown.
+
+    Raises SlipwayError or OSError.
+    """
+    for path, device in read_mount_sources().items():
+        is_ours = path == POOL_PATH or path.parent in (DATA_POOLS, MOUNTS)
+        if is_ours and device.startswith(MAPPER) and device.endswith(f"-{VOLUME}"):
+            with file_lock(GROWTH_LOCK):
+                size, pool = read_pool_of(device)
+                if pool and size < pool.data:
+                    run(["lvextend", *IGNORE_THRESHOLD, "--size", f"{pool.data}b", device])
+                # This also completes an interrupted run, and otherwise changes nothing.
+                if pool:
+                    run(["xfs_growfs", "-d", path])
+
+
 def mount_unit_name(path: Path) -> str:
     """Return the name of the systemd mount unit for a path."""
     return run(["systemd-escape", "--path", "--suffix=mount", path]).stdout.strip()
@@ -116,7 +138,7 @@ def _make_volume(group: str, pool: str) -> Iterator[Command]:
     options = ["--noheadings", "--units", "k", "--nosuffix", "--options", "lv_size"]
     kib = int(float(run(["lvs", *options, f"{group}/{pool}"]).stdout))
     thin = ("--thin", "--virtualsize", f"{kib}k", "--name", UNFINISHED_VOLUME)
-    yield Command(("lvcreate", "--yes", *thin, f"{group}/{pool}"))
+    yield Command(("lvcreate", "--yes", *IGNORE_THRESHOLD, *thin, f"{group}/{pool}"))
     yield Command(("mkfs.xfs", "-q", f"/dev/{unfinished}"))
     yield Command(("lvrename", unfinished, volume))
 

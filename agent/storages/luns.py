@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -95,6 +97,27 @@ def read_group_sizes(storage: SharedLvm) -> tuple[int, int]:
     argv = storage.lvm_argv("vgs", *fields, storage.volume_group)
     size, free = map(int, run(argv, timeout=QUERY_SECONDS).stdout.split())
     return size, size - free
+
+
+def has_sessions(storage: SharedLvm) -> bool:
+    """Return whether the node has logged in to the target through each of the portals."""
+    said = run(["iscsiadm", "--mode", "session"], check=False).stdout if storage.portals else ""
+    rows = (line.split() for line in said.splitlines())
+    found = {row[2].rpartition(",")[0] for row in rows if row[3:4] == [storage.target]}
+    return all(found & _list_endpoints(portal, storage.port) for portal in storage.portals)
+
+
+def _list_endpoints(portal: str, port: int) -> set[str]:
+    """A session is listed with its address."""
+    with suppress(socket.gaierror):
+        return {format_endpoint(str(x[4][0]), port) for x in socket.getaddrinfo(portal, None)}
+    return set()
+
+
+def is_in_group(storage: SharedLvm, path: str) -> bool:
+    """Return whether a LUN belongs to the storage's volume group already."""
+    argv = storage.lvm_argv("pvs", "--noheadings", "--options", "vg_name", path)
+    return run(argv, check=False, timeout=QUERY_SECONDS).stdout.strip() == storage.volume_group
 
 
 def _iscsiadm_argv(storage: SharedLvm, portal: str) -> tuple[str, ...]:

@@ -320,6 +320,14 @@ class SharedLvm(PoollessStorage):
         """The multipath devices of the LUNs."""
         return tuple(f"/dev/disk/by-id/dm-uuid-mpath-{wwid}" for wwid in self.wwids)
 
+    def is_extension_of(self, old: StorageKind) -> bool:
+        """Return whether it has only gained LUNs or portals, which needs no disconnection."""
+        if not isinstance(old, SharedLvm):
+            return False
+        has_all = {*old.wwids} <= {*self.wwids} and {*old.portals} <= {*self.portals}
+        rest = old.model_copy(update={"wwids": self.wwids, "portals": self.portals})
+        return has_all and rest == self
+
     def lvm_argv(self, program: str, *arguments: str) -> tuple[str, ...]:
         """Return an LVM command line that sees only the LUNs, and never a single path to them."""
         return program, "--devices", ",".join(self.lun_paths), *arguments
@@ -368,6 +376,11 @@ def parse_storage(values: Mapping[str, object]) -> Storage:
 def list_storage_fields(kind: str) -> dict[str, FieldInfo]:
     """Return the settings of this storage type by name."""
     return {name: field for name, field in KINDS[kind].model_fields.items() if name != "kind"}
+
+
+def keeps_connection(old: StorageKind, new: StorageKind) -> bool:
+    """Return whether guests can keep using a storage while it gets these settings."""
+    return old == new or (isinstance(new, SharedLvm) and new.is_extension_of(old))
 
 
 def needs_secret(storage: StorageKind) -> bool:

@@ -184,7 +184,7 @@ def _measure_thin(pool: thin.ThinUsage) -> Space:
     """A pool does not count the data that is still in the page cache."""
     unwritten = re.findall(r"(?m)^(?:Dirty|Writeback): +(\d+)", Path("/proc/meminfo").read_text())
     cached = sum(map(int, unwritten)) << 10
-    return Space(pool.data, pool.data - pool.data_used - cached, growth=pool.group_free)
+    return Space(pool.data, pool.data - pool.data_used - cached, growth=pool.growth)
 
 
 def measure_dataset(dataset: str) -> Space:

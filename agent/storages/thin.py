@@ -15,6 +15,9 @@ from agent.storages.mounts import TABLE, read_mount_sources
 
 # The profile in /etc/lvm/profile that sets the threshold at which dmeventd extends a pool.
 PROFILE = "slipway"
+AUTOEXTEND_PERCENT = 20
+# Above the profile's threshold, lvcreate refuses every new thin volume and snapshot.
+IGNORE_THRESHOLD = ("--config", "activation/thin_pool_autoextend_threshold=100")
 MAPPER = "/dev/mapper/"
 FIELDS = (
     "lv_dm_path,lv_name,vg_name,pool_lv,lv_size,data_percent,lv_metadata_size,metadata_percent,"
@@ -31,6 +34,16 @@ class ThinUsage:
     metadata: int
     metadata_used: int
     group_free: int = 0
+
+    @property
+    def growth(self) -> int:
+        """The bytes by which the pool can grow automatically. LVM takes only whole steps."""
+        size = self.data
+        while (larger := size + size * AUTOEXTEND_PERCENT // 100) > size:
+            if larger > self.data + self.group_free:
+                break
+            size = larger
+        return size - self.data
 
 
 def read_mounted_pool_usage(table: Path = TABLE) -> dict[Path, ThinUsage]:
@@ -49,6 +62,13 @@ def read_mounted_pool_usage(table: Path = TABLE) -> dict[Path, ThinUsage]:
 def read_pool_usage(group: str, pool: str) -> ThinUsage:
     """Return a thin pool's usage. Raises CommandFailed."""
     return _parse_usage(_list_volumes(f"{group}/{pool}")[0])
+
+
+def read_pool_of(device: str) -> tuple[int, ThinUsage | None]:
+    """Return a logical volume's size, and the usage of its thin pool. Raises CommandFailed."""
+    volumes = _list_volumes()
+    size = next((int(one["lv_size"]) for one in volumes if one["lv_dm_path"] == device), 0)
+    return size, parse_pool_usage(volumes, device)
 
 
 def _list_volumes(*names: str) -> list[dict[str, Any]]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -24,7 +25,8 @@ class StorageUsage:
     Attributes:
         kind: The configured type, or libvirt's pool type.
         capacity_bytes, used_bytes: Both are 0 while the storage is inactive. For a file system in a
-            thin pool, they are the pool's values, and the metadata fields are set too.
+            thin pool, they are the pool's values, but no more is free than in the file system.
+            The metadata fields are then set too.
     """
 
     name: str
@@ -50,8 +52,9 @@ def storage_usage() -> tuple[StorageUsage, ...]:
         thin = in_thin_pools.get(Path(pool.path)) if pool and in_use and pool.path else None
         if name in states.list_connected_without_pool():
             in_use, amounts = True, (*_read_server_sizes(name, storage), 0, 0)
-        elif thin:
-            amounts = (thin.data, thin.data_used, thin.metadata, thin.metadata_used)
+        elif pool and thin:
+            used = max(thin.data_used, thin.data - shutil.disk_usage(pool.path).free)
+            amounts = (thin.data, used, thin.metadata, thin.metadata_used)
         else:
             amounts = (*(read_pool_sizes(pool) if pool and in_use else (0, 0)), 0, 0)
         found.append(StorageUsage(name, kind, in_use, place, *amounts))

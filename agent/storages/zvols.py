@@ -13,8 +13,16 @@ PROPERTY = "slipway:thin"
 
 def is_thin_for_new_zvols(dataset: str) -> bool:
     """Return whether new zvols below the dataset are made thin. Raises ToolMissing."""
-    asked = ["zfs", "get", "-H", "-o", "value", PROPERTY, dataset]
-    return run(asked, check=False).stdout.strip() == "on"
+    return _read_property(dataset) == "on"
+
+
+def is_thick(dataset: str) -> bool:
+    """Return whether the administrator wants full reservations below the dataset."""
+    return _read_property(dataset) == "off"
+
+
+def _read_property(dataset: str) -> str:
+    return run(["zfs", "get", "-H", "-o", "value", PROPERTY, dataset], check=False).stdout.strip()
 
 
 def enable_thin_for_new_zvols(dataset: str) -> None:

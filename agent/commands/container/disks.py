@@ -9,6 +9,7 @@ from agent.commands.container.common import add_container_command, select_contai
 from agent.commands.parsers import Subcommands, add_command_group
 from agent.core.cli_terminal import set_handler
 from agent.guests.container_lifecycle.disks import operations
+from agent.guests.container_lifecycle.model import ContainerRequest
 
 
 def add_parsers(container_actions: Subcommands) -> None:
@@ -36,6 +37,13 @@ def add_parsers(container_actions: Subcommands) -> None:
     parser = _add_disk_command(actions, "resize", "enlarge a disk", description, "rootfs +4G")
     parser.add_argument("size", metavar="SIZE", help="the new size, or +SIZE to add that much")
     set_handler(parser, resize_disk, report="Resized disk {disk} of container {name}.")
+
+    description = "Return the space of a container's deleted files to the storages of its disks."
+    parser = add_container_command(
+        actions, "trim", "free unused space", description, "disk trim web"
+    )
+    add_no_wait_option(parser)
+    set_handler(parser, trim_disks, report="Trimmed the disks of container {name}.")
 
     description = "Copy a stopped container's disk to another storage, and delete the old disk."
     parser = _add_disk_command(actions, "move", "move a disk", description, "rootfs nas")
@@ -102,6 +110,13 @@ def resize_disk(options: argparse.Namespace) -> int:
         **select_container(options), disk=options.disk, size=options.size
     )
     return call_change(options, operations.resize_disk, request)
+
+
+def trim_disks(options: argparse.Namespace) -> int:
+    """Free the unused space of all disks."""
+    return call_change(
+        options, operations.trim_disks, ContainerRequest(**select_container(options))
+    )
 
 
 def move_disk(options: argparse.Namespace) -> int:

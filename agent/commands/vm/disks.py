@@ -76,6 +76,19 @@ def _add_attaching(actions: Subcommands) -> None:
     )
     set_handler(parser, attach_disk, report="Attached {volume} to VM {name}.")
 
+    parser = add_command(
+        actions,
+        "reassign",
+        "give a detached disk to another VM",
+        "Attach a detached disk to another VM of the same node, to which it then belongs.",
+        "slipway vm disk reassign web local/web-vdb.qcow2 db",
+    )
+    add_vm_arguments(parser)
+    parser.add_argument("volume", metavar="VOLUME", help="the volume, as the list shows it")
+    parser.add_argument("to", metavar="NEW_VM", help="the VM that gets the disk")
+    _add_bus_option(parser)
+    set_handler(parser, reassign_disk, report="Gave {volume} to VM {to}.")
+
 
 def _add_changing(actions: Subcommands) -> None:
     parser = add_command(
@@ -195,6 +208,14 @@ def attach_disk(options: argparse.Namespace) -> int:
         **select_vm(options), volume=options.volume, bus=options.bus, format=options.format
     )
     return call_change(options, operations.attach_disk, request)
+
+
+def reassign_disk(options: argparse.Namespace) -> int:
+    """Give a detached disk to another VM."""
+    request = model.ReassignRequest(
+        **select_vm(options), volume=options.volume, to=options.to, bus=options.bus
+    )
+    return call_change(options, operations.reassign_disk, request)
 
 
 def resize_disk(options: argparse.Namespace) -> int:

@@ -27,7 +27,6 @@ from agent.guests.containers import lxc, nics, query
 from agent.guests.containers.attachment import plan_release
 from agent.guests.containers.copying import DiskCopy, plan_copies
 from agent.guests.containers.dns import read_dns, with_dns
-from agent.guests.containers.images import ImageVolumes
 from agent.guests.containers.model import (
     CONFIG_FILE,
     ROOT_PATH,
@@ -48,9 +47,10 @@ from agent.guests.containers.plan import (
 from agent.guests.containers.record import is_disk_line, with_disks
 from agent.guests.containers.rootfs import plan_extract_backup, plan_write_files
 from agent.guests.containers.state import RUNNING, ContainerState, DiskState
-from agent.guests.containers.volumes import VolumeBackend, guard_transfers, make_volume_backend
+from agent.guests.containers.volumes import ContainerVolumes, guard_transfers
 from agent.guests.definitions.ha_containers import read_owned_container
 from agent.node import config as node_config
+from agent.storages.volumes.ext4_images import Ext4Image
 from agent.storages.volumes.meters import meter_reading
 
 
@@ -64,8 +64,8 @@ class BackupSource:
     """A container to back up; see `plan_container_backup`. `preparation` must run first."""
 
     seen: ContainerState
-    volumes: VolumeBackend
-    staging: VolumeBackend
+    volumes: ContainerVolumes
+    staging: ContainerVolumes
     preparation: tuple[Command, ...]
 
 
@@ -90,9 +90,9 @@ def read_backup_source(name: str) -> BackupSource:
             warn(f"{name}: not in the backup: btrfs subvolume {path}")
         holder = own if isinstance(disk.storage, ImageStorage | RbdStorage) else disk.storage
         if query.has_disk(copy := disk.name_for(clone), holder):
-            leftovers += plan_delete_clone(copy, make_volume_backend(holder))
+            leftovers += plan_delete_clone(copy, ContainerVolumes(holder))
     volumes = query.read_volume_backend(seen.record.storage)
-    return BackupSource(seen, volumes, make_volume_backend(own), (*release, *leftovers))
+    return BackupSource(seen, volumes, ContainerVolumes(own), (*release, *leftovers))
 
 
 def get_archive_name(disk: ContainerDisk) -> str:
@@ -127,11 +127,11 @@ class StableDisks:
 def plan_container_backup(
     place: Path,
     seen: ContainerState,
-    volumes: VolumeBackend,
+    volumes: ContainerVolumes,
     time: str,
     *,
     leftover: bool = False,
-    staging: VolumeBackend | None = None,
+    staging: ContainerVolumes | None = None,
 ) -> tuple[Command, ...]:
     """Plan to archive a container's disks as they are at one moment, if their storage allows that.
 
@@ -155,18 +155,18 @@ def plan_container_backup(
 
 def plan_stable_disks(
     seen: ContainerState,
-    volumes: VolumeBackend,
+    volumes: ContainerVolumes,
     *,
     leftover: bool = False,
-    staging: VolumeBackend | None = None,
+    staging: ContainerVolumes | None = None,
 ) -> StableDisks:
     """Plan the temporary copies that a backup reads; see `plan_container_backup`."""
     clone = temporary_clone_name(seen.name)
     disks, copies = [each for each in seen.list_attached(volumes) if each.disk.backup], []
     for disk in disks:
-        if disk.volumes.copies_live:
+        if disk.volume.can_link:
             copies.append(DiskCopy(disk, disk.disk.name_for(clone), disk.volumes, "linked"))
-        elif staging and seen.is_active and isinstance(disk.volumes, ImageVolumes):
+        elif staging and seen.is_active and isinstance(disk.volume, Ext4Image):
             copies.append(DiskCopy(disk, disk.disk.name_for(clone), staging))
     made = {x.source.name: DiskState(x.source.disk, x.name, x.volumes) for x in copies}
     record = seen.record.with_disks([each.disk for each in disks])
@@ -182,7 +182,7 @@ def plan_stable_disks(
             clean_up,
             *map(plan.always_undo, (plan_create_directory(container_dir(clone)), *cloning)),
         ),
-        after=(*(step for x in copies for step in x.volumes.remove(x.name, (), ())), clean_up),
+        after=(*(step for x in copies for step in x.volume.plan_remove((), ())), clean_up),
     )
 
 
@@ -210,11 +210,11 @@ def _plan_archive(container: str, disk: DiskState, folder: Path) -> Iterator[Com
     yield from disk.plan_close()
 
 
-def plan_delete_clone(name: str, volumes: VolumeBackend) -> Iterator[Command]:
+def plan_delete_clone(name: str, volumes: ContainerVolumes) -> Iterator[Command]:
     """Plan to delete a disk of a temporary clone, mounted or not."""
-    for each in volumes.close(name):
+    for each in volumes[name].plan_close():
         yield replace(each, may_fail=True)
-    yield from volumes.remove(name, (), ())
+    yield from volumes[name].plan_remove((), ())
 
 
 def restore_config(text: str, name: str, record: ContainerMetadata) -> tuple[str, list[str]]:
@@ -242,7 +242,7 @@ def make_copy_config(text: str, generate_mac: Callable[[], str]) -> str:
 def plan_container_restore(
     backup: Backup,
     record: ContainerMetadata,
-    volumes: VolumeBackend,
+    volumes: ContainerVolumes,
     configuration: str = "",
     *,
     name: str = "",
@@ -259,7 +259,7 @@ def plan_container_restore(
     for disk in list_new_disks(name, record, volumes):
         archive = find_archive(backup.path, disk.disk)
         reader = "tar" if archive.suffix == ".tar" else "zstd"
-        commands += disk.volumes.create(disk.name, disk.disk.size_bytes)
+        commands += disk.volume.plan_allocate(disk.disk.size_bytes)
         own, extract, *adopt = plan_extract_backup(archive, disk.path)
         extract = meter_reading(extract, f"restoring {name}", archive, reader)
         commands += (own, *guard_transfers([extract], disk.volumes, archive), *adopt)

@@ -102,11 +102,6 @@ def make_restored_definition(
     return new.with_name(name).with_variables_at(variables), tuple(dict.fromkeys(omitted))
 
 
-def make_disk_source(place: Path) -> DeviceSource:
-    """Return the source of a restored disk: a raw device, or a qcow2 file."""
-    return DeviceSource(str(place), format=RAW if place.is_relative_to("/dev") else "qcow2")
-
-
 def _choose_variables(vm: Vm) -> Path:
     """Return the path for the UEFI variables. A path outside libvirt's directory is replaced."""
     path = Path(find_uefi_variables_path(vm.xml))

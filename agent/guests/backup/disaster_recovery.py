@@ -197,7 +197,7 @@ def build_recovery_commands(folder: Path, place: str) -> tuple[str, ...]:
     # A repository's storage had to be added before the settings could be read.
     present = repository.storage if repository else ""
     cib, state, texts = _read_cib(folder), _read_local_state(folder), read_saved_records(folder)
-    restorer = _GuestRestorer(folder, place, repository is not None, texts)
+    restorer = _GuestRestorer(folder, place, texts)
     return (
         "# on every node",
         *map(shlex.join, _storages(folder / STORAGES_DIR.name, present)),
@@ -258,10 +258,8 @@ def _storages(folder: Path, present: str) -> Iterator[Sequence[str]]:
 class _GuestRestorer:
     """Builds the command that restores a guest with its number, pool and storages."""
 
-    def __init__(
-        self, folder: Path, place: str, from_repository: bool, texts: Mapping[str, str]
-    ) -> None:
-        self.place, self._folder, self._from_repository = place, folder, from_repository
+    def __init__(self, folder: Path, place: str, texts: Mapping[str, str]) -> None:
+        self.place, self._folder = place, folder
         self._numbers = {x.key: x.number for x in (TABLE.read(texts) or NumberTable()).entries}
         self._storages = {**registry.load(folder / STORAGES_DIR.name), **_read_data_pools(folder)}
         path = folder / CONFIGURATION_NAME
@@ -298,11 +296,8 @@ class _GuestRestorer:
             yield from ("--disk-storage", f"{target}={storage}") if storage != first else ()
 
     def _find_storage(self, source: DeviceSource) -> str:
-        pools = (*executor.FILE_POOL_TYPES, *executor.BLOCK_POOL_TYPES)
         for name, storage in self._storages.items():
-            is_creatable = not isinstance(storage, Iscsi)
-            can_restore = is_creatable if self._from_repository else storage.POOL in pools
-            if can_restore and is_stored_on(name, storage, source):
+            if not isinstance(storage, Iscsi) and is_stored_on(name, storage, source):
                 return name
         # The saved settings are those of one node, and the VM's node may have another layout.
         on_zfs = str(source).startswith((f"{ZVOLS}/", f"{config.ZFS_POOL}/"))

@@ -10,7 +10,6 @@ from functools import partial
 from pathlib import Path
 from typing import Protocol
 from uuid import uuid4
-from xml.etree import ElementTree
 
 from agent.cluster import local_daemons
 from agent.core import schema_version
@@ -19,7 +18,6 @@ from agent.core.command_plan import Command, run_plan
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.lock import file_lock
 from agent.core.operation import Plan, apply_plan
-from agent.core.process import run
 from agent.core.progress import report_note, warn
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.identity import with_identity
@@ -35,7 +33,6 @@ from agent.guests.backup import (
     vms,
 )
 from agent.guests.backup.checksums import verify_checksums, with_checksums
-from agent.guests.backup.folders import make_unknown_storage_error
 from agent.guests.backup.holding import lock_folder_retention
 from agent.guests.backup.model import (
     KINDS,
@@ -59,16 +56,11 @@ from agent.guests.definitions.names import check_name_free
 from agent.guests.lifecycle.events import creating
 from agent.guests.lifecycle.kept import read_kept
 from agent.guests.numbers.holding import reserving_number
-from agent.node import config, hypervisor
+from agent.node import config
 from agent.node.guest_lock import GuestBusy, lock_guest
-from agent.node.storage import Directory
-from agent.storages import registry
-from agent.storages.images import POOL_PATH
 
 UNKNOWN_GUEST = "there is no guest"
 LOCK = Path("/run/slipway-backup.lock")
-# The types of libvirt pools whose volumes are files, and those whose volumes are block devices.
-FILE_POOL_TYPES, BLOCK_POOL_TYPES = ("dir", "fs", "netfs"), ("zfs", "logical")
 
 
 @dataclass(frozen=True)
@@ -218,7 +210,7 @@ def restore_guest(
     verify_checksums(backup.path, MAX_TEXT_BYTES)
     if (version := backup.path / schema_version.KEY).exists():
         schema_version.check_schema_version(files.read_text(version), backup.path)
-    planner = partial(_restore_vm, disk_storages=changes.disk_storages)
+    planner = partial(vms.plan_restore_to_storages, disk_storages=changes.disk_storages)
     return restore_backup(
         backup, name, storage, planner, dry_run=dry_run, number=number, pool=pool, changes=changes
     )
@@ -340,58 +332,6 @@ def _finish_if_creating(step: Command) -> Command:
             return call()
 
     return replace(step, guard=guard) if step.makes and not step.guard else step
-
-
-def _restore_vm(
-    backup: Backup,
-    name: str,
-    storage: str | None,
-    *,
-    dry_run: bool,
-    disk_storages: Mapping[str, str],
-) -> tuple[Command, ...]:
-    images, pool = _locate_storage(storage)
-    others = {target: _locate_storage(each) for target, each in disk_storages.items()}
-    folder = POOL_PATH if pool else images
-    return vms.plan_restore(backup, name, images, folder, pool, dry_run=dry_run, others=others)
-
-
-def _locate_storage(storage: str | None) -> tuple[Path, str]:
-    """Return a storage's directory, and its name if its volumes are devices."""
-    images, devices = _pool(storage) if storage else (_images(), False)
-    return images, storage if storage and devices else ""
-
-
-def _pool(name: str) -> tuple[Path, bool]:
-    """Return a pool's directory, and whether its volumes are devices. Raises SlipwayError."""
-    if (storage := registry.load().get(name)) and not storage.POOL:
-        raise SlipwayError(
-            f"disks cannot be restored to a storage of the type {storage.kind}",
-            where=f"storage {name}",
-            hint="restore them to another storage, and then run: slipway vm disk move",
-            code=ErrorCode.INVALID,
-        )
-    try:
-        pool = ElementTree.fromstring(run(["virsh", "pool-dumpxml", name]).stdout)
-    except CommandFailed as error:
-        if name in hypervisor.read_pool_states():
-            raise
-        raise make_unknown_storage_error(name) from error
-    kind, path = pool.get("type"), pool.findtext("target/path")
-    if path is None or kind not in (*FILE_POOL_TYPES, *BLOCK_POOL_TYPES):
-        raise SlipwayError(
-            f"disks cannot be restored to a pool of type {kind}",
-            where=f"storage {name}",
-            hint="restore them to another pool, then copy them with this storage's own tools",
-            code=ErrorCode.INVALID,
-        )
-    return Path(path), kind in BLOCK_POOL_TYPES
-
-
-def _images() -> Path:
-    """Return the directory of libvirt's pool `local`, which holds the disks of new VMs."""
-    storage = config.load().storage
-    return storage.path if isinstance(storage, Directory) else POOL_PATH
 
 
 def _restore_container(

@@ -61,6 +61,13 @@ def count_lost_bytes(path: Path) -> int:
         return sum(piece.lost for piece in _pieces(image))
 
 
+def measure_disk(path: Path) -> int:
+    """Return the size of the disk. The last frame may have made the image longer than that."""
+    size = path.stat().st_size
+    with path.open("rb", buffering=0) as image:
+        return next((x.end for x in _pieces(image) if x.whole + TRAILER_BYTES == size), size)
+
+
 def plan_decompress(source: Path, target: Path) -> Command:
     """Plan to decompress the image `source` into the raw image `target`."""
     argv = ("python3", "-P", "-m", __name__, str(source), str(target))
@@ -114,7 +121,6 @@ def _write(source: Path, target: Path) -> None:
     import lz4.frame
 
     with source.open("rb") as image, target.open("wb") as disk:
-        size = image.seek(0, os.SEEK_END)
         for piece in _pieces(image):
             image.seek(piece.start)
             disk.seek(piece.start)
@@ -124,10 +130,7 @@ def _write(source: Path, target: Path) -> None:
             disk.write(data)
             image.seek(piece.whole + 4)
             disk.write(image.read(piece.plain))
-            if piece.whole + TRAILER_BYTES == size:
-                # The last frame has made the image longer than the disk.
-                size = piece.end
-        disk.truncate(size)
+        disk.truncate(measure_disk(source))
 
 
 if __name__ == "__main__":

@@ -29,7 +29,6 @@ from agent.guests.backup.extras import (
     plan_save_non_disk_data,
     plan_write_secret,
 )
-from agent.guests.backup.files import read_firmware_state
 from agent.guests.backup.meters import meter_vm_backup
 from agent.guests.backup.model import (
     DEFINITION_FILES,
@@ -40,10 +39,11 @@ from agent.guests.backup.model import (
 )
 from agent.guests.backup.virtnbd import run_backup_tool, run_restore_tool
 from agent.node.hypervisor import QEMU_USER
-from agent.storages.space import UNKNOWN_SIZE, Destination, Space
+from agent.storages.space import UNKNOWN_SIZE, Destination
+from agent.storages.volumes.files import FileVolume
 from agent.storages.volumes.meters import meter_reading
-from agent.storages.volumes.model import Image, estimate_image_data
-from agent.storages.volumes.query import read_storages
+from agent.storages.volumes.model import QCOW2, Image
+from agent.storages.volumes.model import Volume as NewVolume
 
 # Holds the blocks that a VM overwrites during its backup, on the file system of the disks. AppArmor
 # lets QEMU use it (config-templates/package/etc/apparmor.d/local/abstractions/libvirt-qemu).
@@ -233,72 +233,13 @@ def plan_delete_backup(backup: Backup) -> tuple[Command, ...]:
 
 
 @dataclass(frozen=True)
-class RestoreVolume:
-    """A volume to restore a disk to. `pool` is a libvirt pool, and `size` is in bytes."""
-
-    pool: str
-    name: str
-    size: int
-
-
-@dataclass(frozen=True)
 class RestoredVm:
-    """What a restore creates besides the disks; see `plan_vm_restore`."""
+    """What a restore creates besides the disks."""
 
     xml: str = field(repr=False)
     state: Mapping[str, bytes] = field(repr=False)
     copies: Mapping[Path, Path]
     autostart: bool
-
-
-def plan_vm_restore(
-    backup: Backup,
-    name: str,
-    xml: str,
-    disks: Mapping[str, str],
-    images: Path,
-    volumes: Mapping[str, RestoreVolume] | None = None,
-    *,
-    state: Mapping[str, bytes] | None = None,
-    copies: Mapping[Path, Path] | None = None,
-    autostart: bool = False,
-    folders: Mapping[str, Path] | None = None,
-    stem: str = "",
-) -> tuple[Command, ...]:
-    """Plan to restore a VM as `name`. Its disks become qcow2 files, or volumes of a pool.
-
-    Args:
-        xml: The new definition.
-        disks: The format of each saved disk, by target.
-        images: The directory of the new files, or of the devices of the new volumes.
-        volumes: The new volumes, by target.
-        state: The UEFI variables and TPM state; by default, those in the backup.
-        copies: The saved file for each new medium or boot file.
-        folders: `images` for single disks, by target.
-        stem: The beginning of the files' names; by default, `name`.
-    """
-    state = read_firmware_state(backup.path, Vm(xml)) if state is None else state
-    new = volumes or {}
-    homes = {target: (folders or {}).get(target, images) for target in disks}
-    work = {x: (SCRATCH_DIR if x in new else homes[x]) / f".restore-{name}" for x in disks}
-    # These are safe to delete: one restore per name runs at a time, and they hold no VM's disk.
-    temporary = work.values() or [images / f".restore-{name}"]
-    removals = {x: destructive_command(*delete_tree_argv(x), proofs=()) for x in temporary}
-    places = {x: restored_disk_path(homes[x], stem or name, x, new.get(x)) for x in disks}
-    restored = RestoredVm(xml, state, copies or {}, autostart)
-    return (
-        *removals.values(),
-        *(plan_create_directory(folder, "0700") for folder in removals),
-        *(
-            each
-            for target, form in disks.items()
-            for each in _restore_disk(
-                backup, target, form, work[target], places[target], new.get(target)
-            )
-        ),
-        *plan_define_vm(name, restored, next(map(str, places.values()), "")),
-        *(replace(each, may_fail=True) for each in removals.values()),
-    )
 
 
 def plan_define_vm(name: str, restored: RestoredVm, disk: str) -> Iterator[Command]:
@@ -316,43 +257,31 @@ def plan_define_vm(name: str, restored: RestoredVm, disk: str) -> Iterator[Comma
         yield command("virsh", "autostart", name)
 
 
-def _restore_disk(
-    backup: Backup, target: str, form: str, folder: Path, disk: Path, volume: RestoreVolume | None
+def plan_restore_disk(
+    backup: Backup, name: str, target: str, form: str, size: int, volume: NewVolume
 ) -> Iterator[Command]:
-    """Restore one disk. It gets its name only when complete, and never replaces another.
+    """Plan to create a volume of the VM `name` from a directory's disk, which is stored as `form`.
 
     The conversion drops zeros, which would otherwise fill the storage.
     """
-    data, whole = get_virtnbdbackup_file_path(backup.path, target), folder / f"{disk.name}.complete"
+    data = get_virtnbdbackup_file_path(backup.path, target)
     text = f"restoring {backup.guest}: {target}"
-    if form == QCOW2_IMAGE_FORMAT:
-        data, form = disk_image_path(backup.path, target), "qcow2"
-    elif form == LEGACY_LZ4_FORMAT:
+    if form in (QCOW2_IMAGE_FORMAT, RAW):
+        path, form = (data, RAW) if form == RAW else (disk_image_path(backup.path, target), QCOW2)
+        yield from volume.plan_fill(Image(str(path), form), size, text)
+        return
+    folder = (volume.folder if isinstance(volume, FileVolume) else SCRATCH_DIR) / f".restore-{name}"
+    # This is safe to delete: one restore per name runs at a time, and it holds no VM's disk.
+    removal = destructive_command(*delete_tree_argv(folder), proofs=())
+    yield from () if isinstance(volume, FileVolume) else (CREATE_SCRATCH_DIR,)
+    yield from (removal, plan_create_directory(folder, "0700"))
+    if form == LEGACY_LZ4_FORMAT:
         yield Destination.at(folder).guard(legacy_raw.plan_decompress(data, folder / target))
-        data, form = folder / target, RAW
-    elif form != RAW:
-        yield from _restore_stream(backup.guest, data, folder)
-        data = folder / target
-    if volume:
-        create = ("vol-create-as", volume.pool, volume.name, f"{volume.size}B", "--allocation", "0")
-        yield plan_create_with_undo(
-            "virsh", *create, undo=("virsh", "vol-delete", "--pool", volume.pool, volume.name)
-        )
-        copy = command("qemu-img", "convert", "-n", "-f", form, "-O", RAW, data, disk)
-        destination = Destination(
-            f"storage {volume.pool}", functools.partial(_measure_pool, volume)
-        )
     else:
-        copy = command("qemu-img", "convert", "-f", form, "-O", "qcow2", data, whole)
-        destination = Destination.at(disk.parent)
-    estimate = functools.partial(estimate_image_data, Image(str(data), form))
-    yield destination.guard(meter_reading(copy, text, data), UNKNOWN_SIZE, estimate)
-    if not volume:
-        yield plan_create_with_undo("ln", whole, disk, undo=("rm", disk))
-
-
-def _measure_pool(volume: RestoreVolume) -> Space | None:
-    return read_storages().get_volume(volume.pool, volume.name).measure_space()
+        yield from _restore_stream(backup.guest, data, folder)
+    unpacked = Image(str(folder / target), RAW if form == LEGACY_LZ4_FORMAT else form)
+    yield from volume.plan_fill(unpacked, size, text)
+    yield replace(removal, may_fail=True)
 
 
 def _restore_stream(guest: str, data: Path, folder: Path) -> Iterator[Command]:
@@ -368,10 +297,3 @@ def _restore_stream(guest: str, data: Path, folder: Path) -> Iterator[Command]:
     metered = meter_reading(unpack_stream, f"unpacking {guest}: {data.name}", data)
     unpack = replace(metered, guard=functools.partial(run_restore_tool, guest, folder))
     yield Destination.at(folder).guard(unpack, UNKNOWN_SIZE, lambda: data.stat().st_size)
-
-
-def restored_disk_path(
-    images: Path, name: str, target: str, volume: RestoreVolume | None = None
-) -> Path:
-    """Return the path of a restored VM's disk. `target` is its name in the VM."""
-    return images / (volume.name if volume else f"{name}-{target}.qcow2")

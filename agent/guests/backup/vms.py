@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
+from functools import partial
 from itertools import count
 from pathlib import Path
 from uuid import uuid4
@@ -25,10 +26,16 @@ from agent.guests.backup.model import Backup
 from agent.guests.definitions.disk_dependencies import resolve_disk_path
 from agent.guests.definitions.identity import read_all_definitions
 from agent.guests.definitions.model import make_guest_key
+from agent.node import config
+from agent.node.hypervisor import Pool
+from agent.node.storage import Directory
 from agent.storages.activation import plan_activate_disks
-from agent.storages.volumes.query import avoid_container_snapshot_name
+from agent.storages.images import POOL_PATH
+from agent.storages.volumes.model import Volume
+from agent.storages.volumes.query import DEFAULT_STORAGE, NodeStorages, read_storages
 
-MEGABYTE = 1 << 20
+# Plans to create a volume with the data of a saved disk.
+Fill = Callable[[Volume], Iterable[Command]]
 
 
 def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
@@ -93,60 +100,60 @@ def _find_media(vm: Vm) -> Iterator[tuple[str, Path]]:
                 yield part.name, path
 
 
-def plan_restore(
+def read_folder_disks(backup: Backup, name: str) -> dict[str, Fill]:
+    """Check the disks of a backup in a directory, and return their plans. Raises SlipwayError."""
+    disks = _find_disks(backup, *backup_files.read_definitions(backup.path))
+    return {
+        target: partial(
+            plan.plan_restore_disk, backup, name, target, form, read_disk_size(backup, target, form)
+        )
+        for target, form in disks.items()
+    }
+
+
+def plan_restore_to_storages(
     backup: Backup,
     name: str,
-    images: Path,
-    files: Path,
-    pool: str = "",
+    storage: str | None,
     *,
-    dry_run: bool = False,
-    others: Mapping[str, tuple[Path, str]] | None = None,
+    dry_run: bool,
+    read_disks: Callable[[Backup, str], Mapping[str, Fill]] = read_folder_disks,
+    disk_storages: Mapping[str, str] | None = None,
+    edit: Callable[[Vm], Vm] = lambda vm: vm,
 ) -> tuple[Command, ...]:
     """Plan a restore, and warn about what the restored VM will lack. Raises SlipwayError.
 
     Args:
-        images: The directory for the disks.
-        files: The directory for the VM's other files.
-        pool: If given, the disks become volumes of this pool.
         dry_run: The plan will be shown, so it must contain no passwords.
-        others: `images` and `pool` for single disks, by their targets.
+        disk_storages: Other storages for single disks, by their targets.
+        edit: Changes the definition before libvirt gets it.
     """
-    running, stored = backup_files.read_definitions(backup.path)
-    disks, stem = _find_disks(backup, running, stored), _choose_stem(name)
-    stores = {target: (others or {}).get(target, (images, pool)) for target in disks}
-    volumes = {
-        target: plan.RestoreVolume(
-            own,
-            f"{avoid_container_snapshot_name(stem)}-{target}",
-            _read_size(backup, target, disks[target]),
-        )
-        for target, (_, own) in stores.items()
-        if own
-    }
-    folders = {target: folder for target, (folder, _) in stores.items()}
-    places = {x: plan.restored_disk_path(folders[x], stem, x, volumes.get(x)) for x in disks}
-    sources = {target: definition.make_disk_source(place) for target, place in places.items()}
-    if taken := [str(path) for path in places.values() if path.exists()]:
-        raise SlipwayError(
-            f"these files already exist: {', '.join(taken)}",
-            hint="move or rename them",
-            code=ErrorCode.CONFLICT,
-        )
-    new = prepare_restored_vm(backup, name, sources, files, dry_run=dry_run)
-    return plan.plan_vm_restore(
-        backup,
-        name,
-        new.xml,
-        disks,
-        images,
-        volumes,
-        state=new.state,
-        copies=new.copies,
-        autostart=new.autostart,
-        folders=folders,
-        stem=stem,
+    fills, storages, stem = read_disks(backup, name), _read_storages(), _choose_stem(name)
+    storage, volumes = storage or DEFAULT_STORAGE, dict[str, Volume]()
+    for target in fills:
+        own, taken = (disk_storages or {}).get(target, storage), [
+            x.source for x in volumes.values()
+        ]
+        volumes[target] = storages.name_volume(own, f"{stem}-{target}", taken=taken)
+    folder = Path(storages.get_active_pool(storage).path or POOL_PATH)
+    sources = {target: volume.source for target, volume in volumes.items()}
+    restored = prepare_restored_vm(backup, name, sources, folder, dry_run=dry_run)
+    restored = replace(restored, xml=edit(Vm(restored.xml)).xml)
+    return (
+        *(step for target, volume in volumes.items() for step in fills[target](volume)),
+        *plan.plan_define_vm(name, restored, next(map(str, sources.values()), "")),
     )
+
+
+def _read_storages() -> NodeStorages:
+    """A restore also works on a node whose libvirt has lost the default pool."""
+    storages = read_storages()
+    if DEFAULT_STORAGE in storages.pools:
+        return storages
+    own = config.load().storage
+    path = own.path if isinstance(own, Directory) else POOL_PATH
+    pool = Pool(DEFAULT_STORAGE, Directory.POOL, True, str(path), 0, 0)
+    return replace(storages, pools={**storages.pools, DEFAULT_STORAGE: pool})
 
 
 def _choose_stem(name: str) -> str:
@@ -156,7 +163,8 @@ def _choose_stem(name: str) -> str:
     ]
     stems = (name if number == 1 else f"{name}-{number}" for number in count(1))
     patterns = (
-        (x, re.compile(rf"[/'\"]{re.escape(x)}-[a-z]+[0-9]*(\.qcow2)?['\"]")) for x in stems
+        (x, re.compile(rf"[/'\"]{re.escape(x)}-[a-z]+[0-9]*(-[0-9]+)?(\.qcow2)?['\"]"))
+        for x in stems
     )
     return next(stem for stem, pattern in patterns if not any(map(pattern.search, texts)))
 
@@ -164,7 +172,7 @@ def _choose_stem(name: str) -> str:
 def prepare_restored_vm(
     backup: Backup, name: str, disks: Mapping[str, DeviceSource], files: Path, *, dry_run: bool
 ) -> plan.RestoredVm:
-    """Return the VM with these new disks; see `plan_restore`. Raises SlipwayError."""
+    """Return the VM with these new disks, and its other files in `files`. Raises SlipwayError."""
     running, stored = backup_files.read_definitions(backup.path)
     sources, copies, boot_files = dict(disks), {}, {}
     for part in running.parts_of(DeviceKind.MEDIA):
@@ -255,16 +263,18 @@ def _describe_changes(
         yield "this backup has no TPM state, so encrypted disks may need their recovery keys"
 
 
-def _read_size(backup: Backup, target: str, form: str) -> int:
-    """Return the size of a volume for the disk: bytes, in whole MiB. Raises SlipwayError."""
+def read_disk_size(backup: Backup, target: str, form: str) -> int:
+    """Return the disk's size in bytes. Raises SlipwayError."""
     path = plan.get_virtnbdbackup_file_path(backup.path, target)
     size: int | None
     if form == plan.QCOW2_IMAGE_FORMAT:
         size = backup_files.read_image_size(plan.disk_image_path(backup.path, target))
-    elif form in (RAW, plan.LEGACY_LZ4_FORMAT):
+    elif form == plan.LEGACY_LZ4_FORMAT:
+        size = legacy_raw.measure_disk(path)
+    elif form == RAW:
         size = path.stat().st_size
     else:
         size = backup_files.read_disk_size_from_stream(path, target)
     if size is None:
         raise SlipwayError("the backup does not record the disk's size", where=str(path))
-    return -(-size // MEGABYTE) * MEGABYTE
+    return size

@@ -95,7 +95,7 @@ def create_container(request: CreateRequest) -> Plan:
         check_name_free("container", container.name)
         archive = TemplateStore().get(request.template).path
         volumes = query.read_volume_backend(record.storage)
-        root = volumes.path(container.name)
+        root = volumes[container.name].path
         customize = [rootfs.plan_write_host_settings(container, root)]
         if (password := _hash_password(request)) or request.ssh_keys:
             customize.append(rootfs.plan_set_login(root, password, request.ssh_keys))

@@ -25,7 +25,7 @@ from agent.guests.containers.model import (
 )
 from agent.guests.containers.record import with_disks
 from agent.guests.containers.state import INCOMPLETE, ContainerState, DiskState
-from agent.guests.containers.volumes import VolumeBackend
+from agent.guests.containers.volumes import ContainerVolumes
 from agent.guests.definitions import owner
 from agent.guests.definitions.copies import write_copy
 from agent.guests.definitions.ha_containers import read_owned_container
@@ -58,7 +58,7 @@ class Container:
     """A container of this node. `resource` is its Pacemaker resource, if it is HA-managed."""
 
     seen: ContainerState
-    volumes: VolumeBackend
+    volumes: ContainerVolumes
     resource: str = ""
 
     @property

@@ -63,10 +63,10 @@ def _describe_disk(state: DiskState) -> DiskDetails:
         storage=str(state.disk.storage),
         storage_name=query.find_storage_name(node_config.load(), state.disk.storage),
         volume=state.name,
-        location=state.volumes.disk(state.name),
+        location=state.volume.location,
         size_bytes=state.disk.size_bytes,
         shared=state.disk.is_shared,
-        can_link=state.volumes.copies_live,
+        can_link=state.volume.can_link,
         backup=state.disk.backup,
     )
 

@@ -52,7 +52,7 @@ def plan_rename(container: Container, new: str) -> list[Command]:
         renamed = disk.disk.name_for(new)
         if disk.exists or disk.aside:
             renames += disk.plan_clean_up_rollback()
-            renames += disk.volumes.rename(disk.name, renamed, disk.snapshots)
+            renames += disk.volume.plan_rename(disk.volumes[renamed], disk.snapshots)
     free = [plan.require_no_disk(x.volumes, new, x.disk.name_for(new)) for x in container.disks]
     proofs = (*plan.require_stopped(container.seen), *(() if resumes else free))
     config = container.keep_identity(container.config.with_values({"lxc.uts.name": (new,)}))
@@ -61,9 +61,9 @@ def plan_rename(container: Container, new: str) -> list[Command]:
         replace(plan_replace_file(old_dir / MARKER, f"{new}\n"), proofs=proofs),
         command("install", "--directory", "--mode=0711", new_dir, undo=_remove_if_empty(new_dir)),
         *renames,
-        *volumes.open(root),
-        rootfs.plan_write_files({"etc/hostname": f"{new}\n"}, volumes.path(root)),
-        *volumes.close(root),
+        *volumes[root].plan_open(),
+        rootfs.plan_write_files({"etc/hostname": f"{new}\n"}, volumes[root].path),
+        *volumes[root].plan_close(),
         # With only its metadata, the container would count as an incomplete one.
         replace(
             plan_replace_file(new_dir / CONFIG_FILE, with_disks(config.text, new, record)),

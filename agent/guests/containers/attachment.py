@@ -29,7 +29,7 @@ from agent.guests.containers.model import (
 )
 from agent.guests.containers.plan import require_stopped
 from agent.guests.containers.state import ContainerState
-from agent.guests.containers.volumes import make_volume_backend
+from agent.guests.containers.volumes import ContainerVolumes
 from agent.node.storage import LvmThin
 
 # At boot, a storage may be mounted later than its containers start.
@@ -58,9 +58,9 @@ def _attach_disk(name: str, disk: ContainerDisk) -> None:
     if isinstance(disk.storage, ImageStorage):
         is_ready = partial(query.is_available, disk.storage)
         wait_until(is_ready, STORAGE_SECONDS, f"the storage {disk.storage}", pause=1)
-    volumes = make_volume_backend(disk.storage)
-    if not volumes.path(disk.name_for(name)).is_mount():
-        run_plan(volumes.open(disk.name_for(name)))
+    volume = ContainerVolumes(disk.storage)[disk.name_for(name)]
+    if not volume.path.is_mount():
+        run_plan(volume.plan_open())
 
 
 def plan_release(seen: ContainerState) -> tuple[ContainerState, tuple[Command, ...]]:
@@ -93,10 +93,9 @@ def release_disks(name: str, record: ContainerMetadata | None = None, monitor: i
                 return
             disks += [disk for disk in attachment.disks if disk not in disks]
         for disk in disks:
-            volumes = make_volume_backend(disk.storage)
-            path = volumes.path(disk.name_for(name))
-            if path.is_mount() or not isinstance(disk.storage, LvmThin):
-                run_plan(volumes.close(disk.name_for(name)), undo=False)
+            volume = ContainerVolumes(disk.storage)[disk.name_for(name)]
+            if volume.path.is_mount() or not isinstance(disk.storage, LvmThin):
+                run_plan(volume.plan_close(), undo=False)
         _marker(name).unlink(missing_ok=True)
         _remove_if_unused(container_dir(name))
 

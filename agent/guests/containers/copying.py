@@ -15,11 +15,12 @@ from typing import Literal
 
 from agent.core.command_plan import Command, command
 from agent.guests.containers.lxc import plan_lxc_freeze, plan_lxc_unfreeze
-from agent.guests.containers.meters import plan_metered_copy
 from agent.guests.containers.model import RUNTIME_DIR
 from agent.guests.containers.state import DiskState
-from agent.guests.containers.volumes import VolumeBackend, guard_transfers, make_destination
+from agent.guests.containers.volumes import ContainerVolumes, guard_transfers, make_destination
 from agent.node.storage import Directory
+from agent.storages.volumes.file_systems import FileSystemVolume
+from agent.storages.volumes.meters import plan_metered_copy
 
 # The container controls the source, and could replace a directory with a link to the node's files
 # while it is read. The source is therefore read through a mount that follows no links.
@@ -58,8 +59,13 @@ class DiskCopy:
 
     source: DiskState
     name: str
-    volumes: VolumeBackend
+    volumes: ContainerVolumes
     method: Literal["linked", "full", "files"] = "files"
+
+    @property
+    def volume(self) -> FileSystemVolume:
+        """The new volume."""
+        return self.volumes[self.name]
 
 
 def plan_file_copy(source: DiskState, target: Path | str, *, final: bool) -> Command:
@@ -79,15 +85,13 @@ def plan_copies(container: str, copies: Sequence[DiskCopy], *, running: bool) ->
     moment: list[Command] = []
     after: list[Command] = []
     for copy in copies:
-        source, size = copy.source, copy.source.disk.size_bytes
+        source, size, volume = copy.source, copy.source.disk.size_bytes, copy.volume
         if copy.method != "files":
-            clone = (
-                copy.volumes.linked_clone if copy.method == "linked" else copy.volumes.full_clone
-            )
-            moment += guard_transfers(clone(source.name, copy.name, size), copy.volumes)
+            clone = volume.plan_link if copy.method == "linked" else volume.plan_copy
+            moment += guard_transfers(clone(source.volume, size), copy.volumes)
             continue
-        target = copy.volumes.path(copy.name)
-        before += (*source.plan_open(), *copy.volumes.create(copy.name, size))
+        target = volume.path
+        before += (*source.plan_open(), *volume.plan_allocate(size))
         destination = make_destination(copy.volumes.storage)
         first = plan_file_copy(source, target, final=not running)
         first = destination.guard(first, size, partial(_measure_files, source))
@@ -95,8 +99,8 @@ def plan_copies(container: str, copies: Sequence[DiskCopy], *, running: bool) ->
         moment.append(
             destination.guard(plan_file_copy(source, target, final=True)) if running else first
         )
-        after += (*copy.volumes.limit(copy.name, size), command("sync", "--file-system", target))
-        after += (*copy.volumes.close(copy.name), *source.plan_close())
+        after += (*volume.plan_limit(size), command("sync", "--file-system", target))
+        after += (*volume.plan_close(), *source.plan_close())
     if running and (by_file or len(copies) > 1):
         moment = plan_while_frozen(container, moment)
     return [*before, *moment, *after]

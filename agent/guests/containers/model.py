@@ -17,9 +17,10 @@ from pydantic import (
     model_validator,
 )
 
-from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import NODE_NAME
 from agent.core.model import Model
+from agent.guest_model.container import CLONE_SNAPSHOT_PREFIX as CLONE_SNAPSHOT_PREFIX
+from agent.guest_model.container import ContainerError as ContainerError
 from agent.node.storage import Directory, LvmThin, Zfs
 
 LXC_DIR = Path("/var/lib/lxc")
@@ -34,16 +35,8 @@ SIZE_PATTERN = re.compile(r"(\d+(?:\.\d+)?)\s*([KMGT])i?B?", re.IGNORECASE)
 SIZE_UNITS = {"K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
 MIN_MEMORY_BYTES = 16 << 20
 MIN_DISK_BYTES = 64 << 20
-# The prefix of the snapshots that Slipway takes for clones.
-CLONE_SNAPSHOT_PREFIX = "slipway-clone-"
 # The prefix of replication snapshots.
 SYNC_SNAPSHOT_PREFIX = "syncoid_"
-
-
-class ContainerError(SlipwayError):
-    """A container operation is invalid or impossible."""
-
-    code = ErrorCode.INVALID
 
 
 @dataclass(frozen=True)
@@ -252,15 +245,6 @@ def rootfs_dir(name: str) -> Path:
 def mount_lock_path(name: str) -> Path:
     """Return the file that is locked while the container's disks are mounted or released."""
     return RUNTIME_DIR / f"{name}.lock"
-
-
-def temporary_snapshot_name(source: str, name: str) -> str:
-    """Return the name of the temporary snapshot that a full clone is copied from.
-
-    No container's disk has such a name, nor one that a rollback has renamed (+old). An existing one
-    is therefore a leftover of a power cut.
-    """
-    return f"{source}+for-{name}"
 
 
 def check_name(name: str) -> str:

@@ -1,6 +1,6 @@
 """Plans the commands of container operations. Pure, except that identities are random.
 
-A function's `volumes` is the backend of the root disk.
+A function's `volumes` are those of the root disk's storage.
 """
 
 from __future__ import annotations
@@ -37,18 +37,18 @@ from agent.guests.containers.model import (
 )
 from agent.guests.containers.record import with_disks
 from agent.guests.containers.state import INCOMPLETE, RUNNING, STOPPED, ContainerState, DiskState
-from agent.guests.containers.volumes import VolumeBackend, guard_transfers, make_volume_backend
+from agent.guests.containers.volumes import ContainerVolumes, guard_transfers
 from agent.node.storage import LvmThin
 
 METADATA_FILE = "slipway.json"
 
 
-def list_new_disks(name: str, record: ContainerMetadata, volumes: VolumeBackend) -> list[DiskState]:
+def list_new_disks(
+    name: str, record: ContainerMetadata, volumes: ContainerVolumes
+) -> list[DiskState]:
     """Return the disks that a new container gets, in the order in which they are mounted."""
     return [
-        DiskState(
-            x, x.name_for(name), volumes if x == record.root else make_volume_backend(x.storage)
-        )
+        DiskState(x, x.name_for(name), volumes if x == record.root else ContainerVolumes(x.storage))
         for x in record.attached
     ]
 
@@ -56,7 +56,7 @@ def list_new_disks(name: str, record: ContainerMetadata, volumes: VolumeBackend)
 def plan_create(
     container: ContainerSpec,
     record: ContainerMetadata,
-    volumes: VolumeBackend,
+    volumes: ContainerVolumes,
     template: Path,
     *,
     extract: Callable[[Path, Path], Sequence[Command]] = rootfs.plan_extract_template,
@@ -71,7 +71,7 @@ def plan_create(
         edit: Changes the new configuration.
     """
     root, *extras = disks = list_new_disks(container.name, record, volumes)
-    config = ContainerConfig(lxc.render_config(container, volumes.rootfs(root.name)))
+    config = ContainerConfig(lxc.render_config(container, volumes[root.name].lxc_source))
     if container.network == NO_NIC:
         config = nics.without_nic(config, 0)
     for nic in container.networks:
@@ -81,7 +81,7 @@ def plan_create(
     places = [(disk.path, root.path / disk.disk.path[1:]) for disk in extras]
     return (
         *plan_container_dir(container.name, record, volumes),
-        *(step for x in disks for step in x.volumes.create(x.name, x.disk.size_bytes)),
+        *(step for x in disks for step in x.volume.plan_allocate(x.disk.size_bytes)),
         *(step for path, place in places for step in rootfs.plan_bind(path, root.path, place)),
         *guard_transfers(extract(template, root.path), volumes, template),
         *customize,
@@ -93,16 +93,16 @@ def plan_create(
 
 def plan_finish_disk(new: DiskState) -> tuple[Command, ...]:
     """Plan to limit and close a new disk after it was filled."""
-    return *new.volumes.limit(new.name, new.disk.size_bytes), *new.volumes.close(new.name)
+    return *new.volume.plan_limit(new.disk.size_bytes), *new.volume.plan_close()
 
 
 def plan_clone(
     source: ContainerState,
     container: ContainerSpec,
-    volumes: VolumeBackend,
+    volumes: ContainerVolumes,
     *,
     linked: bool,
-    target: tuple[ContainerStorage, VolumeBackend] | None = None,
+    target: tuple[ContainerStorage, ContainerVolumes] | None = None,
 ) -> tuple[Command, ...]:
     """Plan to clone a container. Only the name and networks of `container` are used.
 
@@ -110,7 +110,8 @@ def plan_clone(
     ContainerError if the storage or a part of the source does not allow it.
     """
     name, disks = container.name, source.list_attached(volumes)
-    is_thick = isinstance(source.record.storage, LvmThin) and not volumes.copies_live
+    can_link = disks[0].volume.can_link
+    is_thick = isinstance(source.record.storage, LvmThin) and not can_link
     if not linked and source.state == RUNNING and is_thick and not target:
         raise ContainerError(
             f"{source.name} is running, and its storage cannot copy a disk that is in use",
@@ -129,7 +130,7 @@ def plan_clone(
     copies = [DiskCopy(x, x.disk.name_for(name), target[1] if target else x.volumes) for x in disks]
     if linked:
         copies = [replace(copy, method="linked") for copy in copies]
-    elif not target and len(disks) == 1 and (volumes.copies_live or is_thick):
+    elif not target and len(disks) == 1 and (can_link or is_thick):
         copies = [replace(copies[0], method="full")]
     moved = {"storage": target[0]} if target else {}
     record = source.record.with_disks([each.disk.model_copy(update=moved) for each in disks])
@@ -137,9 +138,9 @@ def plan_clone(
     return (
         *plan_container_dir(name, record, root.volumes),
         *plan_copies(source.name, copies, running=source.state == RUNNING),
-        *root.volumes.open(root.name),
-        rootfs.plan_write_host_settings(container, root.volumes.path(root.name)),
-        *root.volumes.close(root.name),
+        *root.volume.plan_open(),
+        rootfs.plan_write_host_settings(container, root.volume.path),
+        *root.volume.plan_close(),
         *_configure(name, _make_clone_config(source, container, record)),
     )
 
@@ -157,13 +158,13 @@ def _make_clone_config(
 
 
 def plan_undo_interrupted_rollback(
-    seen: ContainerState, volumes: VolumeBackend
+    seen: ContainerState, volumes: ContainerVolumes
 ) -> tuple[Command, ...]:
     """Plan to restore the old disks if a rollback was interrupted before the new ones existed."""
     return tuple(step for disk in seen.list_disks(volumes) for step in disk.plan_bring_back())
 
 
-def plan_delete(seen: ContainerState, volumes: VolumeBackend) -> tuple[Command, ...]:
+def plan_delete(seen: ContainerState, volumes: ContainerVolumes) -> tuple[Command, ...]:
     """Plan to delete a container and its disks. Raises ContainerError unless it is stopped."""
     check_stopped(seen)
     stopped = require_stopped(seen)
@@ -173,7 +174,9 @@ def plan_delete(seen: ContainerState, volumes: VolumeBackend) -> tuple[Command, 
     )
 
 
-def plan_snapshot(seen: ContainerState, label: str, volumes: VolumeBackend) -> tuple[Command, ...]:
+def plan_snapshot(
+    seen: ContainerState, label: str, volumes: ContainerVolumes
+) -> tuple[Command, ...]:
     """Plan a snapshot of all attached disks. Raises ContainerError if the name is in use.
 
     The snapshot exists once the root disk has it, so that comes last.
@@ -181,7 +184,7 @@ def plan_snapshot(seen: ContainerState, label: str, volumes: VolumeBackend) -> t
     if label in seen.snapshots:
         raise ContainerError(f"{seen.name} already has a snapshot {label}", code=ErrorCode.CONFLICT)
     disks = seen.list_attached(volumes)
-    root, *extras = (disk.volumes.snapshot(disk.name, label) for disk in disks)
+    root, *extras = (disk.volume.plan_snapshot(label) for disk in disks)
     # The root disk may have its snapshot although that step has failed, so the others are kept.
     taken = [replace(x, undo=()) if x.makes else x for steps in extras for x in steps] + [*root]
     return (
@@ -192,7 +195,7 @@ def plan_snapshot(seen: ContainerState, label: str, volumes: VolumeBackend) -> t
 
 
 def plan_delete_snapshot(
-    seen: ContainerState, label: str, volumes: VolumeBackend
+    seen: ContainerState, label: str, volumes: ContainerVolumes
 ) -> tuple[Command, ...]:
     """Plan to delete a snapshot. Raises ContainerError if it does not exist."""
     disks = seen.list_disks(volumes)
@@ -204,10 +207,12 @@ def plan_delete_snapshot(
 def _remove_snapshots(disks: Sequence[DiskState], label: str) -> Iterator[Command]:
     for disk in disks:
         if label in disk.snapshots:
-            yield from disk.volumes.remove_snapshot(disk.name, label)
+            yield from disk.volume.plan_delete_snapshot(disk.info, label)
 
 
-def plan_rollback(seen: ContainerState, label: str, volumes: VolumeBackend) -> tuple[Command, ...]:
+def plan_rollback(
+    seen: ContainerState, label: str, volumes: ContainerVolumes
+) -> tuple[Command, ...]:
     """Plan to roll back the attached disks that have a snapshot.
 
     Raises ContainerError unless the container is stopped.
@@ -216,10 +221,9 @@ def plan_rollback(seen: ContainerState, label: str, volumes: VolumeBackend) -> t
     check_stopped(seen)
     commands: list[Command] = []
     for disk in (each for each in seen.list_attached(volumes) if label in each.snapshots):
-        newer = disk.snapshots[disk.snapshots.index(label) + 1 :]
         first, *others = (
             *disk.plan_clean_up_rollback(),
-            *disk.volumes.rollback(disk.name, label, newer, disk.disk.size_bytes),
+            *disk.volume.plan_rollback(disk.info, label),
         )
         same = (disk.require_unchanged(),) if disk.exists else ()
         commands += (replace(first, proofs=(*require_stopped(seen), *same, *first.proofs)), *others)
@@ -227,7 +231,7 @@ def plan_rollback(seen: ContainerState, label: str, volumes: VolumeBackend) -> t
 
 
 def plan_container_dir(
-    name: str, record: ContainerMetadata, volumes: VolumeBackend
+    name: str, record: ContainerMetadata, volumes: ContainerVolumes
 ) -> tuple[Command, ...]:
     """Plan to create the container's directory and metadata.
 
@@ -237,7 +241,7 @@ def plan_container_dir(
     free = (
         require_no_disk(volumes, name, record.root.name_for(name)),
         *(
-            require_no_disk(make_volume_backend(x.storage), name, x.name_for(name))
+            require_no_disk(ContainerVolumes(x.storage), name, x.name_for(name))
             for x in record.volumes
         ),
     )
@@ -254,10 +258,10 @@ def format_metadata(record: ContainerMetadata) -> str:
     return record.model_dump_json(indent=2) + "\n"
 
 
-def require_no_disk(volumes: VolumeBackend, container: str, name: str) -> Precondition:
+def require_no_disk(volumes: ContainerVolumes, container: str, name: str) -> Precondition:
     """Require that the storage has no disk of this name."""
     return require_absent(
-        *volumes.question(name), otherwise=f"a disk for container {container} already exists"
+        *volumes[name].identity_argv, otherwise=f"a disk for container {container} already exists"
     )
 
 

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import json
 import os
 import re
 import secrets
-from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import assert_never
 
 from pydantic import TypeAdapter, ValidationError
 
@@ -17,13 +14,10 @@ from agent.core import schema_version
 from agent.core.bounded import read_bounded
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
-from agent.guests.containers.images import RbdVolumes
 from agent.guests.containers.lxc import make_state_query
 from agent.guests.containers.model import (
-    CLONE_SNAPSHOT_PREFIX,
     CONFIG_FILE,
     LXC_DIR,
-    SYNC_SNAPSHOT_PREFIX,
     ContainerDisk,
     ContainerError,
     ContainerMetadata,
@@ -33,16 +27,16 @@ from agent.guests.containers.model import (
     container_dir,
 )
 from agent.guests.containers.plan import METADATA_FILE
-from agent.guests.containers.raw_files import FileVolumes
 from agent.guests.containers.record import RECORD_COMMENT, parse_metadata
 from agent.guests.containers.state import INCOMPLETE, ContainerState, DiskState
-from agent.guests.containers.volumes import VolumeBackend, make_volume_backend
+from agent.guests.containers.volumes import ContainerVolumes
 from agent.node.config import ZFS_POOL, NodeConfig
 from agent.node.ovs import query as ovs
 from agent.node.storage import MOUNTS, Directory, LvmThin, Zfs
 from agent.storages import registry
 from agent.storages.model import Lvm, Rbd, RemoteStorage, Storage, ThinPool
 from agent.storages.mounts import is_mounted
+from agent.storages.volumes.btrfs import BtrfsFileSystem
 
 SYSFS_NET_DIR = Path("/sys/class/net")
 RESOLV_CONF = Path("/etc/resolv.conf")
@@ -53,7 +47,6 @@ MAX_RECORD_BYTES = 1 << 20
 _OBJECT = TypeAdapter(dict[str, object])
 # LXC's own tools use this prefix for MAC addresses.
 MAC_PREFIX = "00:16:3e"
-INTERNAL_SNAPSHOTS = (CLONE_SNAPSHOT_PREFIX, SYNC_SNAPSHOT_PREFIX)
 
 
 def list_containers() -> tuple[str, ...]:
@@ -118,8 +111,7 @@ def find_metadata(name: str, configuration: str) -> ContainerMetadata:
 def read_disk(container: str, disk: ContainerDisk) -> DiskState:
     """Read the state of a container's disk."""
     name, storage = disk.name_for(container), disk.storage
-    volumes, exists = make_volume_backend(storage), has_disk(name, storage)
-    is_image = isinstance(storage, ImageStorage | RbdStorage)
+    volumes, exists = ContainerVolumes(storage), has_disk(name, storage)
     return DiskState(
         disk=disk,
         name=name,
@@ -127,8 +119,8 @@ def read_disk(container: str, disk: ContainerDisk) -> DiskState:
         snapshots=list_snapshots(name, storage),
         exists=exists,
         identity=read_disk_id(name, storage) if exists else "",
-        aside=not is_image and has_disk(f"{name}+old", storage),
-        is_open=disk.is_mounted_by_hook and volumes.path(name).is_mount(),
+        aside=volumes[name].has_replaced(),
+        is_open=disk.is_mounted_by_hook and volumes[name].path.is_mount(),
     )
 
 
@@ -281,99 +273,43 @@ def check_mounted(storage: ImageStorage) -> None:
         )
 
 
-def read_volume_backend(storage: ContainerStorage) -> VolumeBackend:
-    """Return the backend for a storage, after checking whether btrfs quotas are enabled."""
+def read_volume_backend(storage: ContainerStorage) -> ContainerVolumes:
+    """Return the volumes of a storage, after checking whether btrfs quotas are enabled."""
     quota = False
     if isinstance(storage, Directory):
         quota = run(["btrfs", "qgroup", "show", storage.path], check=False).status == 0
-    return make_volume_backend(storage, quota=quota)
+    return ContainerVolumes(storage, quota=quota)
 
 
 def list_snapshots(name: str, storage: ContainerStorage) -> tuple[str, ...]:
     """Return the names of the container's snapshots, oldest first."""
-    match storage:
-        case LvmThin(volume_group=group):
-            return _strip_prefix(f"container-{name}.", _lvm_names(group))
-        case Zfs(dataset=dataset):
-            labels = _strip_prefix(
-                f"{dataset}/container-{name}@", _zfs_snapshots(f"{dataset}/container-{name}", 1)
-            )
-            return tuple(label for label in labels if not label.startswith(INTERNAL_SNAPSHOTS))
-        case Directory(path=path):
-            return _strip_prefix(f"container-{name}.", _btrfs_snapshots(path, name))
-        case ImageStorage():
-            return _strip_prefix(f"{name}.", FileVolumes(storage).list_snapshots(name))
-        case RbdStorage():
-            found = RbdVolumes(storage).find_volume(name).inspect()
-            return found.snapshots if found else ()
-        case _:
-            assert_never(storage)
+    return ContainerVolumes(storage)[name].list_snapshots()
 
 
 def group_snapshots_by_container(storage: ContainerStorage) -> dict[str, list[str]]:
     """Return the snapshots of all containers on a storage, oldest first, with a single query."""
-    match storage:
-        case LvmThin(volume_group=group):
-            found = [x.partition(".") for x in _strip_prefix("container-", _lvm_names(group))]
-        case Zfs(dataset=dataset):
-            names = _strip_prefix(f"{dataset}/container-", _zfs_snapshots(dataset, 2))
-            found = [x.partition("@") for x in names]
-        case Directory(path=path):
-            names = _strip_prefix("container-", _btrfs_snapshots(path, "*"))
-            found = [x.partition(".") for x in names]
-        case ImageStorage(shared=False):
-            found = [x.partition(".") for x in FileVolumes(storage).list_snapshots("*")]
-        case ImageStorage() | RbdStorage():
-            # A list must not wait for a server, which may be down.
-            return {}
-        case _:
-            assert_never(storage)
     snapshots: dict[str, list[str]] = {}
-    for name, _, label in found:
-        if label and not label.startswith(INTERNAL_SNAPSHOTS):
-            snapshots.setdefault(name, []).append(label)
+    for name, label in ContainerVolumes(storage)["any"].list_storage_snapshots():
+        snapshots.setdefault(name, []).append(label)
     return snapshots
 
 
 def has_disk(name: str, storage: ContainerStorage) -> bool:
     """Return whether the container's disk exists."""
-    match storage:
-        case LvmThin(volume_group=group):
-            return f"container-{name}" in _lvm_names(group)
-        case Zfs(dataset=dataset):
-            found = run(["zfs", "list", f"{dataset}/container-{name}"], check=False)
-            return found.status == 0
-        case Directory(path=path):
-            return (path / f"container-{name}").exists()
-        case ImageStorage():
-            check_mounted(storage)
-            return Path(make_volume_backend(storage).disk(name)).exists()
-        case RbdStorage():
-            return RbdVolumes(storage).find_volume(name).inspect() is not None
-        case _:
-            assert_never(storage)
+    if isinstance(storage, ImageStorage):
+        check_mounted(storage)
+    return ContainerVolumes(storage)[name].exists()
 
 
 def list_nested_subvolumes(name: str, storage: ContainerStorage) -> tuple[str, ...]:
-    """Return the btrfs subvolumes inside a container's disk. A snapshot has them only as empty
-    directories, so backups and clones lack their files.
-    """
-    if not isinstance(storage, Directory):
-        return ()
-    root = make_volume_backend(storage).path(name)
-    lines = run(["btrfs", "subvolume", "list", "-o", root], check=False).stdout.splitlines()
-    return tuple(f"/{path}" for line in lines if (path := line.partition(f"{root.name}/")[2]))
+    """Return the btrfs subvolumes inside a container's disk, which backups and clones lack."""
+    volume = ContainerVolumes(storage)[name]
+    return volume.list_nested() if isinstance(volume, BtrfsFileSystem) else ()
 
 
 def read_disk_id(name: str, storage: ContainerStorage) -> str:
     """Return the unique id of the container's disk."""
-    if isinstance(storage, RbdStorage):
-        # Without Ceph's programs, no id can be read.
-        return f"container-{name}"
-    output = " ".join(run(make_volume_backend(storage).question(name)).stdout.split())
-    # Most of the output of btrfs changes with each write. Only the name and UUID are stable.
-    own = re.search(r"Name: \S+ UUID: \S+", output)
-    return own[0] if own else output
+    return ContainerVolumes(storage)[name].read_identity()
 
 
 def generate_mac() -> str:
@@ -399,23 +335,3 @@ def read_metadata(folder: Path) -> ContainerMetadata:
         raise ContainerError(
             f"the container's record is damaged: {error}", where=str(path), code=ErrorCode.FAILED
         ) from (error)
-
-
-def _strip_prefix(prefix: str, found: Sequence[str]) -> tuple[str, ...]:
-    return tuple(each.removeprefix(prefix) for each in found if each.startswith(prefix))
-
-
-def _lvm_names(group: str) -> list[str]:
-    options = ["--reportformat", "json", "--options", "lv_name", "--sort", "lv_time"]
-    report = json.loads(run(["lvs", *options, group]).stdout)
-    return [str(row["lv_name"]) for row in report["report"][0]["lv"]]
-
-
-def _zfs_snapshots(dataset: str, depth: int) -> list[str]:
-    options = ["-H", "-t", "snapshot", "-o", "name", "-s", "createtxg", "-d", str(depth)]
-    return run(["zfs", "list", *options, dataset], check=False).stdout.split()
-
-
-def _btrfs_snapshots(folder: Path, pattern: str) -> list[str]:
-    paths = sorted(folder.glob(f"container-{pattern}.*"), key=lambda each: each.stat().st_ctime)
-    return [each.name for each in paths]

@@ -15,7 +15,7 @@ from agent.core.model import LenientModel
 from agent.guest_model.container import VOLUME_TYPE, ConfigLine, ContainerConfig
 from agent.guest_model.metadata import read_record, with_record
 from agent.guests.containers.model import ContainerError, ContainerMetadata
-from agent.guests.containers.volumes import make_volume_backend
+from agent.guests.containers.volumes import ContainerVolumes
 
 RECORD = "disks"
 RECORD_COMMENT = f"# slipway-{RECORD}:"
@@ -40,9 +40,9 @@ def parse_metadata(text: str) -> ContainerMetadata | None:
 
 def with_disks(text: str, name: str, record: ContainerMetadata) -> str:
     """Return the configuration with these disks of the container `name`."""
-    root = make_volume_backend(record.storage).rootfs(record.root.name_for(name))
+    root = ContainerVolumes(record.storage)[record.root.name_for(name)].lxc_source
     mounts = [
-        f"{make_volume_backend(disk.storage).path(disk.name_for(name))} {disk.path[1:]} "
+        f"{ContainerVolumes(disk.storage)[disk.name_for(name)].path} {disk.path[1:]} "
         f"{VOLUME_TYPE} bind,create=dir 0 0"
         for disk in record.attached[1:]
     ]

@@ -15,8 +15,8 @@ from pathlib import Path
 
 from agent.core.command_plan import EVERY_LINE, Command, command
 from agent.core.template import render
-from agent.guests.containers.meters import make_archive_meter
 from agent.guests.containers.model import ContainerNetwork, ContainerSpec
+from agent.storages.volumes.meters import make_archive_meter
 
 # The id range of all containers, starting with their root. It is above the node's accounts, and
 # /etc/subuid lists it.

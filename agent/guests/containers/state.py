@@ -6,10 +6,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.core.command_plan import Command
-from agent.core.preconditions import Precondition, require_output
+from agent.core.preconditions import Precondition
 from agent.guests.containers.model import ContainerDisk, ContainerMetadata
-from agent.guests.containers.raw_files import FileVolumes
-from agent.guests.containers.volumes import VolumeBackend
+from agent.guests.containers.volumes import ContainerVolumes
+from agent.storages.volumes.file_systems import FileSystemVolume
+from agent.storages.volumes.model import VolumeInfo
 
 RUNNING, STOPPED, FROZEN = "RUNNING", "STOPPED", "FROZEN"
 INCOMPLETE = "INCOMPLETE"
@@ -29,7 +30,7 @@ class DiskState:
 
     disk: ContainerDisk
     name: str
-    volumes: VolumeBackend
+    volumes: ContainerVolumes
     snapshots: tuple[str, ...] = ()
     exists: bool = True
     identity: str = ""
@@ -37,48 +38,57 @@ class DiskState:
     is_open: bool = False
 
     @property
+    def volume(self) -> FileSystemVolume:
+        """Its volume."""
+        return self.volumes[self.name]
+
+    @property
+    def info(self) -> VolumeInfo:
+        """The state of its volume, with the recorded size."""
+        return VolumeInfo(self.disk.size_bytes, self.identity, self.snapshots)
+
+    @property
     def path(self) -> Path:
         """The directory of the files while the disk is open."""
-        return self.volumes.path(self.name)
+        return self.volume.path
 
     def plan_open(self) -> tuple[Command, ...]:
         """Plan to make the files accessible at `path`, until `plan_close`."""
-        return () if self.is_open else self.volumes.open(self.name)
+        return () if self.is_open else self.volume.plan_open()
 
     def plan_close(self) -> tuple[Command, ...]:
         """Plan to revert `plan_open`."""
-        return () if self.is_open else self.volumes.close(self.name)
+        return () if self.is_open else self.volume.plan_close()
 
     def plan_grow(self, size: int) -> tuple[Command, ...]:
         """Plan to enlarge the disk and its file system."""
-        grow = self.volumes.grow(self.name, size)
-        if isinstance(self.volumes, FileVolumes) and not self.is_open:
-            return *grow, *self.volumes.grow_closed_filesystem(self.name)
-        filesystem = self.volumes.grow_filesystem(self.name)
-        return *grow, *self.plan_open(), *filesystem, *self.plan_close()
+        return self.volume.plan_grow(self.info, size, is_open=self.is_open)
+
+    def plan_trim(self) -> tuple[Command, ...]:
+        """Plan to return the space of deleted files, unless the storage does that itself."""
+        trim = self.volume.plan_trim()
+        return trim and (*self.plan_open(), *trim, *self.plan_close())
 
     def plan_bring_back(self) -> tuple[Command, ...]:
         """Plan to restore the old disk if a rollback was interrupted before the new one existed."""
-        return self.volumes.bring_back(self.name) if self.aside and not self.exists else ()
+        return self.volume.plan_bring_back() if self.aside and not self.exists else ()
 
     def plan_clean_up_rollback(self) -> tuple[Command, ...]:
         """Plan to clean up an interrupted rollback: delete the old disk if the new one exists."""
         if self.aside and self.exists:
-            return self.volumes.forget_aside(self.name)
+            return self.volume.plan_delete_replaced()
         return self.plan_bring_back()
 
     def require_unchanged(self) -> Precondition:
         """Require that the disk has not been replaced since the plan was made."""
-        return require_output(
-            *self.volumes.question(self.name), says=self.identity, otherwise="the disk was replaced"
-        )
+        return self.volume.require_unchanged(self.info)
 
     def plan_delete(self, *proofs: Precondition) -> tuple[Command, ...]:
         """Plan to delete the disk and its snapshots, if it exists."""
         if not (self.exists or self.aside):
             return ()
         same = (*proofs, self.require_unchanged())
-        return *self.plan_clean_up_rollback(), *self.volumes.remove(self.name, self.snapshots, same)
+        return *self.plan_clean_up_rollback(), *self.volume.plan_remove(self.snapshots, same)
 
 
 @dataclass(frozen=True)
@@ -110,12 +120,12 @@ class ContainerState:
         """Whether the container has processes, even frozen ones."""
         return self.state not in (STOPPED, INCOMPLETE)
 
-    def list_disks(self, volumes: VolumeBackend) -> tuple[DiskState, ...]:
+    def list_disks(self, volumes: ContainerVolumes) -> tuple[DiskState, ...]:
         """Return all disks, beginning with the root disk, whose backend is `volumes`."""
         root = self.record.root
         values = (self.snapshots, self.has_disk, self.disk, self.aside, self.is_open)
         return DiskState(root, root.name_for(self.name), volumes, *values), *self.extras
 
-    def list_attached(self, volumes: VolumeBackend) -> tuple[DiskState, ...]:
+    def list_attached(self, volumes: ContainerVolumes) -> tuple[DiskState, ...]:
         """Return the disks that the container mounts, beginning with the root disk."""
         return tuple(each for each in self.list_disks(volumes) if each.disk.path)

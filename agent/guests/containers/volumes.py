@@ -1,131 +1,67 @@
-"""The operations that every kind of storage offers for container disks."""
+"""Finds the volume of a container's disk on the storage that its record names."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from functools import partial
+from collections.abc import Iterable
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol, assert_never
+from typing import assert_never
 
 from agent.core.command_plan import Command
-from agent.core.preconditions import Precondition
-from agent.guests.containers.btrfs import BtrfsVolumes
-from agent.guests.containers.images import RbdVolumes
-from agent.guests.containers.lvm import LvmVolumes
-from agent.guests.containers.model import ContainerStorage, ImageStorage, RbdStorage
-from agent.guests.containers.raw_files import FileVolumes
-from agent.guests.containers.zfs import ZfsVolumes
+from agent.guests.containers.model import (
+    ContainerStorage,
+    ImageStorage,
+    RbdStorage,
+    mount_lock_path,
+    rootfs_dir,
+)
 from agent.node.storage import Directory, LvmThin, Zfs
 from agent.storages import space
+from agent.storages.volumes.btrfs import BtrfsFileSystem
+from agent.storages.volumes.ext4_images import RbdFileSystem
+from agent.storages.volumes.file_systems import PREFIX, FileSystemVolume
+from agent.storages.volumes.lvm import LvmFileSystem
+from agent.storages.volumes.raw_files import RawFileSystem
+from agent.storages.volumes.zfs import ZfsFileSystem
 
 
-class VolumeBackend(Protocol):
-    """Plans commands for a container's disk, given the disk's name. Sizes are in bytes."""
+@dataclass(frozen=True)
+class ContainerVolumes:
+    """A storage's volumes, by the names of disks. `quota`: a btrfs has its quotas enabled."""
 
-    @property
-    def storage(self) -> ContainerStorage:
-        """The storage of the disks."""
+    storage: ContainerStorage
+    quota: bool = False
 
-    @property
-    def copies_live(self) -> bool:
-        """Whether a full clone of a running container is a point-in-time copy."""
-
-    def rootfs(self, name: str) -> str:
-        """Return the value for lxc.rootfs.path."""
-
-    def path(self, name: str) -> Path:
-        """Return the directory of the files while the disk is open."""
-
-    def disk(self, name: str) -> str:
-        """Return the disk's device, directory or dataset."""
-
-    def create(self, name: str, size: int) -> tuple[Command, ...]:
-        """Create an empty disk and open it."""
-
-    def limit(self, name: str, size: int) -> tuple[Command, ...]:
-        """Limit a new disk to its size, after it was filled."""
-
-    def grow(self, name: str, size: int) -> tuple[Command, ...]:
-        """Enlarge a disk, which may be in use."""
-
-    def grow_filesystem(self, name: str) -> tuple[Command, ...]:
-        """Make the file system of an open disk use all of it."""
-
-    def rename(self, name: str, new: str, snapshots: Sequence[str]) -> tuple[Command, ...]:
-        """Rename these snapshots, and then the disk, which is not in use."""
-
-    def open(self, name: str) -> tuple[Command, ...]:
-        """Make the disk's files accessible at `path`."""
-
-    def close(self, name: str) -> tuple[Command, ...]:
-        """Release the disk for LXC."""
-
-    def snapshot(self, name: str, label: str) -> tuple[Command, ...]:
-        """Take a snapshot."""
-
-    def remove_snapshot(self, name: str, label: str) -> tuple[Command, ...]:
-        """Delete a snapshot."""
-
-    def rollback(
-        self, name: str, label: str, newer: tuple[str, ...], size: int
-    ) -> tuple[Command, ...]:
-        """Roll back to a snapshot. `newer` lists the snapshots taken after it."""
-
-    def linked_clone(self, source: str, name: str, size: int) -> tuple[Command, ...]:
-        """Create a disk that shares unchanged data with the source. It is not opened."""
-
-    def full_clone(self, source: str, name: str, size: int) -> tuple[Command, ...]:
-        """Create an independent copy of the source's disk. It is not opened."""
-
-    def bring_back(self, name: str) -> tuple[Command, ...]:
-        """Restore the disk that an interrupted rollback has renamed."""
-
-    def forget_aside(self, name: str) -> tuple[Command, ...]:
-        """Delete the disk that a rollback has replaced, if the new disk exists."""
-
-    def question(self, name: str) -> tuple[str, ...]:
-        """Return the command line that prints the disk's unique id."""
-
-    def remove(
-        self, name: str, snapshots: tuple[str, ...], proofs: Sequence[Precondition]
-    ) -> tuple[Command, ...]:
-        """Delete the disk and its snapshots. `proofs` verify that it is the right disk."""
-
-
-def make_volume_backend(storage: ContainerStorage, *, quota: bool = False) -> VolumeBackend:
-    """Return the backend for a storage. For `quota`, see `BtrfsVolumes`."""
-    match storage:
-        case LvmThin():
-            return LvmVolumes(storage)
-        case Zfs():
-            return ZfsVolumes(storage)
-        case Directory():
-            return BtrfsVolumes(storage, quota)
-        case ImageStorage():
-            return FileVolumes(storage)
-        case RbdStorage():
-            return RbdVolumes(storage)
-        case _:
-            assert_never(storage)
+    def __getitem__(self, name: str) -> FileSystemVolume:
+        path, storage, title = rootfs_dir(name), self.storage, str(self.storage)
+        match storage:
+            case LvmThin(volume_group=group, thin_pool=pool):
+                return LvmFileSystem(
+                    storage=title, name=name, path=path, group=group, thin_pool=pool
+                )
+            case Zfs(dataset=parent):
+                return ZfsFileSystem(storage=title, name=name, path=path, parent=parent)
+            case Directory(path=folder):
+                path = folder / (PREFIX + name)
+                return BtrfsFileSystem(storage=title, name=name, path=path, has_quotas=self.quota)
+            case ImageStorage(path=folder, shared=shared):
+                lock = mount_lock_path(path.parent.name)
+                return RawFileSystem(
+                    storage=title, name=name, path=path, shared=shared, folder=folder, lock=lock
+                )
+            case RbdStorage(pool=pool):
+                return RbdFileSystem(storage=title, name=name, path=path, shared=True, pool=pool)
+            case _:
+                assert_never(storage)
 
 
 def make_destination(storage: ContainerStorage) -> space.Destination:
     """Return a storage, for a step that writes much data to one of its disks."""
-    measure: Callable[[], space.Space | None]
-    match storage:
-        case LvmThin():
-            measure = partial(space.measure_thin_pool, storage.volume_group, storage.thin_pool)
-        case Zfs():
-            measure = partial(space.measure_dataset, storage.dataset)
-        case Directory() | ImageStorage():
-            measure = partial(space.measure_folder, storage.path)
-        case RbdStorage():
-            measure = partial(space.measure_network_pool, storage.name)
-    return space.Destination(str(storage), measure)
+    return space.Destination(str(storage), ContainerVolumes(storage)["any"].measure_space)
 
 
 def guard_transfers(
-    steps: Iterable[Command], volumes: VolumeBackend, archive: Path | None = None
+    steps: Iterable[Command], volumes: ContainerVolumes, archive: Path | None = None
 ) -> list[Command]:
     """Keep the steps that report progress from filling the storage.
 

@@ -18,7 +18,7 @@ from agent.guests.backup.model import TIME_FORMAT, list_all_backups
 from agent.guests.backup.repository.access import is_repository, open_repository
 from agent.guests.backup.repository.snapshots import list_repository_backups
 from agent.guests.containers.query import find_storage_name
-from agent.guests.containers.volumes import make_volume_backend
+from agent.guests.containers.volumes import ContainerVolumes
 from agent.guests.contents.model import ItemKind, StoredItem
 from agent.guests.definitions.disk_dependencies import list_container_disks, read_vms
 from agent.guests.definitions.model import make_guest_key
@@ -106,7 +106,7 @@ def _list_container_disks(storage: str, guest: str) -> Iterator[StoredItem]:
                 name=disk.name_for(name),
                 format="subvol" if disk.storage.kind in ("zfs", "directory") else RAW,
                 size_bytes=disk.size_bytes,
-                path=make_volume_backend(disk.storage).disk(disk.name_for(name)),
+                path=ContainerVolumes(disk.storage)[disk.name_for(name)].location,
                 guest=key,
                 disk=str(disk),
             )

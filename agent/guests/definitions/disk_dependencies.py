@@ -20,7 +20,7 @@ from agent.guest_model.volume_record import list_recorded_sources, read_volume_r
 from agent.guests.containers import query as containers_query
 from agent.guests.containers.model import ContainerDisk
 from agent.guests.containers.record import parse_metadata
-from agent.guests.containers.volumes import make_volume_backend
+from agent.guests.containers.volumes import ContainerVolumes
 from agent.guests.definitions import query as definitions
 from agent.guests.definitions.model import definition_copy_path, format_guest_key, parse_guest_key
 from agent.node import hypervisor
@@ -97,7 +97,9 @@ def _list_sources(vm: Vm) -> list[DeviceSource]:
     # One VM's damaged record must not block the changes of all others.
     with suppress(SlipwayError):
         sources += list_recorded_sources(vm)
-        sources += [link.base for link in read_volume_record(vm).links if link.disk in sources]
+        record = read_volume_record(vm)
+        sources += [link.base for link in record.links if link.disk in sources]
+        sources += [medium for snapshot in record.snapshots for medium in snapshot.media]
     return sources
 
 
@@ -127,7 +129,7 @@ def _disks() -> Iterator[tuple[str, str]]:
         if path := resolve_disk_path(place):
             yield key, path
     for name, each in list_container_disks():
-        yield f"container-{name}", make_volume_backend(each.storage).disk(each.name_for(name))
+        yield f"container-{name}", ContainerVolumes(each.storage)[each.name_for(name)].location
 
 
 def list_container_disks() -> Iterator[tuple[str, ContainerDisk]]:

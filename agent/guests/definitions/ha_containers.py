@@ -7,7 +7,7 @@ from agent.guests.containers import query as containers
 from agent.guests.containers.model import CONFIG_FILE, RUNTIME_DIR, ContainerMetadata, container_dir
 from agent.guests.containers.plan import METADATA_FILE
 from agent.guests.containers.state import INCOMPLETE, STOPPED, ContainerState
-from agent.guests.containers.volumes import make_volume_backend
+from agent.guests.containers.volumes import ContainerVolumes
 from agent.guests.definitions.model import definition_copy_path, make_guest_key, parse_guest_key
 from agent.guests.definitions.query import list_ha_markers
 from agent.node import config
@@ -36,7 +36,7 @@ def _describe_replica(name: str) -> ContainerMetadata | None:
     storage = config.load().storage
     if not isinstance(storage, Zfs):
         return None
-    dataset = make_volume_backend(storage).disk(name)
+    dataset = ContainerVolumes(storage)[name].location
     quota = run(["zfs", "get", "-H", "-p", "-o", "value", "refquota", dataset], check=False)
     if quota.status != 0:
         return None

@@ -17,7 +17,7 @@ from agent.guest_model.container import ContainerConfig
 from agent.guest_model.metadata import read_metadata
 from agent.guest_model.policy import GuestOperation
 from agent.guest_model.vm import Vm
-from agent.guests.containers.volumes import make_volume_backend
+from agent.guests.containers.volumes import ContainerVolumes
 from agent.guests.definitions import query as definitions
 from agent.guests.definitions.ha_containers import read_owned_container
 from agent.guests.definitions.model import (
@@ -198,7 +198,7 @@ def _read_container_candidate(key: str, claim: OwnershipClaim, text: str | None)
         if not x.is_shared
     }
     datasets = {
-        place: make_volume_backend(x.storage).disk(x.name_for(name)) for place, x in local.items()
+        place: ContainerVolumes(x.storage)[x.name_for(name)].location for place, x in local.items()
     }
     return HaCandidate(
         key, claim, tuple(local), ties=ties, datasets=datasets, shared=record.is_shared

@@ -9,13 +9,7 @@ from functools import partial
 from agent.cluster.network.libvirt import member_uri
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.cancellation import uninterruptible
-from agent.core.command_plan import (
-    Command,
-    command,
-    destructive_command,
-    plan_call,
-    plan_create_with_undo,
-)
+from agent.core.command_plan import Command, command, destructive_command, plan_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition
 from agent.guests.definitions.model import OwnershipClaim, format_guest_key, parse_guest_key
@@ -23,6 +17,7 @@ from agent.guests.definitions.start_guard import transfer_claim
 from agent.guests.ha.model import HaGroup, HaResource
 from agent.guests.ha.node_dependencies import HINT as TIES_HINT
 from agent.guests.ha.plan import MIGRATION_URI, build_migrate_options
+from agent.guests.migration.allocation import plan_allocation
 from agent.guests.migration.channel import Channel, adapt_options
 from agent.guests.migration.firmware import send_firmware
 from agent.guests.migration.offline import LocalVolume, plan_replication, plan_upload
@@ -349,23 +344,13 @@ def _prepare_disks(moving: MigratingGuest, node: str, target: MigrationTarget) -
     name, local = parse_guest_key(moving.key)[1], _local(moving)
     if moving.runs:
         missing = (disk for disk in local if _label(moving, disk) not in target.volumes)
-        yield from (_create(moving.volumes[disk.target], node) for disk in missing)
+        yield from (plan_allocation(moving.volumes[disk.target], node) for disk in missing)
     elif local and node in moving.keeps:
         yield plan_replication(name, node)
     else:
-        yield from (_create(volume.as_raw, node) for volume in moving.uploads)
+        yield from (plan_allocation(volume.as_raw, node) for volume in moving.uploads)
         for volume in moving.uploads:
             yield from plan_upload(name, volume, node, target.channel.route)
-
-
-def _create(volume: Volume, node: str) -> Command:
-    there = ("virsh", "--connect", member_uri(node))
-    form = ("--format", volume.format) if volume.format == "qcow2" else ()
-    return plan_create_with_undo(
-        *(*there, "vol-create-as", "--pool", volume.pool, "--name", volume.name),
-        *("--capacity", str(volume.size), "--allocation", "0", *form),
-        undo=(*there, "vol-delete", "--pool", volume.pool, volume.name),
-    )
 
 
 def _run_to_completion(call: Callable[[], object]) -> object:

@@ -9,7 +9,7 @@ from pathlib import Path
 from agent.core.lock import file_lock
 
 FOLDER = Path("/run/slipway/volume-groups")
-WRITERS = ("lvcreate", "lvextend", "lvremove")
+WRITERS = ("lvcreate", "lvextend", "lvremove", "vgextend")
 
 
 class _Busy(Exception):

@@ -23,7 +23,7 @@ from agent.guests.definitions.disk_dependencies import (
 from agent.node import hypervisor
 from agent.storages import connection, registry
 from agent.storages.management.plan import name_conflict_error
-from agent.storages.model import Storage, needs_secret
+from agent.storages.model import Storage, keeps_connection, needs_secret
 
 
 @dataclass(frozen=True)
@@ -114,12 +114,12 @@ def install_storage(
 ) -> Plan:
     """Connect a storage in the place of `old`, which is restored if that fails.
 
-    Raises SlipwayError, also if a guest uses `old` and more than the secret differs.
+    Raises SlipwayError, also if a guest uses `old` and the change needs a disconnection.
     """
     if old is None and name in hypervisor.read_pool_states():
         raise name_conflict_error(name)
     plan = Plan()
-    if old and old.storage != new.storage:
+    if old and not keeps_connection(old.storage, new.storage):
         plan = delete_storage(name, old.storage, dry_run=dry_run)
     if dry_run:
         return plan + connection.connect_storage(name, new.storage, dry_run=True)
@@ -133,7 +133,7 @@ def install_storage(
 
 def restore_storage(name: str, old: LocalStorage | None, new: LocalStorage) -> None:
     """Undo `install_storage`."""
-    if old is None or old.storage != new.storage:
+    if old is None or not keeps_connection(old.storage, new.storage):
         connection.force_disconnect(name, new.storage)
         registry.delete_storage_config(name)
     if old and old != new:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from pydantic import SecretStr
+from pydantic import NonNegativeInt, SecretStr
 
 from agent.cluster.names import local_node_name
 from agent.configuration import change_section, read_local_section
@@ -19,25 +19,28 @@ from agent.configuration.model import load_sections
 from agent.configuration.store import read_snapshot
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.field_types import PLAIN_NAME
+from agent.core.field_types import PLAIN_NAME, Host
 from agent.core.lock import file_lock
 from agent.core.node_entries import remove_nodes, select_by_name, select_for_node
-from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
+from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import report_note, warn
+from agent.dispatch import router
 from agent.node.systemd import Systemd
 from agent.storages import connection, registry, usage
 from agent.storages.entries import StorageEntries, make_entry
-from agent.storages.management import local
+from agent.storages.management import growth, local
+from agent.storages.management.extension import try_extension
 from agent.storages.management.plan import (
     name_conflict_error,
     plan_add,
     plan_add_to_nodes,
     plan_change,
+    plan_extension,
     plan_remove_everywhere,
 )
 from agent.storages.management.section import SECTION
 from agent.storages.management.settings import SettingsList, read_settings
-from agent.storages.model import Storage, format_location, needs_secret
+from agent.storages.model import SharedLvm, Storage, Wwid, format_location, needs_secret
 from agent.storages.mounts import is_unmounted_share
 from agent.storages.states import read_storage_states
 
@@ -65,11 +68,24 @@ class RemoveStorageRequest(ChangeRequest):
 
 
 class SetStorageRequest(ChangeRequest):
-    """A storage's new nodes, where none stands for all, or its new secret. None keeps a value."""
+    """A storage's new nodes, where none stands for all, or its new secret. None keeps a value.
+
+    `wwids` and `portals` are added to those of a shared volume group.
+    """
 
     name: str
     nodes: tuple[str, ...] | None = None
     secret: Secret | None = None
+    wwids: tuple[Wwid, ...] = ()
+    portals: tuple[Host, ...] = ()
+
+
+class GrowRequest(ChangeRequest):
+    """A storage, and blank disks for it. A thin pool gains `size_bytes`, or else all it can."""
+
+    name: str
+    disks: tuple[str, ...] = ()
+    size_bytes: NonNegativeInt = 0
 
 
 class WaitRequest(Request):
@@ -122,16 +138,57 @@ def read_storage_settings(_request: Request) -> SettingsList:
 
 @operation("storage.set", role=Role.ADMINISTRATOR, changes=True)
 def change_storage(request: SetStorageRequest) -> Plan:
-    """Change the nodes or the secret of a storage."""
+    """Change the nodes or the secret of a storage, or give it further LUNs or portals."""
     name, nodes = request.name, request.nodes
     _check_members(nodes or ())
+
+    def edit(entries: StorageEntries) -> StorageEntries:
+        if request.wwids or request.portals:
+            entries = plan_extension(entries, name, request.wwids, request.portals)
+            if nodes is None and request.secret is None and select_by_name(entries, name):
+                return entries
+        return plan_change(entries, name, nodes, request.secret)
+
+    commit = partial(change_section, SECTION, edit, summary=f"change the storage {name}")
     with _lock_storages(request):
-        return change_section(
-            SECTION,
-            lambda entries: plan_change(entries, name, nodes, request.secret),
-            dry_run=request.dry_run,
-            summary=f"change the storage {name}",
-        )
+        if (request.wwids or request.portals) and not request.dry_run:
+            commit(dry_run=True)
+            new = select_for_node(edit(read_local_section(SECTION)), local_node_name()).get(name)
+            with local.lock_files():
+                try_extension(name, registry.load().get(name), new.to_storage() if new else None)
+        return commit(dry_run=request.dry_run)
+
+
+@operation("storage.grow", role=Role.ADMINISTRATOR, changes=True, task=True)
+def grow_storage(request: GrowRequest) -> Plan:
+    """Grow a storage onto enlarged disks, free space in its volume group, or new disks."""
+    with _lock_storages(request):
+        storage = growth.find_storage(request.name)
+        if isinstance(storage, SharedLvm):
+            _check_luns_on_members(request.name, storage)
+        plan = growth.plan_growth(request.name, storage, request.disks, request.size_bytes)
+        return apply_plan(plan, dry_run=request.dry_run)
+
+
+def _check_luns_on_members(name: str, storage: SharedLvm) -> None:
+    """A member that lacks one of the group's LUNs could start none of its VMs there."""
+    entries = read_local_section(SECTION)
+    nodes = [x for x in list_member_names() if name in select_for_node(entries, x)]
+    for node, answer in router.call_in_parallel(list_connected_luns, Request(), nodes).items():
+        if missing := {*storage.wwids} - {*answer.result()}:
+            raise SlipwayError(
+                f"{node} has not connected the LUN {min(missing)}",
+                hint="See: slipway config status",
+                code=ErrorCode.UNAVAILABLE,
+            )
+
+
+@operation("storage.luns", role=Role.VIEWER, changes=False)
+def list_connected_luns(_request: Request) -> tuple[str, ...]:
+    """Return the WWIDs of the shared volume groups' LUNs that this node has as devices."""
+    groups = (each for each in registry.load().values() if isinstance(each, SharedLvm))
+    pairs = (pair for each in groups for pair in zip(each.wwids, each.lun_paths, strict=True))
+    return tuple(wwid for wwid, path in pairs if Path(path).is_block_device())
 
 
 @operation("storage.add", role=Role.ADMINISTRATOR, changes=True)

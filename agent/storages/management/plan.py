@@ -9,7 +9,7 @@ from pydantic import SecretStr
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.node_entries import assign_entry, remove_nodes, select_by_name
 from agent.storages.entries import StorageEntries, StorageEntry
-from agent.storages.model import Lvm, ThinPool
+from agent.storages.model import Lvm, SharedLvm, ThinPool
 
 
 def name_conflict_error(name: str) -> SlipwayError:
@@ -81,6 +81,24 @@ def plan_change(
             )
         values[storage.SECRET.key] = secret
     return entries | {key: entry.model_copy(update=values)}
+
+
+def plan_extension(
+    entries: StorageEntries, name: str, wwids: Collection[str], portals: Collection[str]
+) -> StorageEntries:
+    """Plan further LUNs or portals for every entry of a shared group. Raises SlipwayError."""
+    changed = {}
+    for key, entry in select_by_name(entries, name).items():
+        storage = entry.to_storage()
+        if not isinstance(storage, SharedLvm) or (portals and not storage.target):
+            raise SlipwayError(
+                "only a shared-lvm storage can gain LUNs, and only one on iSCSI portals",
+                where=f"storage {name}",
+                code=ErrorCode.INVALID,
+            )
+        both = {"wwids": (*storage.wwids, *wwids), "portals": (*storage.portals, *portals)}
+        changed[key] = entry.model_copy(update={k: (*dict.fromkeys(v),) for k, v in both.items()})
+    return entries | changed
 
 
 def plan_remove_everywhere(entries: StorageEntries, name: str) -> StorageEntries:

@@ -22,7 +22,7 @@ from agent.storages.entries import STORAGE_TABLES, StorageEntries, StorageEntry,
 from agent.storages.management import local
 from agent.storages.management.local import AppliedStorage, LocalStorage
 from agent.storages.management.sharing import check_shared_groups
-from agent.storages.model import RemoteStorage, ZfsIscsi, needs_secret
+from agent.storages.model import RemoteStorage, ZfsIscsi, keeps_connection, needs_secret
 
 
 def take_over_storages(entries: StorageEntries, node: str) -> StorageEntries:
@@ -74,7 +74,7 @@ def _check_guests(old: StorageEntries, new: StorageEntries) -> Iterator[str]:
     before, after = select_for_node(old, node), select_for_node(new, node)
     for name, entry in before.items():
         storage = entry.to_storage()
-        is_kept = name in after and after[name].to_storage() == storage
+        is_kept = name in after and keeps_connection(storage, after[name].to_storage())
         if not is_kept and registered.get(name) == storage:
             local.delete_storage(name, storage, dry_run=True)
     for key, entry in old.items():
@@ -83,7 +83,7 @@ def _check_guests(old: StorageEntries, new: StorageEntries) -> Iterator[str]:
         # If other nodes keep another storage of this name, the VMs may be using that one.
         is_gone = not remaining or (
             len(select_by_name(old, name)) == 1
-            and all(x.to_storage() != storage for x in remaining)
+            and not any(keeps_connection(storage, x.to_storage()) for x in remaining)
         )
         if is_gone and (users := list_vms_on_storage(name, storage)):
             yield f"these guests have disks on the storage {name}: {', '.join(users)}"

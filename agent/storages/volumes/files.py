@@ -12,14 +12,7 @@ from agent.core.process import run
 from agent.guest_model.parts import DeviceSource
 from agent.storages.space import Space, measure_folder
 from agent.storages.volumes.images import ImageVolume
-from agent.storages.volumes.model import (
-    QCOW2,
-    QUERY_SECONDS,
-    Commands,
-    Image,
-    Volume,
-    VolumeInfo,
-)
+from agent.storages.volumes.model import QUERY_SECONDS, Ability, Commands, Image, Volume, VolumeInfo
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -52,7 +45,7 @@ class FileVolume(ImageVolume):
         return self._plan_create(size, fill=(copy,))
 
     def plan_link(self, base: Volume, size: int) -> Commands:
-        if self.format != QCOW2:
+        if Ability.LINK in self.lacks:
             self._refuse("cannot be a linked clone")
         return self._plan_create(size, "-b", base.source.path, "-F", base.format)
 

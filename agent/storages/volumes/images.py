@@ -4,11 +4,20 @@ from __future__ import annotations
 
 import json
 from abc import abstractmethod
+from collections.abc import Set
 from dataclasses import dataclass
 
 from agent.core.command_plan import command, destructive_command, plan_create_with_undo
 from agent.core.preconditions import Precondition, require_output
-from agent.storages.volumes.model import QCOW2, Commands, Volume, VolumeInfo, query_if_exists
+from agent.storages.volumes.model import (
+    COPY_ON_WRITE,
+    QCOW2,
+    Ability,
+    Commands,
+    Volume,
+    VolumeInfo,
+    query_if_exists,
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -16,9 +25,13 @@ class ImageVolume(Volume):
     """A volume whose size and snapshots qemu-img reads and changes."""
 
     @property
+    def lacks(self) -> Set[Ability]:
+        return frozenset() if self.format == QCOW2 else COPY_ON_WRITE
+
+    @property
     def has_snapshots(self) -> bool:
         """Whether the volume can have snapshots."""
-        return self.format == QCOW2
+        return Ability.SNAPSHOT not in self.lacks
 
     def inspect(self) -> VolumeInfo | None:
         said = query_if_exists(*self._info_argv(), missing="No such file or directory")

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from dataclasses import dataclass, replace
+from enum import Enum
 from functools import partial
 from pathlib import Path
 from typing import ClassVar, NoReturn
@@ -29,6 +30,21 @@ class UnsupportedError(SlipwayError):
     """The storage or the format of a volume cannot do what was requested."""
 
     code = ErrorCode.INVALID
+
+
+class Ability(Enum):
+    """What only some drivers can do. The values are the manual's terms."""
+
+    MANAGE = "creation, resizing or deletion"
+    SNAPSHOT = "snapshots"
+    OLDER_ROLLBACK = "rollback past a newer snapshot"
+    LINK = "linked clones"
+    TRIM = "return of deleted data"
+    RENAME = "renaming of the container"
+
+
+# What a plain device or a raw file lacks.
+COPY_ON_WRITE = frozenset({Ability.SNAPSHOT, Ability.LINK})
 
 
 @dataclass(frozen=True)
@@ -83,6 +99,11 @@ class Volume(ABC):
     def image(self) -> Image:
         """The volume for qemu-img."""
         return Image(self.source.path, self.format)
+
+    @property
+    def lacks(self) -> Set[Ability]:
+        """What the volume cannot do. The manual's table is generated from this."""
+        return frozenset()
 
     def is_at(self, source: DeviceSource) -> bool:
         """Return whether a source in a definition names this volume."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Set
 from dataclasses import dataclass, replace
 from urllib.parse import quote
 
@@ -14,15 +15,7 @@ from agent.storages.model import Gluster, Rbd, secret_id
 from agent.storages.registry import secret_path
 from agent.storages.space import Space, measure_network_pool
 from agent.storages.volumes.images import ImageVolume
-from agent.storages.volumes.model import (
-    MIB,
-    QCOW2,
-    RAW,
-    Commands,
-    Image,
-    Volume,
-    VolumeInfo,
-)
+from agent.storages.volumes.model import MIB, RAW, Ability, Commands, Image, Volume, VolumeInfo
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -81,8 +74,8 @@ class RbdVolume(NetworkVolume):
         return f"an RBD image in the format {self.format}"
 
     @property
-    def has_snapshots(self) -> bool:
-        return self.format == RAW
+    def lacks(self) -> Set[Ability]:
+        return frozenset() if self.format == RAW else {Ability.SNAPSHOT}
 
     def plan_allocate(self, size: int) -> Commands:
         capacity = ("--capacity", f"{self.round_size(size)}B", "--format", RAW)
@@ -128,7 +121,7 @@ class GlusterVolume(NetworkVolume):
         return self._plan_create(size)
 
     def plan_link(self, base: Volume, size: int) -> Commands:
-        if self.format != QCOW2:
+        if Ability.LINK in self.lacks:
             self._refuse("cannot be a linked clone")
         return self._plan_create(size, "-b", base.image.location, "-F", base.format)
 

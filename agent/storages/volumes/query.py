@@ -15,12 +15,13 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.parts import DeviceSource
 from agent.node import hypervisor
 from agent.node.hypervisor import Pool
-from agent.storages import reachability, registry, states
+from agent.storages import reachability, registry, states, zvols
 from agent.storages.disks import ZVOLS
 from agent.storages.model import Gluster, Iscsi, Rbd, RemoteStorage, SharedLvm, Storage, ZfsIscsi
 from agent.storages.mounts import is_unmounted_share
-from agent.storages.volumes.devices import ExternalVolume, LvmVolume
+from agent.storages.volumes.devices import ExternalVolume
 from agent.storages.volumes.files import FileVolume
+from agent.storages.volumes.lvm import LvmVolume, avoid_reserved_names
 from agent.storages.volumes.model import QCOW2, RAW, UnsupportedError, Volume, VolumeInfo
 from agent.storages.volumes.network import GlusterVolume, RbdVolume
 from agent.storages.volumes.shared_lvm import SharedLvmVolume
@@ -54,6 +55,10 @@ class NodeStorages:
         if isinstance(self.configured.get(storage), ZfsIscsi):
             safe = make_valid_name(safe)
         volume = self.get_volume(storage, safe)
+        if isinstance(volume, LvmVolume):
+            safe = avoid_reserved_names(safe)
+        elif isinstance(volume, ZfsVolume):
+            volume = replace(volume, is_sparse=not zvols.is_thick(volume.parent))
         is_file = isinstance(volume, FileVolume | GlusterVolume)
         form = QCOW2 if is_file and not raw else RAW
         if isinstance(volume, ExternalVolume):

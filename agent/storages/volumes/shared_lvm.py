@@ -19,7 +19,7 @@ from agent.core.progress import warn
 from agent.storages import activation
 from agent.storages.locks.cluster import lock_volume_group
 from agent.storages.model import SharedLvm
-from agent.storages.volumes.devices import LvmVolume
+from agent.storages.volumes.lvm import LvmVolume
 from agent.storages.volumes.model import Commands, VolumeInfo
 
 

@@ -1,9 +1,10 @@
-"""Volumes as sparse ZFS volumes."""
+"""Volumes on ZFS: zvols, and datasets with files."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterable, Sequence, Set
+from dataclasses import dataclass, field, replace
+from typing import Self
 
 from agent.core.command_plan import (
     THIS_RUN,
@@ -14,25 +15,39 @@ from agent.core.command_plan import (
 )
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition, require_output
+from agent.core.process import run
+from agent.guest_model.container import CLONE_SNAPSHOT_PREFIX, ContainerError
 from agent.guest_model.parts import DeviceSource
 from agent.storages.disks import ZVOLS
 from agent.storages.space import Space, measure_dataset
-from agent.storages.volumes.model import MIB, Commands, Volume, VolumeInfo, query_if_exists
+from agent.storages.volumes.file_systems import (
+    FileSystemVolume,
+    Snapshots,
+    parse_snapshots,
+    plan_delete_leftover,
+)
+from agent.storages.volumes.meters import plan_metered_copy
+from agent.storages.volumes.model import MIB, Ability, Commands, Volume, VolumeInfo, query_if_exists
 
 RUN_ID_PROPERTY = "slipway:run"
 # The snapshots of replication. A rollback deletes them, and it continues from an older snapshot.
 REPLICATION_PREFIX = "syncoid_"
 # udev opens a device after each change, and ZFS does not destroy a volume that is open.
 SETTLE = ("udevadm", "settle", "--timeout=30")
+# The partitions inside a zvol are its guest's.
+HIDE_PARTITIONS = ("-o", "volmode=dev")
+# systemd's journal and file capabilities need these.
+DATASET_PROPERTIES = ("-o", "acltype=posixacl", "-o", "xattr=sa")
 
 
 @dataclass(frozen=True, kw_only=True)
 class ZfsVolume(Volume):
-    """A zvol below the dataset `parent`."""
+    """A zvol below the dataset `parent`. `is_sparse` applies when it is created."""
 
     GRANULARITY = MIB
 
     parent: str
+    is_sparse: bool = field(default=True, compare=False)
 
     @property
     def dataset(self) -> str:
@@ -46,6 +61,10 @@ class ZfsVolume(Volume):
     @property
     def description(self) -> str:
         return "a ZFS volume"
+
+    @property
+    def lacks(self) -> Set[Ability]:
+        return {Ability.OLDER_ROLLBACK}
 
     def inspect(self) -> VolumeInfo | None:
         return self.inspect_through(lambda *argv: argv)
@@ -69,14 +88,14 @@ class ZfsVolume(Volume):
         return measure_dataset(self.parent)
 
     def plan_allocate(self, size: int) -> Commands:
-        create = plan_create_dataset("create", self.dataset, "-s", "-V", str(self.round_size(size)))
-        return create, *self._plan_appear()
+        options = (*HIDE_PARTITIONS, *("-s",) * self.is_sparse, "-V", str(self.round_size(size)))
+        return plan_create_dataset("create", self.dataset, *options), *self._plan_appear()
 
     def plan_link(self, base: Volume, size: int) -> Commands:
         origin = f"{self.parent}/{base.name}@clone-{THIS_RUN}"
         return (
             plan_create_dataset("snapshot", origin),
-            plan_create_dataset("clone", self.dataset, origin=origin),
+            plan_create_dataset("clone", self.dataset, *HIDE_PARTITIONS, origin=origin),
             # ZFS defers this until the clone is deleted.
             destructive_command("zfs", "destroy", "-d", origin, proofs=[created_this_run(origin)]),
             *self._plan_appear(),
@@ -132,6 +151,118 @@ class ZfsVolume(Volume):
 
     def _prove(self, seen: VolumeInfo) -> Precondition:
         return require_output(*_get_argv("guid", self.dataset), says=seen.identity)
+
+
+@dataclass(frozen=True, kw_only=True)
+class ZfsFileSystem(FileSystemVolume):
+    """A dataset below `parent`, which ZFS keeps mounted at `path`."""
+
+    parent: str
+
+    @property
+    def location(self) -> str:
+        return f"{self.parent}/{self.stored_name}"
+
+    @property
+    def description(self) -> str:
+        return "a ZFS dataset"
+
+    @property
+    def lacks(self) -> Set[Ability]:
+        return {Ability.OLDER_ROLLBACK}
+
+    @property
+    def identity_argv(self) -> tuple[str, ...]:
+        return "zfs", "get", "-H", "-o", "value", "guid", self.location
+
+    def exists(self) -> bool:
+        return run(["zfs", "list", self.location], check=False).status == 0
+
+    def list_snapshots(self) -> tuple[str, ...]:
+        return tuple(label for _, label in self._find_snapshots(self.location, 1))
+
+    def list_storage_snapshots(self) -> Snapshots:
+        return self._find_snapshots(self.parent, 2)
+
+    def measure_space(self) -> Space:
+        return measure_dataset(self.parent)
+
+    def plan_allocate(self, size: int) -> Commands:
+        return (plan_create_dataset("create", self.location, *self._properties),)
+
+    def plan_limit(self, size: int) -> Commands:
+        """Near its quota, ZFS writes only a few files per second. Extracting a template into a disk
+        that is too small would take hours to fail.
+        """
+        return self.plan_extend(size)
+
+    def plan_extend(self, size: int) -> Commands:
+        return (command("zfs", "set", f"refquota={size}", self.location),)
+
+    def plan_rename(self, new: Self, snapshots: Sequence[str]) -> Commands:
+        old, renamed = self.location, new.location
+        here, there = (("zfs", "set", f"mountpoint={x.path}", old) for x in (self, new))
+        undo = ("zfs", "rename", renamed, old)
+        return (
+            command(*there, undo=here),
+            plan_create_with_undo("zfs", "rename", old, renamed, undo=undo),
+        )
+
+    def plan_snapshot(self, label: str) -> Commands:
+        return (command("zfs", "snapshot", f"{self.location}@{label}"),)
+
+    def plan_delete_snapshot(self, seen: VolumeInfo, label: str) -> Commands:
+        return (command("zfs", "destroy", f"{self.location}@{label}"),)
+
+    def plan_rollback(self, seen: VolumeInfo, label: str) -> Commands:
+        if newer := seen.snapshots[seen.snapshots.index(label) + 1 :]:
+            remove = f"slipway container snapshot {self.name} {newer[-1]} --remove"
+            raise ContainerError(
+                f"ZFS can roll back only to the newest snapshot; newer are: {', '.join(newer)}",
+                hint=f"delete them first: {remove}",
+            )
+        # -r removes the newer replication snapshots; replication continues from this snapshot.
+        return (command("zfs", "rollback", "-r", f"{self.location}@{label}"),)
+
+    def plan_link(self, base: Volume, size: int) -> Commands:
+        """The origin snapshot is deleted together with the clone."""
+        origin, taken = self._plan_origin(base)
+        return (
+            *taken,
+            plan_create_dataset("clone", self.location, *self._properties, origin=origin),
+            *self.plan_limit(size),
+            destructive_command("zfs", "destroy", "-d", origin, proofs=[created_this_run(origin)]),
+        )
+
+    def plan_copy(self, base: FileSystemVolume, size: int) -> Commands:
+        origin, taken = self._plan_origin(base)
+        files = base.path / ".zfs/snapshot" / origin.partition("@")[2]
+        return (
+            *taken,
+            *self.plan_allocate(size),
+            plan_metered_copy("cp", "--archive", f"{files}/.", self.path),
+            *self.plan_limit(size),
+            destructive_command("zfs", "destroy", origin, proofs=[created_this_run(origin)]),
+        )
+
+    def plan_remove(self, snapshots: Sequence[str], proofs: Sequence[Precondition]) -> Commands:
+        return (destructive_command("zfs", "destroy", "-r", self.location, proofs=proofs),)
+
+    @property
+    def _properties(self) -> tuple[str, ...]:
+        return *DATASET_PROPERTIES, "-o", f"mountpoint={self.path}"
+
+    def _plan_origin(self, base: Volume) -> tuple[str, Commands]:
+        origin = f"{base.source.path}@{CLONE_SNAPSHOT_PREFIX}{self.name}"
+        left = plan_delete_leftover("zfs", "destroy", origin)
+        return origin, (left, plan_create_dataset("snapshot", origin))
+
+    def _find_snapshots(self, dataset: str, depth: int) -> Snapshots:
+        options = ["-H", "-t", "snapshot", "-o", "name", "-s", "createtxg", "-d", str(depth)]
+        names = run(["zfs", "list", *options, dataset], check=False).stdout.splitlines()
+        found = parse_snapshots((x.removeprefix(f"{self.parent}/") for x in names), "@")
+        internal = (CLONE_SNAPSHOT_PREFIX, REPLICATION_PREFIX)
+        return [(name, label) for name, label in found if not label.startswith(internal)]
 
 
 def exclude_replication(snapshots: Iterable[str]) -> list[str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Set
 from dataclasses import dataclass, replace
 
 from agent.core.command_plan import Command, run_plan
@@ -15,7 +15,7 @@ from agent.guest_model.parts import DeviceSource
 from agent.storages.model import secret_id
 from agent.storages.registry import secret_path
 from agent.storages.space import Space
-from agent.storages.volumes.model import MIB, Commands, Image, Volume, VolumeInfo
+from agent.storages.volumes.model import MIB, Ability, Commands, Image, Volume, VolumeInfo
 from agent.storages.volumes.zfs import ZfsVolume
 from agent.storages.zfs_server import ZfsServer
 
@@ -65,6 +65,10 @@ class ZfsIscsiVolume(Volume):
     @property
     def description(self) -> str:
         return "a ZFS volume on a storage server"
+
+    @property
+    def lacks(self) -> Set[Ability]:
+        return self._zvol.lacks
 
     def inspect(self) -> VolumeInfo | None:
         return self._zvol.inspect_through(self.server.ssh_argv)

@@ -280,6 +280,11 @@ def storage_servers(folder: Path) -> Iterator[Path]:
     values: dict[str, dict[str, object]] = {
         "agent/backup/ssh_config": {"logins": [login]},
         "agent/storages/guest-disks.rules": {"name": "san", "storage": group},
+        "agent/storages/guest-devices.rules": {
+            "families": ["zd"],
+            "links": ["/dev/disk/by-id/wwn-0x5000"],
+            "groups": ["bulk"],
+        },
         "agent/storages/ssh_config": {"name": "tank", "storage": server},
         "agent/storages/lio.py": {"username": "ö", "password": "'\"\\", "listen": "[::0]"},
     }

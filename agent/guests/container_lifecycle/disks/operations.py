@@ -1,4 +1,4 @@
-"""The operations that add, resize, move, change, detach, attach and delete a container's disks.
+"""The operations that create, change, move and delete a container's disks.
 
 A disk is recorded as detached before it is created, and until it is deleted. After a power cut, the
 container therefore still names every disk that it has.
@@ -91,7 +91,7 @@ def add_disk(request: AddDiskRequest) -> Plan:
         new = DiskState(disk, disk.name_for(request.name), query.read_volume_backend(disk.storage))
         commands = (
             *_plan_reserve(container, new),
-            *new.volumes.create(new.name, disk.size_bytes),
+            *new.volume.plan_allocate(disk.size_bytes),
             rootfs.plan_give_to_container(new.path),
             *plan.plan_finish_disk(new),
             *plan_change(container, container.config, record.with_disks((*record.disks, disk))),
@@ -126,6 +126,23 @@ def resize_disk(request: ResizeRequest) -> Plan:
             *plan_change(container, container.config, container.seen.record.with_disks(disks)),
         )
         return _apply(request, commands)
+
+
+@operation(
+    "container.disk.trim",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    task=True,
+    locate=locate_container,
+    scope=CONTAINER,
+)
+def trim_disks(request: ContainerRequest) -> Plan:
+    """Return the space of a container's deleted files to its storages, also while it runs."""
+    with lock_container(request.name, "disk trim", skip=request.dry_run) as container:
+        if not container.seen.is_active:
+            container = prepare_offline_change(container, dry_run=request.dry_run)
+        disks = container.seen.list_attached(container.volumes)
+        return _apply(request, [x for y in disks for x in (*y.plan_bring_back(), *y.plan_trim())])
 
 
 @operation(

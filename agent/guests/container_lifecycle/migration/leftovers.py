@@ -72,4 +72,4 @@ def plan_close_arrived(name: str, state: DiskState) -> list[Command]:
     session = make_session_name(name, state.disk)
     end = Command(("rm", "--force", f"{FOLDER / session}.sh"), call=partial(end_offer, session))
     forget = command("rm", "--force", rsync_config_path(session))
-    return [end, forget, *(state.volumes.close(state.name) if state.path.is_mount() else ())]
+    return [end, forget, *(state.volume.plan_close() if state.path.is_mount() else ())]

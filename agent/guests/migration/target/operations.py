@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
+from typing import Literal
+
+from pydantic import NonNegativeInt
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.core.caller import Role, current_caller
+from agent.core.command_plan import run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Request, operation
 from agent.dispatch.ssh_sessions import PublicKey, SessionOffer
 from agent.guests.migration import certificates
 from agent.guests.migration.target import uploads
+from agent.storages.volumes.files import FileVolume
+from agent.storages.volumes.query import read_storages
 
 
 class TrustRequest(ChangeRequest):
@@ -35,6 +42,15 @@ class UploadRequest(Request):
     storage: str
     name: str
     key: PublicKey
+
+
+class VolumeRequest(Request):
+    """A new volume for an arriving VM. `size` is in bytes."""
+
+    storage: str
+    name: str
+    format: Literal["raw", "qcow2"]
+    size: NonNegativeInt
 
 
 class UploadOffer(SessionOffer):
@@ -62,3 +78,13 @@ def offer_upload(request: UploadRequest) -> UploadOffer:
     """Accept one SSH connection that fills a volume."""
     path = uploads.find_unused_volume(request.storage, request.name, request.vm)
     return UploadOffer(path=path, **uploads.offer_upload(path, request.key).model_dump())
+
+
+@operation("migrate.allocate", role=Role.ADMINISTRATOR, changes=True)
+def allocate_volume(request: VolumeRequest) -> None:
+    """Create a volume that reads as zeros, unless one of that name exists."""
+    volume = read_storages().get_volume(request.storage, request.name, request.format)
+    run_plan(volume.plan_allocate(request.size))
+    if isinstance(volume, FileVolume) and request.format == "raw":
+        # It may take the bytes of a file whose length is no multiple of a sector.
+        os.truncate(volume.path, request.size)

@@ -9,7 +9,14 @@ from pydantic import Field
 from agent.core.model import LenientModel
 from agent.guest_model.disks import Bus
 from agent.guest_model.drives import DriveOptions, Slot
-from agent.guests.vms.model import DiskBytes, NewDisk, StorageName, VmRequest, VolumeNaming
+from agent.guests.model import GuestName
+from agent.guests.vms.model import (
+    DiskBytes,
+    NewDisk,
+    StorageName,
+    VmRequest,
+    VolumeNaming,
+)
 
 VolumeName = Annotated[str, Field(min_length=1, max_length=4096)]
 
@@ -34,6 +41,13 @@ class AttachRequest(VolumeRequest):
     format: Literal["raw", "qcow2"] | None = None
     slot: Slot | None = None
     options: DriveOptions | None = None
+
+
+class ReassignRequest(VolumeRequest):
+    """A detached disk, and the VM of the same node that gets it."""
+
+    to: GuestName
+    bus: Bus | None = None
 
 
 class DiskRequest(VmRequest):

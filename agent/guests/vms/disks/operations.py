@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 
 from agent.access.node_access import check_own_disk, require_cluster_administrator
@@ -11,8 +12,9 @@ from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan, operation
 from agent.guest_model.excluded_disks import with_exclusion
+from agent.guest_model.parts import DeviceSource
 from agent.guest_model.vm import Vm
-from agent.guest_model.volume_record import with_detached
+from agent.guest_model.volume_record import read_volume_record, update_volume_record, with_detached
 from agent.guests.metadata import check_unprotected
 from agent.guests.vms.definition import VmState, lock_vm, plan_definition_change, read_vm
 from agent.guests.vms.disks import checks, model, query
@@ -30,6 +32,7 @@ from agent.guests.vms.disks.ownership import (
     plan_delete_or_keep,
 )
 from agent.guests.vms.model import VmQuery, locate_vm
+from agent.node.guest_lock import lock_guests
 from agent.storages.volumes.images import ImageVolume
 from agent.storages.volumes.model import QCOW2, RAW, Volume
 from agent.storages.volumes.query import (
@@ -163,21 +166,60 @@ def detach_disk(request: model.DetachRequest) -> Plan:
 def delete_disk(request: model.VolumeRequest) -> Plan:
     """Delete a detached disk. A LUN, or a file outside the storages, is only forgotten."""
     with lock_vm(request.name, "vm disk delete", skip=request.dry_run) as vm:
-        storages = read_storages()
-        source = query.find_detached(vm, request.volume, storages)
-        if source is None:
-            raise SlipwayError(
-                f"the VM {vm.name} has no detached disk {request.volume}",
-                hint=f"To list its disks, run: slipway vm disk list {vm.name}",
-                code=ErrorCode.NOT_FOUND,
-            )
-        volume = storages.find_volume(source)
-        check_unprotected(vm.name, vm.stored)
-        checks.check_settled(vm)
-        checks.check_in_no_snapshot(vm, volume)
+        source, volume = _find_releasable(vm, request.volume, read_storages())
 
         def forget(stored: Vm) -> Vm:
             return with_detached(stored, lambda each: each != source)
 
         plan = (*plan_delete_or_keep(vm, [volume]), *plan_definition_change(vm, forget))
         return apply_plan(plan, dry_run=request.dry_run)
+
+
+@operation("vm.disk.reassign", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+def reassign_disk(request: model.ReassignRequest) -> Plan:
+    """Attach a detached disk to another VM, to which it then belongs."""
+    verb, skip = "vm disk reassign", request.dry_run
+    if request.to == request.name:
+        hint = f"Run: slipway vm disk attach {request.name} {request.volume}"
+        raise SlipwayError("the disk is this VM's already", hint=hint, code=ErrorCode.INVALID)
+    with (
+        lock_guests((request.name, request.to), verb, skip=skip),
+        lock_vm(request.name, verb, skip=skip) as old,
+        lock_vm(request.to, verb, skip=skip) as new,
+    ):
+        source, volume = _find_releasable(old, request.volume, read_storages())
+        checks.check_settled(new, libvirt_snapshots=True)
+        inspect_existing(volume)
+        links = tuple(x for x in read_volume_record(old.stored).links if x.disk == source)
+
+        def link(stored: Vm) -> Vm:
+            others = (x for x in read_volume_record(stored).links if x not in links)
+            return update_volume_record(stored, links=(*others, *links))
+
+        def forget(stored: Vm) -> Vm:
+            return with_detached(stored, lambda each: each != source)
+
+        # After an interruption both VMs have the disk, so neither deletes it.
+        plan = [*plan_definition_change(new, link), *volume.plan_open()]
+        if not any(volume.is_at(disk.source) for disk in list_attached_disks(new)):
+            check_exclusive(old, [volume])
+            linked = replace(new, stored=link(new.stored))
+            plan += plan_attach(linked, volume, choose_drive(new, request.bus))
+        plan += plan_definition_change(old, forget)
+        give = partial(apply_plan, plan, dry_run=request.dry_run, undo=True)
+        return apply_disk_change(new, give, gained=[volume], dry_run=request.dry_run)
+
+
+def _find_releasable(vm: VmState, name: str, storages: NodeStorages) -> tuple[DeviceSource, Volume]:
+    source = query.find_detached(vm, name, storages)
+    if source is None:
+        raise SlipwayError(
+            f"the VM {vm.name} has no detached disk {name}",
+            hint=f"To list its disks, run: slipway vm disk list {vm.name}",
+            code=ErrorCode.NOT_FOUND,
+        )
+    volume = storages.find_volume(source)
+    check_unprotected(vm.name, vm.stored)
+    checks.check_settled(vm)
+    checks.check_in_no_snapshot(vm, volume)
+    return source, volume

@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from itertools import count
+from pathlib import Path
 
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
-from agent.guest_model.disks import Disk, list_disks
+from agent.guest_model.disks import Disk, list_disks, list_snapshot_files
+from agent.guest_model.images import read_backing_chain
 from agent.guest_model.metadata import read_metadata
 from agent.guest_model.parts import DeviceKind, DeviceSource
 from agent.guest_model.restore import MEDIUM_SUFFIX
 from agent.guest_model.volume_record import list_recorded_sources, read_volume_record
-from agent.guests.definitions.disk_dependencies import DiskUsers, list_vm_sources
+from agent.guests.definitions.disk_dependencies import DiskUsers, list_vm_sources, resolve_disk_path
 from agent.guests.vms.definition import VmState
 from agent.guests.vms.model import VolumeNaming
 from agent.guests.vms.snapshots.files import get_work_directory, plan_delete_work_directory
+from agent.node import hypervisor
 from agent.storages.volumes.devices import ExternalVolume
 from agent.storages.volumes.model import RAW, UnsupportedError, Volume
 from agent.storages.volumes.query import NodeStorages, read_storages
@@ -80,7 +83,8 @@ def check_exclusive(vm: VmState, volumes: Iterable[Volume], users: DiskUsers | N
         if others := users.list_users(volume.source, but=vm.key) or (seen.clones if seen else ()):
             raise SlipwayError(
                 f"other guests depend on {volume}: {', '.join(others)}",
-                hint="Delete linked clones first, or copy their disks with: slipway vm disk move",
+                hint="Delete linked clones first, or copy their disks with `slipway vm disk move`. "
+                "To take over a detached disk, use `slipway vm disk reassign`.",
                 code=ErrorCode.CONFLICT,
             )
 
@@ -95,11 +99,28 @@ def plan_delete_volumes(vm: VmState) -> tuple[Command, ...]:
     volumes = dict.fromkeys(map(read_storages().find_volume, list_owned_sources(vm)))
     if read_metadata(vm.stored).template:
         check_exclusive(vm, volumes, users)
+    for source in _list_snapshot_sources(vm):
+        if not any(each.is_at(source) for each in volumes):
+            volumes[read_storages().find_volume(source)] = None
     # A power loss during a snapshot may have left its work directory.
     left = [plan_delete_work_directory(vm.stored)] if get_work_directory(vm.stored).exists() else []
     media = (part.source for part in vm.stored.parts_of(DeviceKind.MEDIA) if part.source)
     restored = [read_storages().find_volume(x) for x in media if str(x).endswith(MEDIUM_SUFFIX)]
     return *plan_delete_or_keep(vm, (*volumes, *restored), users), *left
+
+
+def _list_snapshot_sources(vm: VmState) -> Iterator[DeviceSource]:
+    """Yield the files of libvirt's snapshots, except those of a disk that the VM has given up."""
+    snapshots = map(list_snapshot_files, hypervisor.read_snapshot_definitions(vm.name))
+    if not (parts := [part for each in snapshots for part in each.items()]):
+        return
+    tops = [resolve_disk_path(str(x.source)) for x in list_attached_disks(vm) if x.is_own]
+    chains = {x.path for top in tops if Path(top).is_file() for x in read_backing_chain(top)}
+    for target, files in parts:
+        if not target or files & {*tops, *chains}:
+            yield from map(DeviceSource, sorted(files))
+        elif files:
+            warn(f"kept, because no disk of the VM is based on it: {', '.join(sorted(files))}")
 
 
 def plan_delete_or_keep(

@@ -20,6 +20,7 @@ from agent.core.operation import Plan, apply_plan
 from agent.core.progress import Meter, warn
 from agent.guest_model.disks import format_memory_snapshot
 from agent.guest_model.metadata import read_metadata
+from agent.guest_model.parts import DeviceKind, DeviceSource
 from agent.guest_model.volume_record import (
     SavedFile,
     Snapshot,
@@ -61,6 +62,7 @@ def create_snapshot(vm: VmState, request: CreateRequest) -> Plan:
         created=int(time.time()),
         description=request.description,
         disks=tuple(volume.source for volume in disks),
+        media=_list_media(vm),
         **{part: SavedFile(volume=volume.source) for part, volume in saved.items()},
     )
     size = _read_memory_bytes(vm) if MEMORY in saved else 0
@@ -109,6 +111,11 @@ def _find_disks(vm: VmState, storages: NodeStorages) -> tuple[Volume, ...]:
     for volume in volumes:
         inspect_existing(volume)
     return volumes
+
+
+def _list_media(vm: VmState) -> tuple[DeviceSource, ...]:
+    parts = (x for y in (vm.stored, vm.running) if y for x in y.parts_of(DeviceKind.MEDIA))
+    return tuple(dict.fromkeys(part.source for part in parts if part.source))
 
 
 def _choose_storage(disks: Sequence[Volume]) -> str:

@@ -30,6 +30,7 @@ from agent.guests.vms.firmware import replace_firmware_state
 from agent.guests.vms.snapshots import files, power
 from agent.guests.vms.snapshots.files import MEMORY, STATE
 from agent.guests.vms.snapshots.model import RollbackRequest, find_snapshot
+from agent.guests.vms.snapshots.needs import adapt_to_node
 from agent.storages.volumes.model import Volume
 from agent.storages.volumes.query import NodeStorages, inspect_existing, read_storages
 
@@ -55,6 +56,8 @@ def roll_back(vm: VmState, request: RollbackRequest) -> Plan:
     if memory and saved.name != vm.name:
         warn(f"the snapshot's memory is not restored, because the VM was named {saved.name}")
         memory, starts = None, True
+    if not request.disks_only:
+        saved = adapt_to_node(vm.key, saved, snapshot, resumes=bool(memory), starts=starts)
     if vm.resource and not all(volume.shared for volume in disks):
         revert += (_plan_replicate(vm),)
     plan = (*power.plan_power_off(vm), *_plan_revert(vm, snapshot, saved, state, revert))

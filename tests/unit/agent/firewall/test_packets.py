@@ -11,8 +11,7 @@ from agent.core.process import run
 from agent.firewall.model import FirewallConfig, Protocol
 from agent.firewall.nftables import render_node_table
 from agent.guests.networks.links import GROUP
-from tests.firewall_wire import check_stateful_rules, filter_guests, wire
-from tests.unit.agent.own_node import own_network
+from tests.firewall_wire import filter_guests, wire
 
 ALL_PROTOCOLS = 3
 OTHER_MAC = "52:54:00:00:00:99"
@@ -221,13 +220,3 @@ def test_names_and_comments_stay_text(stations):
     assert len(run(["nft", "list", "tables"]).stdout.splitlines()) == 3
     node.connect(guest, 80)
     assert node.is_blocked(guest, 81)
-
-
-def test_stateful_rules():
-    with own_network():
-        probe = "add table bridge t; add chain bridge t c; add rule bridge t c ct state new accept"
-        if run(["nft", probe], check=False).status:
-            pytest.skip(
-                "the kernel lacks nf_conntrack_bridge; see tests/lab/test_guest_networks.py"
-            )
-    check_stateful_rules()

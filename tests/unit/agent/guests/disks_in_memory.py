@@ -158,7 +158,7 @@ class Disks:
                 self.at(place).text = Path(archive).read_text()
             case ("chown", *_, place):
                 self.at(place)
-            case ("unshare" | "systemctl" | "sync" | "slipway", *_):
+            case ("tune2fs" | "unshare" | "systemctl" | "sync" | "slipway", *_):
                 pass
             case _:
                 self._files(words, given)
@@ -224,6 +224,8 @@ class Disks:
                 return json.dumps({"report": [{"lv": rows}]})
             case ("lvs", "--noheadings", "--options", "lv_tags", name):
                 return self.get(path(name)).mark
+            case ("lvs", "--noheadings", "--options", "lv_size", *_):
+                return str(1 << 40)
             case ("lvs", *_, name):
                 return f"number-{self.get(path(name)).number}"
             case ("mkfs.ext4", *_, name):

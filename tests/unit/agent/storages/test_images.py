@@ -68,7 +68,8 @@ def test_a_thin_volume_as_large_as_its_pool(
     assert made.missing() == (f"{tmp_path}/images has no file system of its own",)
     made.make()
     assert tools.ran == [
-        "lvcreate --yes --thin --virtualsize 12447744k --name images.new slipway/data",
+        "lvcreate --yes --config activation/thin_pool_autoextend_threshold=100 --thin "
+        "--virtualsize 12447744k --name images.new slipway/data",
         "mkfs.xfs -q /dev/slipway/images.new",
         "lvrename slipway/images.new slipway/images",
         *mounted(tmp_path),

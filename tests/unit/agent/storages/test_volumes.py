@@ -14,8 +14,9 @@ from agent.node.hypervisor import Pool
 from agent.node.storage import Directory
 from agent.storages import connection
 from agent.storages.model import Iscsi, Nfs
-from agent.storages.volumes.devices import ExternalVolume, LvmVolume
+from agent.storages.volumes.devices import ExternalVolume
 from agent.storages.volumes.files import FileVolume
+from agent.storages.volumes.lvm import LvmVolume
 from agent.storages.volumes.model import MIB, Image, UnsupportedError, VolumeInfo
 from agent.storages.volumes.query import NodeStorages, inspect_existing, read_storages
 from agent.storages.volumes.zfs import ZfsVolume

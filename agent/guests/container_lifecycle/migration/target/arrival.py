@@ -74,7 +74,7 @@ def receive_disks(name: str, disks: Mapping[ContainerDisk, str]) -> dict[str, Se
     commands = [
         Command(("install", "--directory", "--mode=0711", str(folder)), proofs=free),
         leftovers.plan_mark(name, Leftover(disks=tuple(disks))),
-        *(step for x in states for step in x.volumes.create(x.name, x.disk.size_bytes)),
+        *(step for x in states for step in x.volume.plan_allocate(x.disk.size_bytes)),
     ]
     run_plan(commands)
     return {x.disk.id: _offer_transfer(name, x, disks[x.disk]) for x in states}
@@ -95,7 +95,7 @@ def claim_container(name: str, text: str, record: ContainerMetadata, seen: Owner
     commands: list[Command] = []
     for disk in Leftover.model_validate_json(marker.read_text()).disks:
         state = query.read_disk(name, disk)
-        commands += state.volumes.limit(state.name, disk.size_bytes)
+        commands += state.volume.plan_limit(disk.size_bytes)
         commands.append(command("sync", "--file-system", state.path))
         commands += leftovers.plan_close_arrived(name, state)
     commands.append(plan_replace_file(folder / plan.METADATA_FILE, plan.format_metadata(record)))

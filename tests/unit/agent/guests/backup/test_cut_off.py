@@ -5,6 +5,7 @@ that are there stay as they are, and it comes back in the end.
 from __future__ import annotations
 
 import os
+import re
 import shutil
 from functools import partial
 from pathlib import Path
@@ -15,8 +16,11 @@ import pytest
 from agent.core import process
 from agent.core.errors import SlipwayError
 from agent.core.process import sh
-from agent.guests.backup import executor
+from agent.guests.backup import executor, vms
 from agent.guests.definitions import names
+from agent.node.hypervisor import Pool
+from agent.storages.volumes.files import FileVolume
+from agent.storages.volumes.query import NodeStorages
 from tests.accidents.actions import CUTS, FAILURES, Incident
 
 XML = """<domain type='qemu'><name>web</name><uuid>1</uuid><devices>
@@ -47,7 +51,10 @@ class Node:
         self.machines, self.said = {"mail"}, {}
         monkeypatch.setattr(process, "sh", self)
         monkeypatch.setattr(names, "is_name_on_this_node", lambda name: name in self.machines)
-        monkeypatch.setattr(executor, "_images", lambda: self.images)
+        pools = {"local": Pool("local", "dir", True, str(self.images), 0, 0)}
+        monkeypatch.setattr(vms, "read_storages", lambda: NodeStorages(pools, {}))
+        monkeypatch.setattr(vms, "read_disk_size", lambda *_: 512)
+        monkeypatch.setattr(FileVolume, "inspect", lambda x: x.path.exists() or None)
         monkeypatch.setattr(executor.local_daemons, "is_cluster_configured", lambda: False)
 
     def __getattr__(self, name):
@@ -69,6 +76,8 @@ class Node:
         match words:
             case ("rm", "--recursive", *_, path):
                 shutil.rmtree(path, ignore_errors=True)
+            case ("rm", "--force", path):
+                Path(path).unlink(missing_ok=True)
             case ("rm", path):
                 os.unlink(path)
             case ("mkdir", _, path):
@@ -81,8 +90,15 @@ class Node:
                 Path(path).write_text(given)
             case ("ln", "--symbolic", source, target):
                 os.symlink(source, target)
-            case ("ln", source, target):
+            case ("install", _, "/dev/null", path):
+                Path(path).write_text("")
+            case ("stat", _, path):
+                os.stat(path)
+            case ("mv", "--update=none-fail", _, source, target):
                 os.link(source, target)
+                os.unlink(source)
+            case ("qemu-img", "create", *_) | ("sync", *_) | ("virsh", "pool-refresh", *_):
+                pass
             case ("virsh", "domid", name):
                 return name not in self.machines
             case ("virsh", "define", _):
@@ -128,7 +144,7 @@ def test_a_machine_comes_back_in_the_end(tmp_path, monkeypatch, how):
     for node in incidents(tmp_path, monkeypatch, how):
         assert node.disks()["mail-vda.qcow2"] == "mail" and "mail" in node.machines
         if "web" not in node.machines:
-            # As the error says.
+            # A complete disk of the interrupted restore would keep its name.
             for path in node.images.glob("web-*"):
                 path.unlink()
             node.restore()
@@ -148,7 +164,8 @@ def test_a_disk_that_appears_meanwhile_stays(tmp_path, monkeypatch):
 
     for node in incidents(tmp_path, monkeypatch, "a disk appears", appear):
         assert node.disks()["web-vdb.qcow2"] in ("the only copy", "b")
-        assert "web" not in node.machines or node.disks()["web-vdb.qcow2"] == "b"
+        if "web" in node.machines:
+            assert node.disks()[re.findall(r"web-vdb.*?qcow2", node.said["web"])[0]] == "b"
 
 
 def test_a_machine_that_appears_meanwhile_stays(tmp_path, monkeypatch):

@@ -17,7 +17,7 @@ from agent.node.storage import Directory, LvmThin, Zfs
 from agent.storages import registry
 from agent.storages.model import Nfs, Smb
 from image.tryout.wait import wait_until
-from tests.unit.agent.own_node import own_folders, stand_in
+from tests.unit.agent.own_node import own_folders
 
 
 def test_backups_wait_for_each_other(
@@ -83,16 +83,3 @@ def test_every_storage_with_files_takes_backups(mounts: Path) -> None:
     registry.save("there", Zfs(dataset="tank"), "")
     with pytest.raises(SlipwayError, match="cannot hold backup files"):
         folders.resolve_backup_target("there")
-
-
-@pytest.mark.parametrize(
-    ("kind", "devices"),
-    [("dir", False), ("fs", False), ("netfs", False), ("zfs", True), ("logical", True)],
-)
-def test_pools_that_disks_are_restored_to(tmp_path: Path, kind: str, devices: bool) -> None:
-    pool = "<pool type='$2'><target><path>/place</path></target></pool>"
-    with own_folders(tmp_path):
-        stand_in("virsh", f'[ "$1" = pool-dumpxml ] && echo "{pool}"')
-        assert executor._pool(kind) == (Path("/place"), devices)
-        with pytest.raises(SlipwayError, match="to a pool of type iscsi"):
-            executor._pool("iscsi")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import shutil
 from pathlib import Path
 
@@ -11,7 +12,9 @@ import lz4.frame
 import pytest
 
 from agent.core.process import run
-from agent.guests.backup import executor, legacy_raw, plan
+from agent.guests.backup import executor, legacy_raw, plan, vms
+from agent.node.hypervisor import Pool
+from agent.storages.volumes.query import NodeStorages
 from tests.places import DATA
 
 KIB, MIB = 1 << 10, 1 << 20
@@ -95,14 +98,15 @@ def test_who_restores_is_told_what_is_not_in_the_backup(
     raw = plan.get_virtnbdbackup_file_path(backup, "vdb")
     image(raw, MIB, {0: os.urandom(64 * KIB), second: b"then"})
     monkeypatch.setattr(executor.local_daemons, "is_cluster_configured", lambda: False)
-    monkeypatch.setattr(executor, "_pool", lambda _: (tmp_path, True))
+    pools = {x: Pool(x, "dir", True, str(tmp_path), 0, 0) for x in ("local", "tank")}
+    monkeypatch.setattr(vms, "read_storages", lambda: NodeStorages(pools, {}))
     print(
         *executor.restore_guest("old", tmp_path, None, "old", "tank", dry_run=True).commands,
         sep="\n",
     )
     said = capsys.readouterr()
     assert f"-m {legacy_raw.__name__} {raw} " in said.out
-    assert f"vol-create-as tank old-vdb {MIB}B" in said.out
+    assert re.search(rf"qemu-img create .*old-vdb.* {MIB}$", said.out, re.MULTILINE)
     warning = f"{legacy_raw.count_lost_bytes(raw)} bytes of vdb are not in this backup"
     assert said.err.startswith(f"warning: {warning}") if second == 64 * KIB else not said.err
 

@@ -82,12 +82,6 @@ def test_a_new_backup_comes_after_the_guests_own_whatever_the_clock_says(tmp_pat
     assert executor._plan("db", "vm", tmp_path)[-1].argv[-1].endswith("/vm/db/29000101T000001Z")
 
 
-def test_restored_disks_lie_where_the_nodes_own_do() -> None:
-    assert executor._images() == executor.POOL_PATH
-    config.PATH.write_text(SETTINGS.replace('"zfs"\ndataset = "tank"', '"directory"\npath = "/d"'))
-    assert executor._images() == Path("/d")
-
-
 def test_what_is_no_name_or_of_a_later_version_is_refused(tmp_path: Path) -> None:
     (problem,) = executor.plan_backups(["../x"], tmp_path, 1)[1]
     assert "there is no guest" not in problem

@@ -135,17 +135,6 @@ def test_disks_come_back_to_the_storage_that_is_asked_for(lost: Path) -> None:
     assert images() == []
 
 
-def test_disks_come_back_as_volumes(lost: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The pool's volumes are files here, as the machine has no volume group; libvirt makes them."""
-    tank = DISKS["vdb"][1].parent
-    monkeypatch.setattr(executor, "_pool", lambda _: (tank, True))
-    executor.restore_guest("web", lost, None, "web", "tank")
-    for target in DISKS:
-        disk = tank / f"web-{target}"
-        run(["qemu-img", "compare", "-f", "raw", "-F", "raw", disk, lost / target])
-        disk.unlink()
-
-
 def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -181,7 +170,8 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
         run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", new, tmp_path / "db"])
     (backup,) = list_all_backups(tmp_path)
     assert (
-        vms._read_size(backup, "vda", plan.QCOW2_IMAGE_FORMAT) == (tmp_path / "db").stat().st_size
+        vms.read_disk_size(backup, "vda", plan.QCOW2_IMAGE_FORMAT)
+        == (tmp_path / "db").stat().st_size
     )
 
 
@@ -193,10 +183,9 @@ def test_a_machine_that_is_there_is_not_restored_over(lost: Path) -> None:
     run(["virsh", "undefine", "web"])
     left = IMAGES / "web-vdb.qcow2"
     left.write_text("the only copy")
-    with pytest.raises(SlipwayError, match="these files already exist: .*/web-vdb.qcow2"):
-        executor.restore_guest("web", lost, None, "web")
+    executor.restore_guest("web", lost, None, "web")
+    assert "/web-vdb-2.qcow2" in run(["virsh", "domblklist", "web"]).stdout
     assert left.read_text() == "the only copy"
-    assert machines() == []
 
 
 def test_a_disk_that_would_be_left_out_is_told(tmp_path: Path) -> None:

@@ -82,8 +82,6 @@ def test_a_restore_that_fails_keeps_the_variables_of_the_firmware() -> None:
     backup = Backup("vm", "web", TIME, Path("/b"))
     commands = plan.plan_vm_restore(backup, "web", "<domain/>", {}, Path("/images"))
     (defined,) = (each for each in commands if "define" in each.argv)
-    # The machine is back, whatever becomes of the folder that was worked in.
-    assert commands[-1].argv[0] == "rm" and commands[-1].may_fail
     assert defined.undo == ("virsh", "undefine", "web", "--keep-nvram", "--keep-tpm")
 
 

@@ -55,6 +55,7 @@ def test_a_restored_vm_uses_only_its_own_files(name, renamed, tmp_path, monkeypa
     (tmp_path / "vmconfig.copy.xml").write_text(old.xml)
     for disk in disks:
         plan.get_virtnbdbackup_file_path(tmp_path, disk).write_bytes(bytes(512))
+    monkeypatch.setattr(vms, "read_disk_size", lambda *_: 512)
     backup, new_name = Backup("vm", name, TIME, tmp_path), "copy" if renamed else name
     commands = vms.plan_restore(backup, new_name, IMAGES, IMAGES)
     (new,) = (Vm(each.input) for each in commands if "define" in each.argv)

@@ -3,8 +3,8 @@
 import pytest
 
 from agent.core.errors import SlipwayError
-from agent.guests.containers import krbd
 from agent.storages.model import Rbd
+from agent.storages.volumes import krbd
 
 SERVER = Rbd(monitors=("192.0.2.1", "2001:db8::1"), pool="guests", username="slipway")
 KEY = "AQBzZWNyZXQ="

@@ -3,7 +3,6 @@
 import json
 import os
 import shutil
-from pathlib import Path
 
 import pytest
 
@@ -148,16 +147,6 @@ def test_volumes_are_snapshotted_moved_and_renamed_with_their_container(capsys):
     container(f"disk detach {COPY} /data")
     container(f"disk delete {COPY} disk1")
     assert list_files(COPY) == [f"container-{COPY}_disk2.raw"]
-
-
-def test_an_image_grows_while_its_container_runs():
-    # CAP_SYS_RESOURCE
-    if not int(Path("/proc/self/status").read_text().split("CapEff:")[1].split()[0], 16) >> 24 & 1:
-        pytest.skip("this process may not resize a mounted ext4")
-    container(f"{CREATE} --storage nas --start")
-    container(f"disk resize {WEB} rootfs 200M")
-    found = os.statvfs(container_dir(WEB) / "rootfs")
-    assert found.f_blocks * found.f_frsize > 150 << 20
 
 
 @pytest.mark.matrix

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from agent.guests.containers.meters import make_archive_meter, plan_metered_copy
+from agent.storages.volumes.meters import make_archive_meter, plan_metered_copy
 
 MIB = 1 << 20
 

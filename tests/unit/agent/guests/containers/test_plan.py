@@ -72,17 +72,19 @@ def test_create_runs_nothing_that_is_not_taken_back(storage: GuestStorage) -> No
 
 
 def test_lvm_commands() -> None:
+    ignore = "--config activation/thin_pool_autoextend_threshold=100"
     found = lines(plan.plan_create(WEB, record(LVM), make_volume_backend(LVM), TEMPLATE))
     assert (
-        "lvcreate --name container-web --addtag THIS-RUN --yes --wipesignatures y --thin "
-        "--virtualsize 1073741824b slipway/data"
+        "lvcreate --name container-web --addtag THIS-RUN --yes --wipesignatures y "
+        f"{ignore} --thin --virtualsize 1073741824b slipway/data"
     ) in found
     assert found.index("umount /var/lib/lxc/web/rootfs") == len(found) - 3
     assert lines(plan.plan_rollback(seen(LVM), "old", make_volume_backend(LVM))) == [
         "lvrename slipway container-web container-web+old",
-        "lvcreate --name container-web --addtag THIS-RUN --snapshot --setactivationskip n "
-        "slipway/container-web.old",
+        f"lvcreate --name container-web --addtag THIS-RUN {ignore} --snapshot "
+        "--setactivationskip n slipway/container-web.old",
         "lvremove --yes slipway/container-web+old",
+        "resize2fs /dev/slipway/container-web",
     ]
     assert lines(plan.plan_delete(seen(LVM), make_volume_backend(LVM)))[0] == (
         "lvremove --yes slipway/container-web slipway/container-web.old slipway/container-web.new"
@@ -170,7 +172,9 @@ def test_an_interrupted_rollback_is_ended_first(storage: GuestStorage) -> None:
     lost = plan.plan_rollback(seen(storage, aside=True, has_disk=False), "new", volumes)
     assert lost[0].argv == lost[1].undo
     replaced = plan.plan_rollback(seen(storage, aside=True), "new", volumes)
-    assert replaced[0].argv == replaced[-1].argv
+    assert (
+        replaced[0].argv == [each for each in replaced if each.final][-1].argv != replaced[1].argv
+    )
     assert (
         plan.plan_delete(seen(storage, aside=True, has_disk=False), volumes)[0].argv == lost[0].argv
     )

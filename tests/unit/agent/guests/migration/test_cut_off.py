@@ -17,7 +17,7 @@ from agent.core.cancellation import Cancelled
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import ProcessResult
 from agent.guests.definitions.model import OwnershipClaim
-from agent.guests.migration import executor, plan
+from agent.guests.migration import allocation, executor, plan
 from agent.guests.migration.channel import Channel
 from agent.guests.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.node.hypervisor import Volume
@@ -58,6 +58,7 @@ class Both:
             ("check_unused_by_guests", self.check_unneeded),
         ):
             monkeypatch.setattr(executor, name, stand_in)
+        monkeypatch.setattr(allocation.router, "call", lambda *_: self.run(["allocate"]))
         monkeypatch.setattr(plan, "transfer_claim", lambda *words: self.run(["give", *words]))
         monkeypatch.setattr(executor.hypervisor, "list_active_vms", self.running)
 
@@ -84,7 +85,7 @@ class Both:
     def run(self, argv, *, check=True, **_options):
         here, there = self.nodes[self.own], self.nodes[self.other]
         match [word for word in argv if word != "--connect" and not word.startswith("qemu+")]:
-            case ["virsh", "vol-create-as", *_] if "web" not in there.volumes:
+            case ["allocate"] if "web" not in there.volumes:
                 there.volumes["web"] = ""
             case ["virsh", "migrate", *_] if here.guests.get("web") and "web" not in there.guests:
                 there.volumes["web"], there.guests["web"] = here.volumes["web"], True

@@ -87,10 +87,7 @@ def test_a_machine_that_starts_with_its_node_goes_on_to() -> None:
 def test_local_disks_are_copied_and_no_others() -> None:
     move = plan_migration(BOTH, "node2", HERE, READY)
     create, migrate = move.begin
-    assert str(create) == (
-        "virsh --connect qemu+tls://node2/system vol-create-as --pool local --name data.qcow2 "
-        "--capacity 1073741824 --allocation 0 --format qcow2"
-    )
+    assert str(create) == ": 'create local/data.qcow2 with 1073741824 bytes on node2'"
     assert create.undo[-4:] == ("vol-delete", "--pool", "local", "data.qcow2")
     copied = "--copy-storage-all --migrate-disks vdb --migrateuri tcp://node2"
     assert f"--p2p --unsafe {copied}" in str(migrate)

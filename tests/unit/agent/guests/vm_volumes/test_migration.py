@@ -9,9 +9,11 @@ import pytest
 
 from agent.cluster.network import libvirt
 from agent.cluster.pacemaker.crm_mon import NodeState
+from agent.core.command_plan import run_plan
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.guests.definitions.model import OwnershipClaim
-from agent.guests.migration import executor, offline, plan, query
+from agent.guests.migration import allocation, executor, offline, plan, query
 from agent.node import hypervisor
 from agent.storages.images import POOL_PATH
 from agent.storages.volumes.operations import FlushedVolume
@@ -20,13 +22,16 @@ from tests.unit.agent.guests.vm_volumes import machines
 from tests.unit.agent.guests.vm_volumes.machines import list_files, make, read, write
 
 NODES = {name: NodeState(name, True, False, False, False) for name in ("node1", "node2")}
-SERVE = """import pathlib, sys
-from agent.storages.volumes.operations import FlushRequest, flush_volume
+SERVE = """import json, pathlib, sys
+from agent.core.operation import load_operations
 from tests.unit.agent.guests.vm_volumes.machines import open_node
 with open_node(pathlib.Path(sys.argv[1]), "node2"):
     print(flush=True)
     for line in sys.stdin:
-        print(flush_volume(FlushRequest.model_validate_json(line)).model_dump_json(), flush=True)
+        name, values = line.split(maxsplit=1)
+        operation = load_operations()[name]
+        result = operation(operation.parse_request(json.loads(values)))
+        print(result.model_dump_json() if result else "", flush=True)
 """
 
 
@@ -51,15 +56,17 @@ def there(second, vm, monkeypatch):
     root = Path(f"/proc/{second.pid}/root")
     uri = f"qemu+unix:///system?socket={root}/run/libvirt/libvirt-sock"
 
-    def call(_operation, request, _node):
-        print(request.model_dump_json(), file=second.stdin, flush=True)
-        return FlushedVolume.model_validate_json(second.stdout.readline())
+    def call(operation, request, _node):
+        print(operation.name, request.model_dump_json(), file=second.stdin, flush=True)
+        answer = second.stdout.readline().strip()
+        return answer and FlushedVolume.model_validate_json(answer)
 
-    for module in (libvirt, offline, plan):
+    for module in (allocation, libvirt, offline, plan):
         monkeypatch.setattr(module, "member_uri", lambda _node: uri)
     members = plan.MigrationMembers("node1", frozenset(NODES), NODES)
     claim = OwnershipClaim("node1", ("1" * 64,))
-    monkeypatch.setattr(offline, "router", type("Router", (), {"call": staticmethod(call)}))
+    for module in (allocation, offline):
+        monkeypatch.setattr(module, "router", type("Router", (), {"call": staticmethod(call)}))
     monkeypatch.setattr(executor, "read_migration_members", lambda _own: members)
     monkeypatch.setattr(query.ha, "find_guest_claim", lambda name: (f"vm-{name}", claim))
     monkeypatch.setattr(query.ha, "read_cib", lambda: Element("cib"))
@@ -99,3 +106,16 @@ def test_a_vm_that_has_run_during_the_copy_stays(vm, there, monkeypatch):
     assert "web has started during its migration" in vm("migrate web node2", 1)
     assert read("web") == 1 and hypervisor.read_definition("web", uri) is None
     assert not Path(f"{root}{POOL_PATH}/web.qcow2").exists()
+
+
+def test_a_target_with_an_older_release_gets_its_volume_from_libvirt(vm, there, monkeypatch):
+    def refuse(*_):
+        raise SlipwayError("this node has no such operation", code=ErrorCode.NOT_FOUND)
+
+    monkeypatch.setattr(allocation.router, "call", refuse)
+    step = allocation.plan_allocation(hypervisor.Volume("local", "new", 1 << 20, "raw"), "node2")
+    run_plan([step])
+    path = there[1] / POOL_PATH.relative_to("/") / "new"
+    assert path.stat().st_size == 1 << 20
+    run(step.undo)
+    assert not path.exists()

@@ -24,8 +24,10 @@ from agent.guest_model.vm import Vm, get_seed_path
 from agent.guests import shutdown
 from agent.guests.containers import query as containers
 from agent.guests.definitions.model import definition_copy_path
+from agent.guests.networks.needs import NodeNetworks
 from agent.guests.seed import write_seed
 from agent.guests.vms import definition, osinfo
+from agent.guests.vms.snapshots import needs
 from agent.node import config, hypervisor
 from agent.node.storage import Directory
 from tests.places import TOP
@@ -451,3 +453,45 @@ def test_a_pools_administrator_manages_a_vm_but_reaches_nothing_else(vm):
     call_as(ann, "vm.delete", name="shop")
     (member,) = read_rights().config.pools["shop"].guests
     assert member.startswith("vm/copy/")
+
+
+def test_a_snapshot_keeps_its_iso_and_a_rollback_checks_its_needs_first(vm, tmp_path):
+    assert main(["image", "upload", str(make_iso(tmp_path / "setup.iso"))]) == 0
+    vm("create", "pc", *SMALL, "--iso", "setup.iso", "--bridge", "vmbr1", "--start")
+    vm("snapshot", "pc", "cold")
+    vm("snapshot", "pc", "warm", "--memory")
+    vm("set", "pc", "--iso", "none")
+    assert main(["image", "delete", "local:setup.iso"]) == 1
+    next(POOL.rglob("setup.iso")).unlink()
+    assert "cannot start without" in vm("rollback", "pc", "warm", status=1)
+    with pytest.MonkeyPatch.context() as patched:
+        patched.setattr(needs, "read_node_networks", lambda _: NodeNetworks(bridges=("vmbr0",)))
+        assert "lacks the network vmbr1" in vm("rollback", "pc", "cold", "--start", status=1)
+    assert "pc" in hypervisor.list_active_vms()
+    assert "is empty, because" in vm("rollback", "pc", "cold", "--start")
+    assert "pc" in hypervisor.list_active_vms()
+
+
+def test_a_deleted_vm_leaves_no_file_of_libvirts_snapshots(vm):
+    vm("create", "shop", *SMALL)
+    for name in ("first", "second"):
+        run(["virsh", "snapshot-create-as", "shop", name, "--disk-only"])
+    assert len(list_files()) == 3
+    vm("delete", "shop")
+    assert list_files() == []
+
+
+def test_a_reassigned_disk_is_deleted_with_its_new_vm_only(vm):
+    for name in ("old", "new"):
+        vm("create", name, *SMALL)
+    assert "no detached disk" in vm(
+        "disk", "reassign", "old", "local/old-vda.qcow2", "new", status=1
+    )
+    vm("disk", "detach", "old", "vda")
+    vm("disk", "reassign", "old", "local/old-vda.qcow2", "new")
+    assert json.loads(vm("disk", "list", "old", "--json")) == []
+    vm("delete", "old")
+    rows = json.loads(vm("disk", "list", "new", "--json"))
+    assert (rows[1]["volume"], rows[1]["size_bytes"]) == ("local/old-vda.qcow2", 8 << 20)
+    vm("delete", "new")
+    assert list_files() == []

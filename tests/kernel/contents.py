@@ -1,0 +1,102 @@
+"""Writes to a volume as its guest would, and verifies all that it holds."""
+
+import hashlib
+import os
+import random
+from contextlib import contextmanager
+
+from agent.core.command_plan import run_plan
+from agent.core.process import run
+from agent.storages.volumes.files import FileVolume
+from agent.storages.volumes.model import estimate_image_data
+from agent.storages.volumes.network import RbdVolume
+from agent.storages.volumes.raw_files import RawFileSystem
+
+MIB = 1 << 20
+
+
+def qemu_io(volume, *commands):
+    run_plan(volume.plan_open())
+    image, words = volume.image, [word for each in commands for word in ("-c", each)]
+    options = (*image.options, "-f", image.format, "--discard=unmap", *words)
+    said = run(["qemu-io", *options, image.location]).stdout
+    assert "failed" not in said, said
+
+
+class Blocks:
+    """`data` has the byte that fills each written MiB of a block volume."""
+
+    SIZE, LARGER = 8 * MIB, 48 * MIB
+
+    def write(self, volume, data):
+        qemu_io(volume, *(f"write -P {byte} {place}M 1M" for place, byte in data.items()))
+
+    def check(self, volume, data):
+        places = range(volume.inspect().size // MIB)
+        assert set(data) <= set(places)
+        qemu_io(volume, *(f"read -q -P {data.get(x, 0)} {x}M 1M" for x in places))
+
+    def fill(self, volume):
+        """Write more than the first size, which cannot be compressed."""
+        with open("/run/noise", "wb") as noise:
+            noise.write(random.Random(1).randbytes(MIB))
+        qemu_io(volume, "write -s /run/noise 16M 32M")
+
+    def empty(self, volume):
+        qemu_io(volume, "discard 16M 32M")
+
+    def finish(self, volume):
+        pass
+
+
+class Files:
+    """`data` has the byte that fills each file of a file system."""
+
+    SIZE, LARGER = 64 * MIB, 160 * MIB
+
+    @contextmanager
+    def opened(self, volume):
+        run_plan(volume.plan_open())
+        try:
+            yield volume.path
+        finally:
+            run_plan(volume.plan_close())
+
+    def write(self, volume, data):
+        with self.opened(volume) as path:
+            for name, byte in data.items():
+                (path / str(name)).write_bytes(bytes([byte]) * MIB)
+
+    def check(self, volume, data):
+        with self.opened(volume) as path:
+            found = {int(x.name): x.read_bytes() for x in path.iterdir() if x.is_file()}
+        assert {x: hashlib.md5(y).digest() for x, y in found.items()} == {
+            name: hashlib.md5(bytes([byte]) * MIB).digest() for name, byte in data.items()
+        }
+
+    def fill(self, volume):
+        noise = random.Random(1).randbytes(MIB)
+        with self.opened(volume) as path, (path / "large").open("wb") as file:
+            file.writelines([noise] * 70)
+            os.fsync(file)
+
+    def empty(self, volume):
+        """Nothing is trimmed: the space must return without a command."""
+        with self.opened(volume) as path:
+            (path / "large").unlink()
+            run(["sync", "--file-system", path])
+
+    def finish(self, volume):
+        run_plan((*volume.plan_limit(self.SIZE), *volume.plan_close()))
+
+
+def measure_usage(volume):
+    """Return a number of bytes that falls when the storage gets space back."""
+    run(["sh", "-c", "sync; [ ! -e /sys/module/zfs ] || zpool sync"])
+    device = volume.find_device() if hasattr(volume, "find_device") else volume
+    if isinstance(device, RbdVolume):
+        # Ceph maps only whole objects. What a client has discarded reads as zeros.
+        return estimate_image_data(device.image)
+    if volume.shared and isinstance(volume, FileVolume | RawFileSystem):
+        return int(run(["stat", "--cached=never", "--format=%b", volume.source.path]).stdout) * 512
+    return -volume.measure_space().free

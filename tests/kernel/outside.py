@@ -1,0 +1,136 @@
+"""Boots the VM, and has it run each test of this directory. Its console is in out/lab/kernel."""
+
+import json
+import shutil
+import socket
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from agent.core.errors import SlipwayError
+from agent.core.process import run
+from image.tryout.accelerator import detect_accelerator
+from image.tryout.iso import OUT
+from image.tryout.machine import QemuVm
+from image.tryout.spec import DirectKernel, DiskSpec, NicSpec, UserNetwork, VmSpec
+from tests.kernel import DISKS, OTHER_HOST, PORT, SAN_TARGET, boot_files
+from tests.lab import storage_servers as servers
+from tests.unit.agent.own_node import own_network
+
+FOLDER = OUT / "lab/kernel"
+PARAMETERS = "console=ttyS0 quiet panic=-1 mitigations=off init_on_alloc=0 net.ifnames=0"
+SECONDS, LUN_BYTES = 1800, 512 << 20
+MACHINE = pytest.StashKey()
+
+
+class Machine:
+    """The VM and its servers, in a network namespace of their own."""
+
+    def __init__(self):
+        self.stack = ExitStack()
+
+    def boot(self):
+        shutil.rmtree(FOLDER, ignore_errors=True)
+        work = FOLDER / "work"
+        work.mkdir(parents=True)
+        self.stack.callback(shutil.rmtree, work)
+        self.stack.enter_context(own_network())
+        run(["ip", "link", "set", "lo", "up"])
+        run(["ip", "address", "add", OTHER_HOST, "dev", "lo"])
+        listener = self.stack.enter_context(socket.socket(socket.AF_UNIX))
+        listener.bind(f"\0{PORT}")
+        listener.listen()
+        accelerator = detect_accelerator(boot_files.KERNEL_IMAGE)
+        self.stack.enter_context(QemuVm(describe_vm(work), work, FOLDER, accelerator))
+        connection = self.stack.enter_context(listener.accept()[0])
+        connection.settimeout(SECONDS)
+        self.port = self.stack.enter_context(connection.makefile("rw"))
+        self.receive_reports()
+
+    def run(self, name):
+        print(json.dumps(name), file=self.port, flush=True)
+        return self.receive_reports()
+
+    def receive_reports(self):
+        while "server" in (message := json.loads(self.port.readline())):
+            print(json.dumps(self.start_server(message["server"])), file=self.port, flush=True)
+        return message["reports"]
+
+    def start_server(self, kind):
+        """Return the secret of its account."""
+        folder, enter = FOLDER / "work" / kind, self.stack.enter_context
+        if kind == "ceph":
+            return enter(servers.ceph(folder, OTHER_HOST))
+        if kind == "iscsi":
+            enter(servers.iscsi(folder, LUN_BYTES))
+            add_san_target(folder)
+        else:
+            enter({"nfs": servers.nfs, "smb": servers.smb}[kind](folder))
+        return servers.PASSWORD
+
+
+def add_san_target(folder):
+    administer = ["tgtadm", "--lld", "iscsi", "--tid", "2", "--op"]
+    run([*administer, "new", "--mode", "target", "-T", SAN_TARGET])
+    for number in "12":
+        run(["truncate", f"--size={LUN_BYTES}", folder / number])
+        run([*administer, "new", "--mode", "logicalunit", "--lun", number, "-b", folder / number])
+    run([*administer, "bind", "--mode", "target", "-I", "ALL"])
+    portal = f"portal={OTHER_HOST}:{servers.ISCSI_PORT}"
+    run(["tgtadm", "--lld", "iscsi", "--op", "new", "--mode", "portal", "--param", portal])
+
+
+def describe_vm(work):
+    layers = (*boot_files.LAYERS, boot_files.build_layer(work))
+    drives = (f"file={each},if=virtio,format=raw,readonly=on" for each in layers)
+    return VmSpec(
+        "kernel",
+        memory_mib=3072,
+        # The layers are the only virtio disks, so they keep their names.
+        disks=tuple(DiskSpec(f"blank{x}", 1 << 30, bus="nvme") for x in range(DISKS)),
+        nics=(NicSpec("52:54:00:00:00:01", UserNetwork()),),
+        kernel=DirectKernel(boot_files.KERNEL_IMAGE, PARAMETERS, boot_files.build_initrd(work)),
+        extra=(
+            *(word for drive in drives for word in ("-drive", drive)),
+            *("-chardev", f"socket,id=port,path={PORT},abstract=on"),
+            *("-device", "virtio-serial", "-device", f"virtserialport,chardev=port,name={PORT}"),
+        ),
+    )
+
+
+def is_kernel_test(item):
+    return item is not None and item.path.parent == Path(__file__).parent
+
+
+def run_inside(item):
+    config = item.config
+    if MACHINE not in config.stash:
+        config.stash[MACHINE] = Machine()
+        config.stash[MACHINE].boot()
+    for data in config.stash[MACHINE].run(f"{item.parent.nodeid}::{item.name}"):
+        data |= {"nodeid": item.nodeid, "location": item.location}
+        yield config.hook.pytest_report_from_serializable(config=config, data=data)
+
+
+def pytest_runtest_protocol(item, nextitem):
+    if not is_kernel_test(item):
+        return None
+    item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
+    try:
+        reports = list(run_inside(item))
+    except (OSError, ValueError, SlipwayError) as error:
+        text, nextitem = f"the VM has failed: {error!r}; see {FOLDER}", None
+        reports = [pytest.TestReport(item.nodeid, item.location, {}, "failed", text, "call")]
+    for report in reports:
+        item.ihook.pytest_runtest_logreport(report=report)
+    item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
+    if not is_kernel_test(nextitem):
+        pytest_sessionfinish(item.session)
+    return True
+
+
+def pytest_sessionfinish(session):
+    if machine := session.config.stash.get(MACHINE, None):
+        del session.config.stash[MACHINE]
+        machine.stack.close()

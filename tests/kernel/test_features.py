@@ -1,0 +1,24 @@
+"""What needs a feature of the node's kernel that the host of the unit tests may lack."""
+
+import os
+
+from agent.guests.containers.model import container_dir
+from tests.firewall_wire import check_stateful_rules
+from tests.kernel import KERNEL
+from tests.kernel.node import add_storage, slipway
+
+pytestmark = KERNEL
+
+
+def test_stateful_rules():
+    check_stateful_rules()
+
+
+def test_an_image_grows_while_its_container_runs():
+    add_storage("nfs")
+    slipway("container create growing --template tiny --disk 64M --storage nfs --start")
+    slipway("container disk resize growing rootfs 200M")
+    found = os.statvfs(container_dir("growing") / "rootfs")
+    assert found.f_blocks * found.f_frsize > 150 << 20
+    slipway("container stop growing --force")
+    slipway("container delete growing")

@@ -1,0 +1,153 @@
+"""Storages fill up, get space back and grow, and the node leaves its guests' disks alone."""
+
+import json
+import os
+from pathlib import Path
+
+import pytest
+
+from agent.core.process import run
+from agent.core.wait import wait_until
+from agent.storages import thin
+from agent.storages.images import POOL_PATH
+from tests.kernel import HOST, KERNEL, OTHER_HOST, SAN_WWIDS
+from tests.kernel.contents import MIB, Blocks, Files, qemu_io
+from tests.kernel.guests import DATA, Containers, Vms, find_disks, find_root
+from tests.kernel.node import add_storage, sh, slipway, take_disk
+from tests.unit.agent.guests.containers.real_node import inside
+from tests.unit.agent.own_node import define
+
+pytestmark = KERNEL
+
+
+def read_pool():
+    sh("sync")
+    return thin.read_pool_usage("slipway", "data")
+
+
+def read_sizes(storage):
+    sh(f"virsh pool-refresh {storage} || :")
+    rows = json.loads(slipway("storage list --json"))["storages"]
+    return next((x["capacity_bytes"], x["used_bytes"]) for x in rows if x["name"] == storage)
+
+
+def test_a_thin_pool_that_is_nearly_full_works_gets_space_back_and_grows(tmp_path):
+    add_storage("local")
+    slipway("container create full --template tiny --disk 1G")
+    slipway("container disk add full /large 1G")
+    slipway("container disk set full /large --no-backup")
+    slipway("container start full")
+    old = read_pool()
+    filler = Path("/var/lib/lxc/full/disk1/filler")
+    sh(f"head -c {old.data * 9 // 10 - old.data_used} /dev/zero >{filler}")
+    assert (full := read_pool()).data_used >= old.data * 0.9 and full.data == old.data
+
+    inside("full", "echo before >/srv/state")
+    slipway("container snapshot full before")
+    slipway(f"backup run full --to {tmp_path}")
+    inside("full", "echo after >/srv/state")
+    for line in ("stop full --force", "rollback full before", "snapshot full before --remove"):
+        slipway(f"container {line}")
+    slipway("container start full")
+    assert inside("full", "cat /srv/state") == "before"
+
+    filler.unlink()
+    wait_until(lambda: read_pool().data_used < old.data // 2, 90, "the pool to shrink", pause=1)
+    slipway("container stop full --force")
+    slipway("container delete full")
+
+    slipway(f"storage grow local --disk {take_disk()}")
+    assert read_sizes("local")[0] > 1700 * MIB
+    define("large")
+    slipway("vm disk add large 1G --format raw")
+    written = old.data + 32 * MIB
+    qemu_io(find_disks("large")[0], f"write -P 9 0 {written}", f"read -P 9 {written - MIB} 1M")
+    assert read_pool().data_used > old.data
+    slipway("vm delete large")
+
+
+def test_the_vms_get_the_space_of_a_pool_that_was_extended_by_hand():
+    add_storage("local")
+    sh("lvextend --size +16M slipway/data")
+    before = os.statvfs(POOL_PATH)
+    capacity, used = read_sizes("local")
+    assert capacity - used <= before.f_bavail * before.f_frsize + MIB
+    slipway("reconcile run thin-pools")
+    assert os.statvfs(POOL_PATH).f_blocks > before.f_blocks
+
+
+@pytest.mark.parametrize("command", ["reconcile run discard", "container disk trim old"])
+def test_a_container_of_an_older_release_returns_its_deleted_data(command):
+    add_storage("local")
+    Containers().create("old", "local")
+    root = find_root("old")
+    sh(f"tune2fs -o ^discard {root.location}")
+    with Files().opened(root) as path:
+        sh(f"cd {path}; head -c 32M /dev/zero >large; sync; rm large")
+    before = read_pool().data_used
+    slipway(command)
+    assert read_pool().data_used < before - 24 * MIB
+    assert root.needs_discard() == ("trim" in command)
+    slipway("container delete old")
+
+
+@pytest.mark.parametrize("storage", ["zfs", "lvm", "btrfs"])
+def test_a_storage_grows_onto_a_blank_disk_only(storage, capsys):
+    add_storage(storage)
+    before, disk = read_sizes(storage)[0], take_disk()
+    sh(f"mkswap {disk}")
+    slipway(f"storage grow {storage} --disk {disk}", status=1)
+    assert "contains data: swap" in capsys.readouterr().err
+    sh(f"wipefs --all {disk}")
+    slipway(f"storage grow {storage} --disk {disk}")
+    assert before < 1024 * MIB and read_sizes(storage)[0] > 1700 * MIB
+
+
+def test_the_node_releases_and_ignores_the_volume_group_inside_a_zvol():
+    add_storage("zfs")
+    define("nested")
+    slipway("vm disk add nested 128M --storage zfs")
+    device = find_disks("nested")[0].source.path
+    sh(f"vgcreate --devices {device} guest {device}")
+    sh(f"lvcreate --devices {device} --size 8M --name root guest")
+    assert Path("/dev/guest/root").exists()
+    slipway("reconcile run guest-devices")
+    assert not Path("/dev/guest/root").exists()
+    assert (
+        "guest" not in (groups := sh("vgs --noheadings -o vg_name").split()) and "slipway" in groups
+    )
+    sh(f"udevadm trigger --settle {device}")
+    assert "LVM2_member" not in sh(f"udevadm info --property=ID_FS_TYPE -q property {device}")
+    slipway("vm delete nested")
+    assert "nested" not in sh("zfs list")
+
+
+@pytest.mark.matrix
+def test_the_node_ignores_the_volume_group_inside_a_vms_lun():
+    add_storage("iscsi")
+    name, device = sh("virsh -q vol-list iscsi").split()
+    sh(f"vgcreate --yes onlun {device}")
+    define("direct")
+    slipway(f"vm disk attach direct iscsi/{name}")
+    slipway("reconcile run guest-devices")
+    assert run(["vgs", "onlun"], check=False).status != 0
+    sh(f"udevadm trigger --settle {device}")
+    assert "LVM2_member" not in sh(f"udevadm info --property=ID_FS_TYPE -q property {device}")
+    slipway("vm delete direct")
+    slipway("reconcile run guest-devices")
+    sh(f"vgremove onlun; blkdiscard --force --zeroout --length 8M {device}")
+
+
+@pytest.mark.matrix
+def test_a_shared_group_in_use_gains_a_portal_and_a_lun():
+    add_storage("shared-lvm")
+    Vms().create("sharing", "shared-lvm")
+    before = read_sizes("shared-lvm")[0]
+    slipway(f"storage set shared-lvm --wwid {SAN_WWIDS[1][:-1]}9", status=1)
+    slipway(f"storage set shared-lvm --wwid {SAN_WWIDS[1]} --portal {OTHER_HOST}")
+    slipway("storage grow shared-lvm")
+    assert read_sizes("shared-lvm")[0] > before + 400 * MIB
+    assert HOST in (sessions := sh("iscsiadm -m session")) and OTHER_HOST in sessions
+    wait_until(lambda: sh("multipath -ll").count(" ready ") == 4, 90, "four paths", pause=1)
+    Blocks().check(find_disks("sharing")[0], DATA)
+    slipway("vm delete sharing")
