@@ -170,7 +170,6 @@ def _add_grow(actions: Subcommands) -> None:
         parser,
         grow_storage,
         question="Grow storage {name}? It cannot shrink again.",
-        report="Enlarged storage {name}.",
     )
 
 

@@ -315,12 +315,20 @@ def register_pool(name: str, storage: GuestStorage, uri: str = SYSTEM_URI) -> No
 
 def read_directory_pools() -> dict[str, Path]:
     """Return the directory of each pool that has one, by name. libvirt need not be running."""
-    roots = (ElementTree.fromstring(x.read_bytes()) for x in sorted(POOL_DEFINITIONS.glob("*.xml")))
     return {
         root.findtext("name", ""): Path(root.findtext("target/path", ""))
-        for root in roots
-        if root.get("type") in ("dir", "fs", "netfs")
+        for root in _read_pool_definitions("dir", "fs", "netfs")
     }
+
+
+def list_pool_groups() -> list[str]:
+    """Return the volume groups that are pools. libvirt need not be running."""
+    return [root.findtext("source/name", "") for root in _read_pool_definitions("logical")]
+
+
+def _read_pool_definitions(*types: str) -> list[ElementTree.Element]:
+    roots = (ElementTree.fromstring(x.read_bytes()) for x in sorted(POOL_DEFINITIONS.glob("*.xml")))
+    return [root for root in roots if root.get("type") in types]
 
 
 def _check_place(pool: Any, storage: GuestStorage) -> None:

@@ -29,8 +29,7 @@ def reconcile_guest_devices() -> None:
     node = config.load()
     storages = (node.storage, *node.data_pools.values(), *registry.load().values())
     groups = {x.volume_group for x in storages if isinstance(x, LvmThin | Lvm | SharedLvm)}
-    groups |= {pool.source for pool in hypervisor.list_pools() if pool.kind == "logical"}
-    hide_guest_devices(set(_list_disk_paths()), groups)
+    hide_guest_devices(set(_list_disk_paths()), groups.union(hypervisor.list_pool_groups()))
 
 
 def _list_disk_paths() -> Iterator[str]:

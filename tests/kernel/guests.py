@@ -1,19 +1,16 @@
 """Small guests with known data."""
 
-import json
-
 from agent.guest_model.disks import list_disks
 from agent.guest_model.vm import Vm
 from agent.guests.containers import query
+from agent.node import config
 from agent.storages.volumes.query import read_storages
 from tests.kernel.contents import Blocks, Files
 from tests.kernel.node import sh, slipway
 from tests.unit.agent.own_node import define
 
 DATA = {0: 1, 5: 2, 7: 3}
-CHECKSUM = (
-    "tar --create --sort=name --numeric-owner --mtime=@0 --exclude=lost+found -C {} srv | md5sum"
-)
+CHECKSUM = "cd {}/srv; stat --format='%n %u %g %a %h' *; md5sum *"
 
 
 def find_disks(name):
@@ -45,11 +42,11 @@ class Containers:
     def create(self, name, storage):
         slipway(f"container create {name} --template tiny --disk 64M --storage {storage}")
         with Files().opened(find_root(name)) as path:
-            sh(f"cd {path}/srv; seq 200000 >data; ln data link; chown 1000000007 data")
+            sh(f"cd {path}/srv; seq 200000 >data; ln data link; chown 1000000007:1000000008 data")
             self.checksum = sh(CHECKSUM.format(path))
 
     def check(self, name, storage):
-        (disk,) = json.loads(slipway(f"container show {name} --json"))["disks"]
-        assert disk["storage"] == storage
+        (disk,) = query.read_container(name).record.disks
+        assert query.find_storage_name(config.load(), disk.storage) == storage
         with Files().opened(find_root(name)) as path:
             assert sh(CHECKSUM.format(path)) == self.checksum

@@ -16,7 +16,12 @@ from agent.core.errors import SlipwayError
 from agent.guest_model.images import read_backing_chain
 from agent.guest_model.parts import DeviceSource
 from agent.guest_model.vm import DRIVES, Vm
-from agent.guest_model.volume_record import list_recorded_sources, read_volume_record
+from agent.guest_model.volume_record import (
+    RECORD,
+    list_recorded_sources,
+    read_volume_record,
+    without_volume_record,
+)
 from agent.guests.containers import query as containers_query
 from agent.guests.containers.model import ContainerDisk
 from agent.guests.containers.record import parse_metadata
@@ -109,15 +114,18 @@ def read_vms(mentioning: str = "") -> Iterator[tuple[str, Vm]]:
 
 
 def _read_vm_texts() -> Iterator[tuple[str, str]]:
-    known = hypervisor.list_domain_definitions()
+    known, copies = hypervisor.list_domain_definitions(), definitions.read_copy_digests()
     for one in known:
-        yield f"vm-{one.name}", one.xml
+        key, xml = f"vm-{one.name}", one.xml
         # A running VM may get other disks at its next start.
-        if one.active and (stored := hypervisor.read_definition(one.name, stored=True)):
-            yield f"vm-{one.name}", stored
+        stored = hypervisor.read_definition(one.name, stored=True) if one.active else None
+        if one.active and (stored or key in copies) and f"urn:slipway:{RECORD}" in xml:
+            # Its live definition has the record from its start.
+            xml = without_volume_record(Vm(xml)).xml
+        yield from ((key, text) for text in (xml, stored) if text)
     # Pacemaker starts VMs from copies, so libvirt knows them only while they run.
     stopped = {f"vm-{one.name}" for one in known if not one.active}
-    for key in definitions.read_copy_digests():
+    for key in copies:
         if parse_guest_key(key)[0] == "vm" and key not in stopped:
             yield key, definition_copy_path(key).read_text()
 

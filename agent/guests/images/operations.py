@@ -18,7 +18,7 @@ from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_pla
 from agent.core.preconditions import require_output
 from agent.core.progress import report_output
 from agent.core.urls import mask_secrets
-from agent.guests.definitions.disk_dependencies import check_unused_by_guests
+from agent.guests.definitions.disk_dependencies import list_dependent_guests
 from agent.guests.images import store, transfer
 from agent.guests.images.formats import require_regular_file
 from agent.guests.templates.operations import AvailableList, AvailableTemplate
@@ -109,7 +109,13 @@ def upload_image(request: UploadRequest) -> Plan:
 def delete_image(request: DeleteRequest) -> Plan:
     """Delete an ISO or cloud image that no guest uses."""
     image = store.find_image(request.image)
-    check_unused_by_guests(image.path)
+    if users := list_dependent_guests(image.path):
+        raise SlipwayError(
+            f"it is in use by these guests: {', '.join(users)}",
+            where=str(image.path),
+            hint="Eject it with `slipway vm set NAME --iso none`, and delete the snapshots that "
+            "were taken while it was inserted.",
+        )
     inode = f"inode {image.path.stat().st_ino}."
     same = require_output("stat", "--format=inode %i.", image.path, says=inode)
     commands = (

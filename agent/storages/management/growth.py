@@ -78,7 +78,10 @@ def plan_growth(name: str, storage: StorageKind, disks: Sequence[str], size: int
             return [*_plan_zfs(name, storage.dataset.partition("/")[0], disks), refresh]
         case Directory() if mounts.find_mount(storage.path)[2] == "btrfs":
             return [*_plan_btrfs(name, storage.path, disks), refresh]
-    raise _refuse(name, "only its server, or the tools of its file system, can enlarge it")
+        case Directory():
+            _, device, kind, _ = mounts.find_mount(storage.path)
+            raise _refuse(name, f"it is on {kind}; enlarge {device} and that file system yourself")
+    raise _refuse(name, "it gets its space from its server")
 
 
 def _plan_lvm(

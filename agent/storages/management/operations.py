@@ -23,7 +23,7 @@ from agent.core.field_types import PLAIN_NAME, Host
 from agent.core.lock import file_lock
 from agent.core.node_entries import remove_nodes, select_by_name, select_for_node
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
-from agent.core.progress import report_note, warn
+from agent.core.progress import format_bytes, report_note, warn
 from agent.dispatch import router
 from agent.node.systemd import Systemd
 from agent.storages import connection, registry, usage
@@ -167,7 +167,11 @@ def grow_storage(request: GrowRequest) -> Plan:
         if isinstance(storage, SharedLvm):
             _check_luns_on_members(request.name, storage)
         plan = growth.plan_growth(request.name, storage, request.disks, request.size_bytes)
-        return apply_plan(plan, dry_run=request.dry_run)
+        done = apply_plan(plan, dry_run=request.dry_run)
+    for each in () if request.dry_run else usage.storage_usage():
+        if each.name == request.name:
+            report_note(f"The storage {each.name} now has {format_bytes(each.capacity_bytes)}.")
+    return done
 
 
 def _check_luns_on_members(name: str, storage: SharedLvm) -> None:

@@ -92,7 +92,7 @@ def plan_extension(
         storage = entry.to_storage()
         if not isinstance(storage, SharedLvm) or (portals and not storage.target):
             raise SlipwayError(
-                "only a shared-lvm storage can gain LUNs, and only one on iSCSI portals",
+                "only a shared-lvm storage can gain LUNs or portals, and portals need iSCSI",
                 where=f"storage {name}",
                 code=ErrorCode.INVALID,
             )

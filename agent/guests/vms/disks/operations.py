@@ -215,7 +215,7 @@ def _find_releasable(vm: VmState, name: str, storages: NodeStorages) -> tuple[De
     if source is None:
         raise SlipwayError(
             f"the VM {vm.name} has no detached disk {name}",
-            hint=f"To list its disks, run: slipway vm disk list {vm.name}",
+            hint=f"Detach the disk first. To list them, run: slipway vm disk list {vm.name}",
             code=ErrorCode.NOT_FOUND,
         )
     volume = storages.find_volume(source)

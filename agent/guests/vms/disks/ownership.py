@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from itertools import count
 from pathlib import Path
 
@@ -22,7 +22,7 @@ from agent.guests.vms.model import VolumeNaming
 from agent.guests.vms.snapshots.files import get_work_directory, plan_delete_work_directory
 from agent.node import hypervisor
 from agent.storages.volumes.devices import ExternalVolume
-from agent.storages.volumes.model import RAW, UnsupportedError, Volume
+from agent.storages.volumes.model import QCOW2, RAW, UnsupportedError, Volume
 from agent.storages.volumes.query import NodeStorages, read_storages
 from agent.storages.volumes.zfs import ZfsVolume
 
@@ -99,7 +99,7 @@ def plan_delete_volumes(vm: VmState) -> tuple[Command, ...]:
     volumes = dict.fromkeys(map(read_storages().find_volume, list_owned_sources(vm)))
     if read_metadata(vm.stored).template:
         check_exclusive(vm, volumes, users)
-    for source in _list_snapshot_sources(vm):
+    for source in _list_snapshot_sources(vm, users):
         if not any(each.is_at(source) for each in volumes):
             volumes[read_storages().find_volume(source)] = None
     # A power loss during a snapshot may have left its work directory.
@@ -109,18 +109,22 @@ def plan_delete_volumes(vm: VmState) -> tuple[Command, ...]:
     return *plan_delete_or_keep(vm, (*volumes, *restored), users), *left
 
 
-def _list_snapshot_sources(vm: VmState) -> Iterator[DeviceSource]:
-    """Yield the files of libvirt's snapshots, except those of a disk that the VM has given up."""
+def _list_snapshot_sources(vm: VmState, users: DiskUsers) -> list[DeviceSource]:
+    """Return the files of libvirt's snapshots, and warn about bases and overlays that stay.
+
+    A snapshot may name a disk that the VM has given up, so only those count that lead to its own.
+    """
+    images = (resolve_disk_path(str(x)) for x in list_owned_sources(vm) if x.format == QCOW2)
+    tops = {path for path in images if Path(path).is_file()}
+    bases = {source.path for top in tops for source in read_backing_chain(top)}
     snapshots = map(list_snapshot_files, hypervisor.read_snapshot_definitions(vm.name))
-    if not (parts := [part for each in snapshots for part in each.items()]):
-        return
-    tops = [resolve_disk_path(str(x.source)) for x in list_attached_disks(vm) if x.is_own]
-    chains = {x.path for top in tops if Path(top).is_file() for x in read_backing_chain(top)}
-    for target, files in parts:
-        if not target or files & {*tops, *chains}:
-            yield from map(DeviceSource, sorted(files))
-        elif files:
-            warn(f"kept, because no disk of the VM is based on it: {', '.join(sorted(files))}")
+    parts, own = [part for each in snapshots for part in each.items()], set[str]()
+    for _ in parts:
+        own = own.union(*(files for x, files in parts if not x or files & (own | tops | bases)))
+    for path in sorted(bases.union(*(files for _, files in parts)) - own - tops):
+        if Path(path).is_file() and not users.list_users(DeviceSource(path), but=vm.key):
+            warn(f"{path} is kept, because it may not be the VM's own")
+    return [DeviceSource(path) for path in sorted(own)]
 
 
 def plan_delete_or_keep(

@@ -476,9 +476,12 @@ def test_a_deleted_vm_leaves_no_file_of_libvirts_snapshots(vm):
     vm("create", "shop", *SMALL)
     for name in ("first", "second"):
         run(["virsh", "snapshot-create-as", "shop", name, "--disk-only"])
-    assert len(list_files()) == 3
-    vm("delete", "shop")
+    run(["virsh", "snapshot-revert", "shop", "first"])
+    assert len(list_files()) == 3 and "kept" not in vm("delete", "shop")
     assert list_files() == []
+    vm("create", "shop", *SMALL)
+    run(["virsh", "snapshot-create-as", "shop", "unknown", "--disk-only", "--no-metadata"])
+    assert "shop-vda.qcow2 is kept" in vm("delete", "shop")
 
 
 def test_a_reassigned_disk_is_deleted_with_its_new_vm_only(vm):
@@ -488,10 +491,13 @@ def test_a_reassigned_disk_is_deleted_with_its_new_vm_only(vm):
         "disk", "reassign", "old", "local/old-vda.qcow2", "new", status=1
     )
     vm("disk", "detach", "old", "vda")
+    vm("start", "old")
     vm("disk", "reassign", "old", "local/old-vda.qcow2", "new")
+    vm("disk", "resize", "new", "vdb", "9M")
+    vm("stop", "old", "--force")
     assert json.loads(vm("disk", "list", "old", "--json")) == []
     vm("delete", "old")
     rows = json.loads(vm("disk", "list", "new", "--json"))
-    assert (rows[1]["volume"], rows[1]["size_bytes"]) == ("local/old-vda.qcow2", 8 << 20)
+    assert (rows[1]["volume"], rows[1]["size_bytes"]) == ("local/old-vda.qcow2", 9 << 20)
     vm("delete", "new")
     assert list_files() == []
