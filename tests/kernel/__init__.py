@@ -6,6 +6,7 @@ to the pytest process of `inside`. The servers of its storages run on this host.
 
 import pytest
 
+pytest.register_assert_rewrite(*(f"{__name__}.{x}" for x in ("contents", "guests", "node")))
 KERNEL = [pytest.mark.lab, pytest.mark.xdist_group("kernel")]
 # What both sides know: the port between them, the blank disks and the storage servers.
 PORT, DISKS = "tests", 12

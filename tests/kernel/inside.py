@@ -4,12 +4,9 @@ import json
 from functools import cache
 from pathlib import Path
 
-import pytest
 from _pytest.runner import runtestprotocol
 
 from tests.kernel import PORT
-
-pytest.register_assert_rewrite(*(f"tests.kernel.{x}" for x in ("contents", "guests", "node")))
 
 
 @cache
