@@ -2,6 +2,7 @@
 
 import os
 import pty
+import select
 import sys
 from contextlib import ExitStack, contextmanager, suppress
 from types import SimpleNamespace
@@ -39,6 +40,8 @@ def terminal(typed=b"", streams=("stdin", "stdout", "stderr")):
     master, slave = pty.openpty()
     screen = bytearray()
     os.write(master, typed)
+    # The kernel echoes asynchronously, and not at all after the terminal is closed.
+    assert b"\n" not in typed or select.select([master], [], [], 30)[0]
     with ExitStack() as stack:
         stack.callback(os.close, master)
         stack.callback(read_screen, master, screen)
