@@ -88,7 +88,7 @@ def delete_oldest() -> None:
     texts = store.texts()
     records = RECORDS.read_all(texts)
     for index, name in enumerate(sorted(records, key=lambda x: -records[x].time)):
-        size += len(texts[RECORDS[name].name])
+        size += len(RECORDS.codec.format(records[name]))
         if index >= MAX_RECORDS or (index and size > MAX_TOTAL_BYTES):
             RECORDS[name].delete_if_unchanged(store, texts)
 

@@ -16,15 +16,16 @@ XML_READERS = {
         "health/fail_counts.py",
         "reconcile/records.py",
     },
-    "pools and volumes": {"guests/backup/executor.py", "node/hypervisor.py"},
+    "pools and volumes": {"node/hypervisor.py"},
     "a backup job": {"guests/backup/transfer/running.py"},
     "a CPU baseline": {"guests/migration/cpu_model.py"},
     "an OVF descriptor": {"guests/importing/ovf.py"},
 }
 PARSERS = {"fromstring", "XML", "iterparse", "XMLParser", "ParserCreate", "parseString"}
 # An XPath into a domain, a regular expression over its XML, or one over a line of LXC's.
+# `devices/global_filter` is a setting of LVM.
 PATTERN = re.compile(
-    r"^(\.//)?(devices/|os/|disk(/\w|\[(?!\d-\d)))"
+    r"^(\.//)?(devices/(?!global_filter)|os/|disk(/\w|\[(?!\d-\d)))"
     r"|<(uuid|name|source|disk|nvram)\b.*\(|lxc\\?\..*\\s\*="
 )
 MODULES = {
