@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -190,6 +191,15 @@ class RawFileSystem(Ext4Image):
         if self.shared:
             for device in self._list_loop_devices():
                 run(["losetup", "--direct-io=on", device], check=False)
+
+    def _close(self) -> None:
+        if not self.shared or not self._list_loop_devices():
+            return super()._close()
+        # The kernel closes a loop device's file without flushing it. SMB can write cached data only
+        # through an open file, and would lose the last writes of the unmount.
+        with open(self.location, "r+b") as file:
+            super()._close()
+            os.fsync(file)
 
     def _detach(self) -> bool:
         return not self._list_loop_devices()
