@@ -4,9 +4,11 @@ import hashlib
 import os
 import random
 from contextlib import contextmanager
+from pathlib import Path
 
 from agent.core.command_plan import run_plan
 from agent.core.process import run
+from agent.core.wait import wait_until
 from agent.storages.volumes.files import FileVolume
 from agent.storages.volumes.model import estimate_image_data
 from agent.storages.volumes.network import RbdVolume
@@ -98,5 +100,8 @@ def measure_usage(volume):
         # Ceph maps only whole objects. What a client has discarded reads as zeros.
         return estimate_image_data(device.image)
     if volume.shared and isinstance(volume, FileVolume | RawFileSystem):
+        # SMB closes a file a second late, and does not update its size until then.
+        handles = ["grep", "--quiet", Path(volume.source.path).name, "/proc/fs/cifs/open_files"]
+        wait_until(lambda: run(handles, check=False).status, 30, "the file to be closed")
         return int(run(["stat", "--cached=never", "--format=%b", volume.source.path]).stdout) * 512
     return -volume.measure_space().free
