@@ -86,6 +86,25 @@ def test_deleted_and_corrupted_files_and_rules_are_repaired(members):
         assert "node3" in sh(first, "cat /etc/hosts")
 
 
+def test_certificates_and_second_factors_are_repaired(members):
+    first, second, _ = members
+    state, link = "/var/lib/slipway/cluster", "/etc/pki/libvirt/servercert.pem"
+    secret = "/var/lib/slipway/second-factor/root"
+    is_whole = (
+        f"[ ! -s {state}/revoked.crl ]; cmp {link} {state}/node.crt; "
+        f"openssl x509 -noout -in {state}/serving.pem; head -n 1 {secret}"
+    )
+    sh(first, "slipway sign-in enrol root")
+    wanted = sh(first, is_whole)
+    for damage in (
+        "true",
+        f"echo damaged | tee {state}/revoked.crl {state}/serving.pem; ln -sf /none {link}",
+        f"rm {state}/serving.pem {link} {secret}",
+    ):
+        sh(second, damage)
+        wait_for(second, lambda: sh(second, is_whole, check=False) == wanted, "the repair")
+
+
 def test_a_key_that_changes_during_a_run_is_derived_again(members):
     node = members[0]
     shared, key = (node.root / x.relative_to("/") for x in (csync2.SHARED_SECRET, csync2.SECRET))

@@ -34,8 +34,11 @@ def renew_server_certificate(folder: ClusterStateDir, shared: RecordStore) -> bo
     Raises CommandFailed or SlipwayError.
     """
     own = authority.load_certificate(folder.certificate.read_text())
-    before = folder.read(folder.serving)
-    shown = authority.load_certificate(before) if before else own
+    try:
+        shown = authority.load_certificate(folder.read(folder.serving) or "")
+    except (SlipwayError, ValueError):
+        folder.serving.unlink(missing_ok=True)
+        shown = own
     same_end = shown.not_valid_after_utc == own.not_valid_after_utc
     if same_end and shown.public_key() != own.public_key():
         return False
