@@ -205,7 +205,7 @@ HELP
 usage: ./build.sh run -- COMMAND ...
 
 Run a command as root in the tools tree, a Debian 13 system with all build and
-test tools. The command starts in the checkout and has a private /tmp.
+test tools. The command starts in the checkout, and leaves nothing in the tree.
 
 example:
   ./build.sh run -- python3 -m pytest tests/unit/installer/plan
@@ -346,7 +346,10 @@ enter() {
         tools=$1 top=$2 git=$3 cache=$4 keys=$5 out=$6 site=$7 stack=$8 inputs=$9
         shift 9
         mapfile -t inputs <<<"$inputs"
-        mount --bind "$tools" "$tools"
+        # What a command writes into the tools tree is kept in RAM, and ends with the command.
+        mount -t tmpfs tmpfs "$tools/tmp"
+        mkdir "$tools"/tmp/{upper,work}
+        (cd "$tools" && mount -t overlay -o lowerdir=.,upperdir=tmp/upper,workdir=tmp/work tools "$tools")
         mount --rbind /dev "$tools/dev"
         mount --rbind /sys "$tools/sys"
         mount -t proc proc "$tools/proc"
@@ -357,10 +360,8 @@ enter() {
             mkdir -p "$tools$folder"
             mount --rbind "$folder" "$tools$folder"
         done
-        # Other commands may be reading these files, so each is written only if it differs.
         for file in resolv.conf hosts pip.conf ssl/certs/ca-certificates.crt; do
-            [[ ! -e /etc/$file ]] || cmp --silent "/etc/$file" "$tools/etc/$file" ||
-                cp -L "/etc/$file" "$tools/etc/$file"
+            [[ ! -e /etc/$file ]] || cp -L "/etc/$file" "$tools/etc/$file"
         done
         # A chroot would not do, because the kernel refuses user namespaces inside one.
         cd "$tools"
