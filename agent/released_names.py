@@ -1,8 +1,7 @@
 """The import hook that keeps the module and function names of released versions working.
 
-A module or name that moves gets one line in agent/released/aliases.py; chains of renames resolve
-automatically. A function whose signature changes gets a new name, and its old name points to an
-adapter in the program's `released` package. tests/unit/test_released_names.py imports every name.
+agent/released/aliases.py says where each has moved. A function whose signature has changed has a
+new name, and its old name points to an adapter in the program's `released` package.
 """
 
 from __future__ import annotations
@@ -15,7 +14,14 @@ from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
 
-from agent.released.aliases import METHODS, MODULES, NAMES
+from agent.released.aliases import MODULES, NAMES
+
+# A module's class, and the adapter that has the methods which its instances have lost.
+METHODS = {
+    "agent.definitions.lxc.volumes": {
+        "ContainerVolumes": "agent.released.container_volumes.VolumeBackend",
+    },
+}
 
 
 def successor(name: str) -> str:
@@ -36,7 +42,7 @@ class _Finder(MetaPathFinder):
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
         if now := successor(fullname):
-            return ModuleSpec(fullname, _Successor(now), is_package=True)
+            return ModuleSpec(fullname, _Successor(now))
         if fullname not in NAMES:
             return None
         spec = PathFinder.find_spec(fullname, path, target)
@@ -46,18 +52,35 @@ class _Finder(MetaPathFinder):
 
 
 class _Successor(Loader):
-    """Returns the current module object itself, so that both names share its state."""
+    """Returns the current module object itself, so that both names share its state.
+
+    An old package gets an object of its own, because its modules may have gone to different places.
+    """
 
     def __init__(self, now: str) -> None:
         self.now = now
 
     def create_module(self, spec: ModuleSpec) -> ModuleType:
         module = importlib.import_module(self.now)
+        if hasattr(module, "__path__") or any(x.startswith(f"{spec.name}.") for x in MODULES):
+            module = _make_old_package(spec, module)
         self._own_spec = module.__spec__
         return module
 
     def exec_module(self, module: ModuleType) -> None:
         module.__spec__ = self._own_spec
+
+
+def _make_old_package(spec: ModuleSpec, current: ModuleType) -> ModuleType:
+    def resolve(name: str) -> object:
+        old = f"{spec.name}.{name}"
+        is_module = old in MODULES or f"{current.__name__}.{name}" in sys.modules
+        return importlib.import_module(old) if is_module else getattr(current, name)
+
+    package, spec.submodule_search_locations = ModuleType(spec.name, current.__doc__), []
+    public = [name for name in vars(current) if not name.startswith("_")]
+    vars(package).update(__spec__=spec, __path__=[], __all__=public, __getattr__=resolve)
+    return package
 
 
 class _WithOldNames(Loader):

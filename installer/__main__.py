@@ -15,7 +15,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from agent import __version__
-from agent.core.bounded import read_bounded
 from agent.core.cli_help import add_command
 from agent.core.cli_options import CommandParser
 from agent.core.entry_point import run_program
@@ -29,7 +28,6 @@ if TYPE_CHECKING:
 DONE, INVALID, COULD_NOT_RUN = 0, 1, 2
 PROG = "python3 -m installer"
 # The inventory of a server with 1,000 disks is about 3 MiB.
-MAXIMUM_INVENTORY_BYTES = 16 << 20
 ANSWER_HELP = "the answer file: TOML, or JSON if its name ends in .json"
 
 
@@ -290,23 +288,9 @@ def _warn(warnings: Iterable[str]) -> None:
 
 
 def _load_inventory(path: Path | None) -> Inventory:
-    from pydantic import ValidationError
+    from installer.inventory.files import read_inventory_file
 
-    from installer.inventory.model import Inventory
-
-    if path is None:
-        return _probe()
-    try:
-        return Inventory.model_validate_json(read_bounded(path, MAXIMUM_INVENTORY_BYTES))
-    except ValidationError as error:
-        reason = error.errors()[0]
-        location = ".".join(map(str, reason["loc"])) or "the file"
-        raise SlipwayError(
-            f"this is not an inventory: {location}: {reason['msg']}",
-            where=str(path),
-            hint="Create one on the server with: slipway inventory > inventory.json\n"
-            f"In the ISO image's shell, the command is: {PROG} inventory",
-        ) from None
+    return read_inventory_file(path) if path else _probe()
 
 
 def _probe() -> Inventory:

@@ -13,6 +13,9 @@ from agent.core import process
 from agent.core.spawning import Spawning
 from tests.places import INTEGRATION_FOLDERS
 
+SCENARIOS = ("console", "container", "firewall", "storage", "vm")
+pytest.register_assert_rewrite(*(f"tests.lab.{name}_scenarios" for name in SCENARIOS))
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(

@@ -14,8 +14,8 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 
 from agent.core.process import run
-from agent.firewall.model import FirewallConfig
-from agent.firewall.nftables import ADOPTION_SECONDS, GuestPort, render_guest_table
+from agent.network.firewall.model import FirewallConfig
+from agent.network.firewall.nftables import ADOPTION_SECONDS, GuestPort, render_guest_table
 
 # The kernel delivers packets between namespaces at once, so a short wait shows that one was lost.
 SILENCE_SECONDS, PATIENCE_SECONDS = 0.1, 30.0

@@ -1,6 +1,6 @@
 """Makes small changes in a folder's source, one at a time, and lists those that no test notices:
 
-    ./build.sh run -- python3 -m tests.mutate agent/guests/backup --count 100 --seed 1
+    ./build.sh run -- python3 -m tests.mutate agent/backup --count 100 --seed 1
 
 The tests are the quick ones of the mirrored folder under tests/unit, and of every --also; those are
 also asked where they are not seen to get, as they may start the source as a program. It works on a
@@ -437,7 +437,7 @@ def _codes(source: bytes, path: Path) -> Iterator[CodeType]:
 def main() -> None:
     """Copy, run the tests once as they are, and then once for each change."""
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("folder", type=Path, help="what to change, as agent/guests/backup")
+    parser.add_argument("folder", type=Path, help="what to change, as agent/backup")
     parser.add_argument("--count", type=int, default=100)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--also", action="append", default=[], help="more tests", metavar="TESTS")

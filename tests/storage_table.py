@@ -3,13 +3,13 @@
 from pathlib import Path
 from unittest.mock import patch
 
-from agent.guests.containers.query import describe_storage
-from agent.guests.containers.volumes import ContainerVolumes
+from agent.definitions.lxc.query import describe_storage
+from agent.definitions.lxc.volumes import ContainerVolumes
 from agent.node.hypervisor import Pool
 from agent.node.storage import Directory
-from agent.storages.model import KINDS
-from agent.storages.volumes.model import QCOW2, RAW, Ability
-from agent.storages.volumes.query import NodeStorages
+from agent.storage.model import KINDS
+from agent.storage.volumes.model import QCOW2, RAW, Ability
+from agent.storage.volumes.query import NodeStorages
 
 SETTINGS = {
     "path": Path("/srv"),
@@ -32,8 +32,8 @@ def describe_type(name):
     folder = str(storage.folder(name) or "")
     storages = NodeStorages({name: Pool(name, storage.POOL, True, folder, 0, 0)}, {name: storage})
     with (
-        patch("agent.storages.reachability.find_reachable_server", return_value="server"),
-        patch("agent.storages.volumes.query.is_unmounted_share", return_value=False),
+        patch("agent.storage.reachability.find_reachable_server", return_value="server"),
+        patch("agent.storage.volumes.query.is_unmounted_share", return_value=False),
         patch("agent.node.hypervisor.find_volume_path", return_value=""),
     ):
         block = storages.get_volume(name, "a", QCOW2 if folder or name == "gluster" else RAW)

@@ -1,1 +1,1 @@
-"""Pools of guests, the roles that users and groups have, and their enforcement."""
+"""Who may log in and do what: directory login, second factors, pools and roles."""

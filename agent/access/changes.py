@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 
-from agent.access.members.operations import copy_access_section
 from agent.access.model import AccessConfig
 from agent.access.section import SECTION
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import crm_mon
-from agent.configuration import Change, change_section
-from agent.core.caller import acting_as
+from agent.configuration import Change, change_section, node
+from agent.configuration.store import read_snapshot
+from agent.core.caller import Role, acting_as
 from agent.core.errors import SlipwayError
-from agent.core.operation import Request
-from agent.dispatch import router
-from agent.dispatch.member_calls import THIS_MEMBER
+from agent.core.operation import Request, operation
+from agent.runtime.dispatch import router
+from agent.runtime.dispatch.member_calls import THIS_MEMBER
 
 
 def change_access(
@@ -33,3 +33,12 @@ def change_access(
             peers = set(view.online if view else ()) - {local_node_name()}
             router.call_in_parallel(copy_access_section, Request(), peers)
     return change
+
+
+@operation("acl.sync", role=Role.ADMINISTRATOR, changes=True)
+def copy_access_section(_request: Request) -> None:
+    """Copy the cluster's pools and grants to this node."""
+    with node.lock_node():
+        snapshot = read_snapshot()
+        if snapshot.is_taken_over(SECTION):
+            node.copy_section(SECTION, snapshot)

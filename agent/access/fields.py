@@ -20,122 +20,116 @@ OPEN_FIELDS = {
     "api.spellings.operations.WriteGuestRequest": "kind name texts",
     "core.operation.ChangeRequest": "dry_run",
     # The source of random numbers is only /dev/urandom or /dev/random.
-    "guest_model.device_change.DeviceChange": (
+    "definitions.guest_model.device_change.DeviceChange": (
         "chipset machine_version uefi secure_boot tpm kvm acpi local_time cpu_flags cpu_limit "
         "agent tablet keymap video video_mib serial_ports rng_source rng_bytes rng_period "
         "watchdog watchdog_action scsi_controller smbios"
     ),
-    "guest_model.drives.DriveOptions": (
+    "definitions.guest_model.drives.DriveOptions": (
         "cache io error_policy rerror_policy discard ssd io_thread read_only serial wwn limits "
         "backup"
     ),
-    "guest_model.hardware_change.HardwareChange": (
+    "definitions.guest_model.hardware_change.HardwareChange": (
         "memory_bytes balloon_bytes cores max_cores sockets cpu nested numa display boot"
     ),
-    "guest_model.nics.NicChange": "mac bridge model vlan rate mtu connected queues",
-    "guests.backup.operations.BackupRequest": "guests keep here forward notes",
-    "guests.backup.operations.DeleteRequest": "guest time kind",
-    "guests.backup.operations.RestoreRequest": (
+    "definitions.guest_model.nics.NicChange": "mac bridge model vlan rate mtu connected queues",
+    "backup.operations.BackupRequest": "guests keep here forward notes",
+    "backup.operations.DeleteRequest": "guest time kind",
+    "backup.operations.RestoreRequest": (
         "guest time name storage number pool disk_storages size_bytes"
     ),
-    "guests.backup.repository.operations.ChangeBackupRequest": (
-        "guest target time kind notes protected"
-    ),
+    "backup.repository.operations.ChangeBackupRequest": ("guest target time kind notes protected"),
     "guests.consoles.model.ConsoleRequest": "type force",
     "guests.consoles.model.ConsolesQuery": "kind name",
-    "guests.container_lifecycle.disks.operations.AttachRequest": "path",
-    "guests.container_lifecycle.disks.operations.DiskRequest": "disk",
-    "guests.container_lifecycle.disks.operations.MoveRequest": "storage delete_snapshots",
-    "guests.container_lifecycle.disks.operations.ResizeRequest": "size",
-    "guests.container_lifecycle.disks.operations.SetDiskRequest": "backup",
-    "guests.container_lifecycle.migration.departure.MigrateRequest": (
+    "guests.container.disks.AttachRequest": "path",
+    "guests.container.disks.DiskRequest": "disk",
+    "guests.container.disks.MoveRequest": "storage delete_snapshots",
+    "guests.container.disks.ResizeRequest": "size",
+    "guests.container.disks.SetDiskRequest": "backup",
+    "guests.container.migration.departure.MigrateRequest": (
         "node storage delete_snapshots timeout"
     ),
-    "guests.container_lifecycle.model.CloneRequest": (
-        "name new linked storage number pool description"
-    ),
-    "guests.container_lifecycle.model.ContainerQuery": "name",
-    "guests.container_lifecycle.model.ContainerRequest": "name",
-    "guests.container_lifecycle.model.CreateRequest": (
+    "guests.container.model.CloneRequest": ("name new linked storage number pool description"),
+    "guests.container.model.ContainerQuery": "name",
+    "guests.container.model.ContainerRequest": "name",
+    "guests.container.model.CreateRequest": (
         "name template bridge memory cores disk storage start_at_boot nics volumes password "
         "ssh_keys start any_node number pool no_default_nic swap"
     ),
-    "guests.container_lifecycle.model.CreateSnapshotRequest": "description",
-    "guests.container_lifecycle.model.DnsRequest": "nameservers search_domains",
-    "guests.container_lifecycle.model.NewNic": "index",
-    "guests.container_lifecycle.model.NicSettings": (
-        "bridge vlan rate mac addresses gateways interface mtu"
-    ),
-    "guests.container_lifecycle.model.RebootRequest": "timeout",
-    "guests.container_lifecycle.model.RenameRequest": "new",
-    "guests.container_lifecycle.model.RollbackRequest": "force",
-    "guests.container_lifecycle.model.SetRequest": "memory cores start_at_boot swap revision",
-    "guests.container_lifecycle.model.SnapshotRequest": "snapshot",
-    "guests.container_lifecycle.model.StopRequest": "force no_kill",
-    "guests.container_lifecycle.model.TemplateRequest": "undo",
+    "guests.container.model.CreateSnapshotRequest": "description",
+    "guests.container.model.DnsRequest": "nameservers search_domains",
+    "guests.container.model.NewNic": "index",
+    "guests.container.model.NicSettings": ("bridge vlan rate mac addresses gateways interface mtu"),
+    "guests.container.model.RebootRequest": "timeout",
+    "guests.container.model.RenameRequest": "new",
+    "guests.container.model.RollbackRequest": "force",
+    "guests.container.model.SetRequest": "memory cores start_at_boot swap revision",
+    "guests.container.model.SnapshotRequest": "snapshot",
+    "guests.container.model.StopRequest": "force no_kill",
+    "guests.container.model.TemplateRequest": "undo",
     # The path is inside the container.
-    "guests.container_lifecycle.model.VolumeSettings": "path size storage",
-    "guests.container_lifecycle.nics.operations.NicRequest": "nic",
-    "guests.container_lifecycle.sessions.operations.ConsoleRequest": "key",
-    "guests.container_lifecycle.sessions.operations.ExecRequest": "command",
-    "guests.contents.operations.ContentsRequest": "storage kinds guest",
-    "guests.ha.operations.AddGuestRequest": "group failback stopped ignore_networks max_restarts",
-    "guests.ha.operations.HaGuestRequest": "guest",
-    "guests.ha.operations.SetGuestRequest": "group failback stopped max_restarts",
+    "guests.container.model.VolumeSettings": "path size storage",
+    "guests.container.nics.NicRequest": "nic",
+    "guests.container.sessions.ConsoleRequest": "key",
+    "guests.container.sessions.ExecRequest": "command",
+    "monitoring.inventory.contents.operations.ContentsRequest": "storage kinds guest",
+    "ha.operations.AddGuestRequest": "group failback stopped ignore_networks max_restarts",
+    "ha.operations.HaGuestRequest": "guest",
+    "ha.operations.SetGuestRequest": "group failback stopped max_restarts",
     "guests.images.operations.ListRequest": "storage",
-    "guests.maintenance.operations.DrainPlanRequest": "node",
+    "lifecycle.maintenance.operations.DrainPlanRequest": "node",
     "guests.metadata.MetadataRequest": "tags description protected spellings",
-    "guests.migration.operations.MigrateRequest": "guest node",
+    "guests.vm.migration.operations.MigrateRequest": "guest node",
     "guests.operations.StartRequest": "name kind",
     "guests.operations.StopRequest": "force",
-    "guests.replacement.operations.ReplaceRequest": "guest time storage source name pool",
-    "guests.vms.clones.operations.CloneRequest": "new_name description linked storage number pool",
-    "guests.vms.clones.operations.TemplateRequest": "template",
-    "guests.vms.disks.model.AddRequest": "bus slot",
-    "guests.vms.disks.model.AttachRequest": "bus format slot options",
-    "guests.vms.disks.model.DetachRequest": "for_deletion",
-    "guests.vms.disks.model.DiskRequest": "disk",
-    "guests.vms.disks.model.MoveRequest": "storage keep_source",
-    "guests.vms.disks.model.ResizeRequest": "size_bytes relative",
-    "guests.vms.disks.model.SetDiskRequest": "backup",
+    "backup.replacement.operations.ReplaceRequest": "guest time storage source name pool",
+    "guests.vm.clones.operations.CloneRequest": "new_name description linked storage number pool",
+    "guests.vm.clones.operations.TemplateRequest": "template",
+    "guests.vm.disks.model.AddRequest": "bus slot",
+    "guests.vm.disks.model.AttachRequest": "bus format slot options",
+    "guests.vm.disks.model.DetachRequest": "for_deletion",
+    "guests.vm.disks.model.DiskRequest": "disk",
+    "guests.vm.disks.model.MoveRequest": "storage keep_source",
+    "guests.vm.disks.model.ResizeRequest": "size_bytes relative",
+    "guests.vm.disks.model.SetDiskRequest": "backup",
     # The operations accept only one of the VM's own detached disks.
-    "guests.vms.disks.model.VolumeRequest": "volume",
-    "guests.vms.model.AddNicRequest": "settings",
-    "guests.vms.model.AddressChange": "addresses gateways",
-    "guests.vms.model.AgentQuery": "query",
+    "guests.vm.disks.model.VolumeRequest": "volume",
+    "guests.vm.model.AddNicRequest": "settings",
+    "guests.vm.model.AddressChange": "addresses gateways",
+    "guests.vm.model.AgentQuery": "query",
     # The user data is the file's content.
-    "guests.vms.model.CloudInitChange": (
+    "guests.vm.model.CloudInitChange": (
         "enabled user password ssh_keys nameservers search_domains user_data password_hash "
         "upgrade networks"
     ),
-    "guests.vms.model.CreateRequest": (
+    "guests.vm.model.CreateRequest": (
         "name checksum disks storage bus os firmware secure_boot tpm kvm start number pool "
         "slot_disks"
     ),
     # The patterns of `iso` and `image` admit only the name of a stored image.
-    "guests.vms.model.DriveChange": "iso seed options",
-    "guests.vms.model.KeysRequest": "keys",
-    "guests.vms.model.NewDisk": "size_bytes storage image options",
-    "guests.vms.model.NicRequest": "nic",
-    "guests.vms.model.RebootRequest": "force timeout",
-    "guests.vms.model.RenameRequest": "new",
-    "guests.vms.model.SetNicRequest": "settings",
-    "guests.vms.model.SetRequest": (
+    "guests.vm.model.DriveChange": "iso seed options",
+    "guests.vm.model.KeysRequest": "keys",
+    "guests.vm.model.NewDisk": "size_bytes storage image options",
+    "guests.vm.model.NicRequest": "nic",
+    "guests.vm.model.RebootRequest": "force timeout",
+    "guests.vm.model.RenameRequest": "new",
+    "guests.vm.model.SetNicRequest": "settings",
+    "guests.vm.model.SetRequest": (
         "hardware nic cloud_init start_at_boot devices nics drives boot_order revision"
     ),
-    "guests.vms.model.StopRequest": "force timeout force_after_timeout",
-    "guests.vms.model.VmQuery": "name",
-    "guests.vms.model.VmRequest": "name",
-    "guests.vms.model.VolumeNaming": "volume_prefix format",
-    "guests.vms.snapshots.model.CreateRequest": "description memory state_storage",
-    "guests.vms.snapshots.model.RollbackRequest": "start disks_only",
-    "guests.vms.snapshots.model.SnapshotRequest": "snapshot",
-    "overview.operations.EventsRequest": "last",
-    "tasks.operations.TaskListRequest": "last",
-    "tasks.operations.TaskLogRequest": "follow skip",
-    "tasks.operations.TaskRequest": "id",
-    "inventory.node.operations.NodeGuestsRequest": "known",
-    "usage.operations.GuestHistoryRequest": "name kind period",
+    "guests.vm.model.StopRequest": "force timeout force_after_timeout",
+    "guests.vm.model.VmQuery": "name",
+    "guests.vm.model.VmRequest": "name",
+    "guests.vm.model.VolumeNaming": "volume_prefix format",
+    "guests.vm.snapshots.model.CreateRequest": "description memory state_storage",
+    "guests.vm.snapshots.model.RollbackRequest": "start disks_only",
+    "guests.vm.snapshots.model.SnapshotRequest": "snapshot",
+    "monitoring.overview.operations.EventsRequest": "last",
+    "runtime.tasks.operations.TaskListRequest": "last",
+    "runtime.tasks.operations.TaskLogRequest": "follow skip",
+    "runtime.tasks.operations.TaskRequest": "id",
+    "monitoring.inventory.node.operations.NodeGuestsRequest": "known",
+    "monitoring.usage.operations.GuestHistoryRequest": "name kind period",
 }
 
 
@@ -157,32 +151,32 @@ _CPU_WEIGHT = {
     "cpu_weight": Restriction("a CPU weight above that of other guests", lambda x: x > 100)
 }
 RESTRICTED_FIELDS = {
-    "guest_model.device_change.DeviceChange": _CPU_WEIGHT,
-    "guest_model.hardware_change.HardwareChange": {
+    "definitions.guest_model.device_change.DeviceChange": _CPU_WEIGHT,
+    "definitions.guest_model.hardware_change.HardwareChange": {
         "pci": Restriction("passing through a PCI device"),
         "usb": Restriction("passing through a USB device"),
         "pinning": Restriction("pinning a VM to CPUs of the node"),
         "numa_nodes": Restriction("pinning a VM to NUMA nodes"),
         "hugepages": Restriction("using the node's hugepages", lambda size: size != "none"),
     },
-    "guests.backup.operations.BackupRequest": {
+    "backup.operations.BackupRequest": {
         **_BACKUP_TARGET,
         "all": Restriction("backing up all guests"),
         "cluster": Restriction("backing up the cluster's settings"),
     },
-    "guests.backup.operations.DeleteRequest": _BACKUP_TARGET,
-    "guests.backup.operations.RestoreRequest": _BACKUP_TARGET,
-    "guests.container_lifecycle.model.WeightRequest": _CPU_WEIGHT,
+    "backup.operations.DeleteRequest": _BACKUP_TARGET,
+    "backup.operations.RestoreRequest": _BACKUP_TARGET,
+    "guests.container.model.WeightRequest": _CPU_WEIGHT,
     # These delay the other guests when the node boots.
     "guests.metadata.MetadataRequest": {
         "start_order": Restriction("a start order"),
         "start_delay": Restriction("a start delay"),
     },
-    "guests.replacement.operations.ReplaceRequest": _BACKUP_TARGET,
-    "guests.vms.model.CreateRequest": {
+    "backup.replacement.operations.ReplaceRequest": _BACKUP_TARGET,
+    "guests.vm.model.CreateRequest": {
         "image": Restriction("a path or a URL as the image", _is_path_or_url)
     },
-    "guests.vms.model.SetRequest": {
+    "guests.vm.model.SetRequest": {
         "isos": Restriction("a path as an ISO", lambda names: any("/" in x for x in names))
     },
 }

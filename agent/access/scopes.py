@@ -17,8 +17,8 @@ from agent.access.rights import Rights, read_rights
 from agent.core.caller import Caller, Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.scope import Scope
-from agent.guest_model.container import ContainerConfig
-from agent.guests.definitions.model import SUFFIXES, GuestKind, make_guest_key, parse_guest_key
+from agent.definitions.guest_model.container import ContainerConfig
+from agent.definitions.keys import SUFFIXES, GuestKind, make_guest_key, parse_guest_key
 
 ResultT = TypeVar("ResultT")
 # virsh takes such a name for the ID or the UUID of another VM.

@@ -6,7 +6,7 @@ import ssl
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
-from agent.web_certificate import cockpit
+from agent.node.web_certificate import cockpit
 
 
 def find_key_pair() -> tuple[Path, Path] | None:

@@ -9,13 +9,13 @@ from collections.abc import Callable
 
 from agent.api.steps import Step
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.dispatch.router import call
-from agent.guest_model.spellings import spell_label
-from agent.guests.container_lifecycle import model as container
-from agent.guests.container_lifecycle.operations import change_settings, rename_container
-from agent.guests.definitions.model import GuestKind
-from agent.guests.vms import model as vm
-from agent.guests.vms.operations import change_vm_settings, rename_stopped_vm
+from agent.definitions.guest_model.spellings import spell_label
+from agent.definitions.keys import GuestKind
+from agent.guests.container import model as container
+from agent.guests.container.operations import change_settings, rename_container
+from agent.guests.vm import model as vm
+from agent.guests.vm.operations import change_vm_settings, rename_stopped_vm
+from agent.runtime.dispatch.router import call
 
 # This leaves room for a VMID in a container's name.
 MAX_STEM_CHARACTERS = 50

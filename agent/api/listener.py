@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from agent.api.model import ApiSettings
+from agent.configuration import Section
 from agent.core import ports
 from agent.core.errors import CommandFailed
 from agent.core.process import run
@@ -32,3 +33,6 @@ def read_state() -> str:
     """Return the service's state, such as "active", "inactive" or "failed"."""
     argv = ["systemctl", "is-active", SERVICE_UNIT]
     return run(argv, check=False, timeout=SECONDS).stdout.strip() or "unknown"
+
+
+SECTION = Section(name="api", type=ApiSettings, default=ApiSettings(), apply=apply_settings)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from agent import __version__
 from agent.api import listener, steps
 from agent.api.inventory import announce_change
+from agent.api.listener import SECTION
 from agent.api.model import ApiSettings, ApiStatus
-from agent.api.section import SECTION
 from agent.api.steps import RunStepsRequest, StepsRequest
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
@@ -15,8 +15,8 @@ from agent.core.caller import Role
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import SlipwayError
 from agent.core.operation import ChangeRequest, Request, operation
-from agent.dispatch.router import call_in_parallel
-from agent.tasks.model import Task
+from agent.runtime.dispatch.router import call_in_parallel
+from agent.runtime.tasks.model import Task
 
 
 @operation("api.enable", role=Role.ADMINISTRATOR, changes=True)

@@ -4,7 +4,7 @@ A route is a function that takes its Parameters and returns the answer's data: J
 or bytes that are JSON already. It returns booleans as 1 and 0. It runs on behalf of the caller.
 
 * An ordinary function runs in a forked worker. It may block, and calls operations through
-  `agent.dispatch.router.call`.
+  `agent.runtime.dispatch.router.call`.
 * An `async` function runs in the server's event loop, and shares the server's memory. It must not
   block or start threads; `agent.api.workers.run_in_worker` does such work for it.
 * A function with a second argument receives the request's body as an Upload. Its Parameters have

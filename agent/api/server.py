@@ -24,7 +24,7 @@ from agent.core.errors import SlipwayError
 from agent.core.operation import load_operations
 from agent.core.socket_activation import take_sockets
 from agent.core.tls_server import ENDED, SERVER_OPTIONS, ConnectionLimits, LimitedTlsServer
-from agent.web_certificate import cockpit
+from agent.node.web_certificate import cockpit
 
 CONNECTIONS, PER_SOURCE = 512, 128
 # The time for the TLS handshake, and again for the headers of the first request.

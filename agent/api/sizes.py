@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-import math
 import re
-from fractions import Fraction
 
 from agent.api.errors import invalid
+from agent.core.sizes import SIZE_UNITS, count_bytes
 
-UNITS = {"T": 1 << 40, "G": 1 << 30, "M": 1 << 20, "K": 1 << 10, "": 1}
+UNITS = {**dict(reversed(SIZE_UNITS.items())), "": 1}
 DECIMAL = r"[0-9]{1,16}(?:\.[0-9]{1,16})?"
 
 
 def parse_size(name: str, text: str) -> int:
     """Return the bytes of a size such as 6G or 1.5T. A size without a unit is in bytes."""
     if match := re.fullmatch(f"({DECIMAL})(?:([KMGT])(?:iB)?)?", text):
-        return math.ceil(Fraction(match[1]) * UNITS[match[2] or ""])
+        return count_bytes(match[1], match[2] or "")
     raise invalid(name, "expected a size such as 512M or 8G")
 
 
@@ -29,7 +28,7 @@ def parse_allocation(text: str) -> tuple[str, int] | None:
     match = re.fullmatch(f"([^:/]+):({DECIMAL})", text)
     if match is None:
         return None
-    return match[1], math.ceil(Fraction(match[2]) * 1024) * UNITS["M"]
+    return match[1], count_bytes(match[2], "K") * UNITS["M"]
 
 
 def format_size(size: int) -> str:

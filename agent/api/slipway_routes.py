@@ -12,21 +12,21 @@ from typing import Annotated, Any, get_origin
 from pydantic import BeforeValidator, create_model
 from pydantic_core import to_json
 
-from agent.alerts import operations as alerts
 from agent.api.errors import invalid
 from agent.api.openapi import build_document
 from agent.api.parameters import Flag, Parameters
 from agent.api.routing import Document, Method, load_routes, route
 from agent.api.tasks import start_task
+from agent.backup.repository import operations as repositories
 from agent.configuration import operations as configuration
 from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Operation, Request
-from agent.dispatch.router import call
-from agent.guests.backup.repository import operations as repositories
-from agent.guests.maintenance import operations as maintenance
-from agent.overview import operations as overview
-from agent.upgrade import operations as upgrade
+from agent.lifecycle.maintenance import operations as maintenance
+from agent.lifecycle.upgrade import operations as upgrade
+from agent.monitoring.alerts import operations as alerts
+from agent.monitoring.overview import operations as overview
+from agent.runtime.dispatch.router import call
 
 # Operations are listed one by one, because others with the same prefixes transfer secrets.
 OFFERED: tuple[Operation[Any, Any], ...] = (

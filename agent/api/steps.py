@@ -18,12 +18,12 @@ from agent.core.cancellation import raise_if_cancelled
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import ChangeRequest, Operation, Request, Secret, load_operations
 from agent.core.progress import listening, report_note, warn
-from agent.dispatch import router
 from agent.guests.numbers.holding import lease_number
 from agent.guests.numbers.local import end_lease
-from agent.tasks import runner
-from agent.tasks.files import TaskFiles, load_tasks
-from agent.tasks.model import Task
+from agent.runtime.dispatch import router
+from agent.runtime.tasks import runner
+from agent.runtime.tasks.files import TaskFiles, load_tasks
+from agent.runtime.tasks.model import Task
 
 Step = tuple[Operation[Any, Any], Request]
 # Each task is a process, so only the cluster's administrators may start any number.
@@ -144,7 +144,7 @@ def _hold_replacing_backup(steps: Sequence[Step]) -> AbstractContextManager[obje
     if len(restores) < 2:
         return nullcontext()
     # Other tasks start faster without this module.
-    from agent.guests.backup.holding import hold_backups
+    from agent.backup.holding import hold_backups
 
     return hold_backups(restores[0].target, restores[0].guest)
 

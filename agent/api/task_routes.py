@@ -13,11 +13,11 @@ from agent.api.tasks import format_task_user, format_upid, parse_upid, split_lab
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import Message, listening
-from agent.dispatch.operations import list_tasks
-from agent.dispatch.router import call
-from agent.tasks import operations
-from agent.tasks.model import Task
-from agent.tasks.operations import TaskListRequest, TaskLogRequest, TaskRequest
+from agent.runtime.dispatch.operations import list_tasks
+from agent.runtime.dispatch.router import call
+from agent.runtime.tasks import operations
+from agent.runtime.tasks.model import Task
+from agent.runtime.tasks.operations import TaskListRequest, TaskLogRequest, TaskRequest
 
 RECENT_TASKS = 200
 OUTCOMES = {

@@ -19,10 +19,10 @@ from agent.api.steps import Step, StepsRequest, encode_steps
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
 from agent.core.wait import poll_until
-from agent.dispatch.router import call
 from agent.guests.numbers.operations import list_used_numbers
-from agent.tasks.model import Task
-from agent.tasks.operations import TaskRequest, read_task
+from agent.runtime.dispatch.router import call
+from agent.runtime.tasks.model import Task
+from agent.runtime.tasks.operations import TaskRequest, read_task
 
 UPID = r"UPID:([A-Za-z0-9][A-Za-z0-9.-]{0,63}):0000([0-9A-F]{4}):0000([0-9A-F]{4})(:[^:]*){4}:"
 # The types of Slipway's own tasks that clients search for. Others have their operation's name.

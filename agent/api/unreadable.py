@@ -13,10 +13,10 @@ from agent.api.guest_config import Config, compute_digest, format_metadata
 from agent.api.guests import GuestRef
 from agent.api.inventory import call_as_reader
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.guest_model.metadata import GuestMetadata
-from agent.guests.containers.query import FOREIGN
+from agent.definitions.guest_model.metadata import GuestMetadata
+from agent.definitions.lxc.query import FOREIGN
 from agent.guests.numbers.model import NumberedGuest
-from agent.inventory.operations import GuestStateRequest, read_guest_state
+from agent.monitoring.inventory.operations import GuestStateRequest, read_guest_state
 
 T = TypeVar("T")
 

@@ -8,7 +8,7 @@ from agent.api.parameters import NodeParameters, Parameters
 from agent.api.routing import route
 from agent.core.caller import Role
 from agent.core.operation import Request
-from agent.dispatch.router import call
+from agent.runtime.dispatch.router import call
 
 # Clients choose features by the version of Proxmox VE, and assume unsupported ones from 9.1.
 PROTOCOL = {"version": "9.0.0", "release": "9.0", "repoid": "00000000"}

@@ -15,11 +15,11 @@ from dataclasses import dataclass
 from typing import Literal
 
 from agent.core.operation import Request
-from agent.dispatch.router import call
 from agent.guests.images.store import FILE_NAME, classify_name
 from agent.guests.templates.catalogue import ARCHIVE_SUFFIXES, find_archive_suffix, is_template_name
-from agent.storages.management.operations import list_storage_states
-from agent.storages.volumes.query import DEFAULT_STORAGE
+from agent.runtime.dispatch.router import call
+from agent.storage.management.operations import list_storage_states
+from agent.storage.volumes.query import DEFAULT_STORAGE
 
 # The default storage of several clients. It is a second name for Slipway's default storage.
 LVM_ALIAS = "local-lvm"

@@ -1,1 +1,1 @@
-"""Cluster membership: certificates, joining and leaving, quorum and fencing."""
+"""Membership, trust, quorum, fencing and the record store. It knows nothing about guests."""

@@ -53,7 +53,8 @@ def create_cluster(
 ) -> None:
     """Create the cluster, or resume an interrupted creation.
 
-    `say` receives a progress message before each step. Raises SlipwayError; Retry is transient.
+    `say` receives a progress message before each step. Raises SlipwayError; TransientError is
+    transient.
     """
     check_node_name(new.node)
     links = check_addresses(new.links)

@@ -1,8 +1,8 @@
 """The client with which a node calls the members' enrolment endpoints.
 
 A member's CA is verified against the token before anything is sent. Each call tries all known
-members once. A transient failure raises `Retry`; one that needs an operator raises
-`WaitForOperator`.
+members once. A transient failure raises `TransientError`; one that needs an operator raises
+`OperatorRequiredError`.
 """
 
 from __future__ import annotations
@@ -91,10 +91,10 @@ class EnrolmentClient:
         With `identified`, present this node's certificate.
 
         Raises:
-            Retry: No member handled the request. The message lists their reasons.
+            TransientError: No member handled the request. The message lists their reasons.
             NoQuorum: A member reported that the cluster has no quorum.
             Unknown: A member does not support the request.
-            WaitForOperator: A member rejected the request permanently.
+            OperatorRequiredError: A member rejected the request permanently.
         """
         waiting = list(self.addresses)
         asked: list[str] = []
@@ -128,7 +128,7 @@ class EnrolmentClient:
         )
 
     def read_clock_offset(self) -> datetime.timedelta:
-        """Return how far the cluster's time is ahead of this node's clock. Raises Retry.
+        """Return how far the cluster's time is ahead of this node's clock. Raises TransientError.
 
         The member's certificate must be from the token's CA. Its dates are not checked, because
         this node's clock may be wrong.

@@ -46,8 +46,9 @@ class EnableHaInputs:
 def plan_enable_ha(situation: EnableHaInputs) -> tuple[FencingAction, ...]:
     """Return the remaining actions in order; none if HA is enabled.
 
-    Raises WaitForOperator if watchdog fencing would be unsafe or the daemons must not be restarted,
-    and Retry while a member is offline.
+    Raises OperatorRequiredError if watchdog fencing would be unsafe or the daemons must not be
+    restarted,
+    and TransientError while a member is offline.
     """
     _check_safe(situation)
     state = situation.told
@@ -104,7 +105,10 @@ def read_enable_ha_inputs(own: str) -> EnableHaInputs:
 
 
 def wait_for_ha(own: str) -> None:
-    """Wait until this node reports HA as enabled. Raises Retry with the reason otherwise."""
+    """Wait until this node reports HA as enabled.
+
+    Raises TransientError with the reason otherwise.
+    """
     state = poll_until(
         lambda state: state.ha,
         lambda: status.read_cluster(own)[0],

@@ -88,9 +88,10 @@ def join(
 
     Args:
         say: Receives a progress message before each step.
-        guests: This node's guests; see agent.guests.definitions.name_conflicts.
+        guests: This node's guests; see agent.definitions.name_conflicts.
 
-    Raises Retry for a transient failure (call again with backoff), WaitForOperator, or another
+    Raises TransientError for a transient failure (call again with backoff), OperatorRequiredError,
+    or another
     SlipwayError.
     """
     with folder.alone():

@@ -15,10 +15,10 @@ NEW_TOKEN = "check the clock, or create a new token on a member: slipway token c
 
 
 def check_token_not_expired(members: EnrolmentClient, expires: float) -> None:
-    """Raise WaitForOperator for a token that has expired.
+    """Raise OperatorRequiredError for a token that has expired.
 
     A clock that is not synchronized cannot prove that. A member's clock decides then, and the
-    error is Retry while no member answers.
+    error is TransientError while no member answers.
     """
     now = time.time()
     if now < expires:
@@ -43,7 +43,7 @@ def adopt_member_time(
     expires: float = math.inf,
     chrony: Chrony = Chrony(),
 ) -> None:
-    """Set this node's clock to a member's if they differ too much to join. Raises Retry.
+    """Set this node's clock to a member's if they differ too much to join. Raises TransientError.
 
     A synchronized clock is never set. expires: of the token; a time after that is not adopted,
     because either the member's clock or the token is useless.

@@ -78,7 +78,7 @@ class ClusterKit(BaseModel):
         return kit
 
 
-def create_kit(
+def generate_cluster_kit(
     name: str,
     nodes: Mapping[str, Sequence[str]],
     now: datetime.datetime,

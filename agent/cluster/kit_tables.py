@@ -53,7 +53,7 @@ def create_kit_tables(
         first = {node: addresses[0] for node, addresses in nodes.items() if addresses}
         parts = kit.create_answer_cluster_sections(name, list(nodes), first, now, lifetime, ha=ha)
         return {node: part.table() + _format_links(nodes[node]) for node, part in parts.items()}
-    made = kit.create_kit(name, nodes, now, lifetime, ha=ha)
+    made = kit.generate_cluster_kit(name, nodes, now, lifetime, ha=ha)
     expiry = datetime.datetime.fromtimestamp(made.expires, datetime.UTC)
     table = render("agent/kit/form.toml", kit=made, expiry=f"{expiry:%Y-%m-%d %H:%M} UTC")
     return dict.fromkeys(nodes, table)

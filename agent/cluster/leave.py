@@ -34,7 +34,7 @@ log = logging.getLogger(__name__)
 def check_can_leave(node: str, state: ClusterState, known: TrustRecords) -> None:
     """Check that the cluster can lose this online member. Pure.
 
-    Raises WaitForOperator, or Retry if the obstacle will clear automatically.
+    Raises OperatorRequiredError, or TransientError if the obstacle will clear automatically.
     """
     if not state.quorum.quorate:
         raise OperatorRequiredError(
@@ -70,7 +70,7 @@ def check_can_leave(node: str, state: ClusterState, known: TrustRecords) -> None
 
 
 def request_removal(node: str, shared: RecordStore) -> None:
-    """Request this node's removal, and wait for it. Raises Retry.
+    """Request this node's removal, and wait for it. Raises TransientError.
 
     The last member destroys the cluster instead.
     """
@@ -83,7 +83,7 @@ def request_removal(node: str, shared: RecordStore) -> None:
     wait_until(lambda: not local_daemons.is_cluster_configured(), SECONDS, what, pause=1)
 
 
-def choose_remover(online: Collection[str], going: Collection[str]) -> str:
+def choose_removing_member(online: Collection[str], going: Collection[str]) -> str:
     """Choose the member that removes the leaving ones, or "" if none remains. Pure."""
     return min(set(online) - set(going), default="")
 
@@ -95,7 +95,7 @@ def remove_leaving_members(own: str, shared: RecordStore) -> bool:
     """
     going = find_leaving_members(shared.texts())
     view = crm_mon.read_pacemaker() if going else None
-    if view is None or choose_remover(view.online, going) != own:
+    if view is None or choose_removing_member(view.online, going) != own:
         return False
     for node in sorted(going):
         state, known = read_cluster(own)[0], TrustRecords(shared.texts())

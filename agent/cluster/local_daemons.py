@@ -29,7 +29,7 @@ def is_known_to_members(systemd: Systemd, path: Path = corosync_conf.PATH) -> bo
 
     pcs distributes the configuration, makes the running members reload it, enables the new node's
     units, and then starts it. If the node starts earlier, only some members accept it: memberships
-    form repeatedly, and the CIB cannot be changed. Raises Retry.
+    form repeatedly, and the CIB cannot be changed. Raises TransientError.
     """
     return is_cluster_configured(path) and all(systemd.enabled(name) for name in UNITS)
 
@@ -44,7 +44,7 @@ def is_online(name: str) -> bool:
 
 
 def start_and_wait(name: str, systemd: Systemd, seconds: float = ONLINE_SECONDS) -> None:
-    """Start Corosync and Pacemaker, and wait until this node is online. Raises Retry."""
+    """Start Corosync and Pacemaker, and wait until this node is online. Raises TransientError."""
     systemd.bring_up(UNITS)
     wait_until(lambda: is_online(name), seconds, f"{name} to be online in the cluster")
 

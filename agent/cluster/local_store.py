@@ -7,7 +7,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.cluster.store.backend import Condition
+from agent.cluster import local_daemons
+from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.store.backend import Condition, RecordStore
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 
@@ -73,6 +75,11 @@ class LocalRecordStore:
             else:
                 write_atomically(self.folder / name, text)
         (self.folder / JOURNAL).unlink(missing_ok=True)
+
+
+def choose_store(own: RecordStore) -> RecordStore:
+    """Return the cluster's store on a member, and `own` on a standalone node."""
+    return Cib() if local_daemons.is_cluster_configured() else own
 
 
 def _read_file(path: Path) -> str | None:

@@ -36,7 +36,7 @@ LOCK = registry.MEMBERSHIP_LOCK.with_codec(_parse_holder, lambda held: ":".join(
 def lock_membership(
     shared: RecordStore, owner: str, clock: Callable[[], float] = time.time, file: Path = FILE
 ) -> Iterator[None]:
-    """Hold the membership lock. Raises Retry if another member holds it.
+    """Hold the membership lock. Raises TransientError if another member holds it.
 
     A lock that a dead process of this member left behind is taken over.
     """

@@ -1,4 +1,7 @@
-"""The cluster's operations that do not involve guests. The others are in agent.membership."""
+"""The cluster's operations that do not involve guests.
+
+The others are in agent.lifecycle.membership.
+"""
 
 from __future__ import annotations
 

@@ -42,7 +42,7 @@ def rotate_token(
 ) -> None:
     """Create a new token for this node's pcsd, distribute it, and invalidate all earlier ones.
 
-    Raises Retry while another member rejects this one.
+    Raises TransientError while another member rejects this one.
     """
     if refusing := pcs.list_members_rejecting_token():
         _request_tokens(refusing, shared)

@@ -31,7 +31,7 @@ log = logging.getLogger(__name__)
 def refresh_peer_config(systemd: Systemd | None = None) -> None:
     """Update the configuration files for the current members.
 
-    Raises Retry while this node lacks its cluster addresses, OSError or SlipwayError.
+    Raises TransientError while this node lacks its cluster addresses, OSError or SlipwayError.
     """
     if conf := corosync_conf.read_corosync_conf():
         _apply(conf, systemd or Systemd())

@@ -192,7 +192,7 @@ def add_device(
     """Add the device, or resume after an interruption.
 
     `certificates` is as for `qdevice_certificates.parse`, and `own` is this node's name. Raises as
-    `plan_add` does, and Retry if the device is set up but does not vote yet.
+    `plan_add` does, and TransientError if the device is set up but does not vote yet.
     """
     state, now = read_state_and_plan_inputs(own)
     given = qdevice_certificates.parse_credentials(certificates)

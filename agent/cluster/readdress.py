@@ -88,7 +88,8 @@ def plan_address_change(change: NodeAddressChange) -> tuple[Command, ...]:
 def change_addresses(node: str, addresses: Sequence[str], own: str, *, dry_run: bool) -> Plan:
     """Change the addresses, or resume after an interruption.
 
-    own: this node's name. Raises SlipwayError; Retry and WaitForOperator as `restart.check`.
+    own: this node's name. Raises SlipwayError; TransientError and OperatorRequiredError as
+    `restart.check`.
     """
     state, seen = status.read_cluster(own)
     members = {member.name: tuple(member.addresses) for member in state.members}
@@ -113,7 +114,7 @@ def change_addresses(node: str, addresses: Sequence[str], own: str, *, dry_run: 
 
 
 def _certify(change: NodeAddressChange, addresses: Sequence[str], shared: RecordStore) -> None:
-    """Wait until the member has a certificate for these addresses. Raises Retry."""
+    """Wait until the member has a certificate for these addresses. Raises TransientError."""
     request = REQUESTED_ADDRESSES[change.node]
     request.write(shared, tuple(addresses))
     what = (

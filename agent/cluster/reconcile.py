@@ -95,7 +95,7 @@ def _is_signed(known: TrustRecords, folder: ClusterStateDir) -> bool:
 def reconcile_credentials(
     folder: ClusterStateDir, shared: RecordStore, pcsd: Pcsd, systemd: Systemd
 ) -> None:
-    """Do the pending work until none is left. Raises SlipwayError; Retry is transient.
+    """Do the pending work until none is left. Raises SlipwayError; TransientError is transient.
 
     Each step can make another one necessary.
     """
@@ -207,7 +207,7 @@ def _do(
 
 
 def _check_addresses(certificate: x509.Certificate, known: TrustRecords) -> None:
-    """Raise Retry unless the node has the addresses of its next certificate."""
+    """Raise TransientError unless the node has the addresses of its next certificate."""
     wanted = set(known.addresses(certificate))
     own = {str(one.ip) for link in links.read_local_addresses().values() for one in link}
     if missing := wanted - own - set(authority.node_addresses(certificate)):
@@ -273,7 +273,7 @@ def renew_own_certificate(
 def request_renewal(
     folder: ClusterStateDir, pcsd: Pcsd, certificate: x509.Certificate
 ) -> x509.Certificate:
-    """Request a new certificate for the same key from a signer. Raises Retry."""
+    """Request a new certificate for the same key from a signer. Raises TransientError."""
     issuer = authority.load_certificate(folder.authority.read_text())
     addresses = [format_endpoint(links[0]) for links in pcsd.members().values()]
     members = EnrolmentClient(addresses, authority.fingerprint(issuer), folder)

@@ -20,7 +20,7 @@ SECONDS = 120
 def check_removal(
     node: str, state: ClusterState, known: TrustRecords, *, off: bool = False
 ) -> None:
-    """Check that this member may remove the node now. Raises SlipwayError or WaitForOperator.
+    """Check that this member may remove the node now. Raises SlipwayError or OperatorRequiredError.
 
     `off` means that the operator has confirmed that the node is powered off. A former member that
     still has certificates was only partly removed, and may be removed again.
@@ -56,7 +56,7 @@ def remove_member(node: str, state: ClusterState, *, off: bool = False) -> None:
     over. On an online node, pcs stops the cluster's daemons and deletes their configuration. The
     node's certificate is revoked afterwards, whether or not that succeeded.
 
-    Raises SlipwayError, or Retry while another member changes the membership.
+    Raises SlipwayError, or TransientError while another member changes the membership.
     """
     shared, pcsd = Cib(), Pcsd()
     check_removal(node, state, TrustRecords(shared.texts()), off=off)

@@ -158,7 +158,7 @@ def _no_quorum(made: CorosyncConf, view: PacemakerView) -> ProblemWithRemedy:
     missing = sorted({node.name for node in made.nodes} - set(view.online))
     what = f"the cluster has no quorum, {', '.join(missing) or 'no member'} is missing"
     if made.has("wait_for_all") and len(missing) <= len(made.nodes) // 2:
-        # After a cold start, quorum requires all members once; see docs/architecture.md.
+        # After a cold start, quorum requires all members once; see README.md.
         todo = "after a cold start all members are waited for, or run: pcs quorum unblock"
         return ProblemWithRemedy(what=what, todo=todo)
     return ProblemWithRemedy(what=what)

@@ -27,7 +27,7 @@ SERVICES = (
 
 
 def start_units(systemd: Systemd, names: tuple[str, ...]) -> None:
-    """Enable and start units, and wait for them. Raises Retry."""
+    """Enable and start units, and wait for them. Raises TransientError."""
     systemd.bring_up(names)
     systemd.prove(names)
 

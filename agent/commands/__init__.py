@@ -1,1 +1,1 @@
-"""The commands of `slipway`, one module each."""
+"""The commands of `slipway`, which parse arguments and format results."""

@@ -5,12 +5,12 @@ from __future__ import annotations
 import argparse
 import os
 
-from agent.adoption import operations
 from agent.commands.calls import call_change, call_operation
 from agent.commands.parsers import Subcommands, add_dry_run_option
 from agent.commands.status import NOT_READY, READY, format_status, wait_until_ready
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
+from agent.lifecycle.adoption import operations
 
 
 def add_parser(commands: Subcommands) -> None:

@@ -7,7 +7,7 @@ import argparse
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.first_boot import agent_run, console
+from agent.lifecycle.first_boot import agent_run, console
 
 
 def add_parser(commands: Subcommands) -> None:

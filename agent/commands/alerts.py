@@ -8,9 +8,6 @@ import json
 import sys
 from datetime import datetime
 
-from agent.alerts import operations
-from agent.alerts.operations import SETTING_KEYS, SettingRequest, SilenceRequest
-from agent.alerts.settings import SECRET_FIELDS
 from agent.commands.calls import call_operation
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
@@ -18,6 +15,9 @@ from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
+from agent.monitoring.alerts import operations
+from agent.monitoring.alerts.operations import SETTING_KEYS, SettingRequest, SilenceRequest
+from agent.monitoring.alerts.settings import SECRET_FIELDS
 
 
 def add_parser(commands: Subcommands) -> None:

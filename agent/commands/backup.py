@@ -8,6 +8,9 @@ from pathlib import Path
 
 from pydantic import SecretStr
 
+from agent.backup import operations
+from agent.backup.model import DEFAULT_RETENTION
+from agent.backup.replacement.operations import ReplaceRequest, replace_guest
 from agent.commands import backup_contents, backup_repository
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.guest_options import add_number_option, add_pool_option
@@ -23,10 +26,8 @@ from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
-from agent.guests.backup import operations
-from agent.guests.backup.model import DEFAULT_RETENTION
-from agent.guests.containers.model import MIN_DISK_BYTES, parse_size
-from agent.guests.replacement.operations import ReplaceRequest, replace_guest
+from agent.core.sizes import parse_size
+from agent.definitions.lxc.model import MIN_DISK_BYTES
 
 TARGET_HELP = "backup target: a repository, a directory, or the name of a storage"
 

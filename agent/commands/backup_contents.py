@@ -6,13 +6,13 @@ import argparse
 from pathlib import Path
 from typing import Any
 
+from agent.backup.boot_test import DEFAULT_SECONDS, RestoreTestRequest, boot_backup
+from agent.backup.transfer import operations
 from agent.commands.backup_repository import call_and_refresh
 from agent.commands.calls import add_no_wait_option, add_node_option, call_operation
 from agent.commands.parsers import Subcommands
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.guests.backup.transfer import operations
-from agent.guests.restore_test.operations import DEFAULT_SECONDS, RestoreTestRequest, boot_backup
 
 PATH_HELP = "a VM's path begins with a partition, such as /vda1"
 

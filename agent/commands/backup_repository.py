@@ -13,6 +13,11 @@ from typing import Any
 
 from pydantic import SecretStr
 
+from agent.backup.boot_test import RestoreTestRequest, boot_backup
+from agent.backup.keys import is_encrypted_key, unlock_key
+from agent.backup.repository import operations
+from agent.backup.repository.model import RETENTION_KEYS, Repository
+from agent.backup.repository.query import ListedRepository
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.input_files import read_pem_file, read_text_file
 from agent.commands.parsers import (
@@ -28,12 +33,7 @@ from agent.core.cli_table import format_table
 from agent.core.cli_terminal import TaskStarted, set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Operation, Plan, Request, RequestT
-from agent.guests.backup.keys import is_encrypted_key, unlock_key
-from agent.guests.backup.repository import operations
-from agent.guests.backup.repository.model import RETENTION_KEYS, Repository
-from agent.guests.backup.repository.query import ListedRepository
-from agent.guests.restore_test.operations import RestoreTestRequest, boot_backup
-from agent.overview.reports import delete_cached_report
+from agent.monitoring.overview.reports import delete_cached_report
 
 # The placeholder of each setting that is an option with a value.
 OPTIONS = {

@@ -9,7 +9,7 @@ from agent.commands.guest_numbers import resolve_numbers
 from agent.core.cli_progress import printing_messages
 from agent.core.cli_terminal import TaskStarted
 from agent.core.operation import Operation, Plan, RequestT, ResultT
-from agent.dispatch import router
+from agent.runtime.dispatch import router
 
 PlanT = TypeVar("PlanT", bound=Plan)
 

@@ -7,8 +7,6 @@ import logging
 import sys
 from pathlib import Path
 
-from agent.ceph import operations
-from agent.ceph.model import DEFAULT_NETWORK, CephStatus, Osd
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
@@ -17,6 +15,8 @@ from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.core.progress import format_bytes
 from agent.node.ceph import STORAGE
+from agent.storage.ceph import operations
+from agent.storage.ceph.model import DEFAULT_NETWORK, CephStatus, Osd
 
 
 def add_parser(commands: Subcommands) -> None:

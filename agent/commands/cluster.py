@@ -19,8 +19,8 @@ from agent.commands.parsers import (
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import ChangeRequest, Request
-from agent.guests.definitions.report import format_definitions_report
-from agent.membership import operations as membership
+from agent.definitions.report import format_definitions_report
+from agent.lifecycle.membership import operations as membership
 
 # Exit statuses of `cluster status`.
 QUORATE, NOT_QUORATE = 0, 3

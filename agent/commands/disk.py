@@ -8,7 +8,7 @@ from agent.commands.calls import add_no_wait_option, call_operation
 from agent.commands.parsers import Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.disk_replacement import operations
+from agent.lifecycle.disk_replacement import operations
 
 
 def add_parser(commands: Subcommands) -> None:

@@ -13,7 +13,7 @@ from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.disk_encryption import operations
+from agent.lifecycle import disk_encryption
 from agent.node.encryption.model import EncryptionStatus
 from agent.node.encryption.names import SEALED_RECOVERY_KEY
 from agent.node.encryption.policy import UNLOCK_MODES
@@ -105,7 +105,7 @@ def _add_rotate_parser(actions: Subcommands) -> None:
 
 def show_status(options: argparse.Namespace) -> int:
     """Print the result of a new check. Return 1 if it has found a problem."""
-    status = call_operation(options, operations.read_encryption_status, Request())
+    status = call_operation(options, disk_encryption.read_encryption_status, Request())
     if options.json:
         print(status.model_dump_json(indent=2))
     else:
@@ -131,7 +131,7 @@ def _print_status(status: EncryptionStatus) -> None:
 
 def open_containers(options: argparse.Namespace) -> int:
     """Open the containers that are still locked."""
-    call_operation(options, operations.open_containers, Request())
+    call_operation(options, disk_encryption.open_containers, Request())
     return 0
 
 
@@ -139,24 +139,24 @@ def rebind(options: argparse.Namespace) -> int:
     """Seal a new node key, and print the status."""
     pairs = (each.partition("=") for each in options.tang)
     servers = [{"url": url, "thumbprint": thumbprint} for url, _, thumbprint in pairs]
-    request = operations.RebindRequest(unlock=options.unlock, tang=servers)
-    _print_status(call_operation(options, operations.rebind, request))
+    request = disk_encryption.RebindRequest(unlock=options.unlock, tang=servers)
+    _print_status(call_operation(options, disk_encryption.rebind, request))
     return 0
 
 
 def rotate(options: argparse.Namespace) -> int:
     """Replace both keys. A key that is shown is printed first, so that it cannot get lost."""
     key, certificate = _read(options.recovery_key_file), _read(options.recovery_certificate)
-    request = operations.RotateRequest(recovery_key=key, certificate=certificate)
-    before = call_operation(options, operations.read_encryption_status, Request())
+    request = disk_encryption.RotateRequest(recovery_key=key, certificate=certificate)
+    before = call_operation(options, disk_encryption.read_encryption_status, Request())
     is_sealed = (certificate or before.sealed_recovery_key) and before.unlock != "passphrase"
     if key is None and before.unlock and not is_sealed:
         key = generate_recovery_key()
-        request = operations.RotateRequest(recovery_key=key, certificate=certificate)
+        request = disk_encryption.RotateRequest(recovery_key=key, certificate=certificate)
         print(f"New recovery key: {key}")
         print("Store it outside the cluster. Keep both keys until a rotation has succeeded.")
         sys.stdout.flush()
-    status = call_operation(options, operations.rotate, request)
+    status = call_operation(options, disk_encryption.rotate, request)
     _print_status(status)
     if status.sealed_recovery_key:
         print(

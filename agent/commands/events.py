@@ -12,8 +12,8 @@ from agent.commands.calls import call_operation
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.overview.model import format_level
-from agent.overview.operations import EventsRequest, list_events, list_local_events
+from agent.monitoring.overview.model import format_level
+from agent.monitoring.overview.operations import EventsRequest, list_events, list_local_events
 
 
 def add_parser(commands: Subcommands) -> None:

@@ -22,7 +22,7 @@ from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.firewall import model, operations
+from agent.network.firewall import model, operations
 
 POLICIES = get_args(model.Policy)
 ADDRESSES_HELP = "IP addresses, networks and @SETS, separated by commas"

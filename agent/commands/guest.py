@@ -9,6 +9,7 @@ import sys
 from dataclasses import replace
 from pathlib import Path
 
+from agent.backup.name_problems import find_name_problems
 from agent.commands.calls import add_node_option, call_change, call_operation
 from agent.commands.guest_import import add_import_parser
 from agent.commands.parsers import (
@@ -22,12 +23,16 @@ from agent.core.caller import acting_as, current_caller
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
+from agent.definitions.keys import GuestKind
 from agent.guests import operations
-from agent.guests.definitions.model import GuestKind
 from agent.guests.model import GuestOwner
 from agent.guests.numbers.operations import list_guest_numbers
-from agent.reconcile.operations import reconcile_node
-from agent.storages.volumes import operations as volumes
+from agent.guests.vm.disks.activation import (
+    VmVolumesRequest,
+    activate_vm_volumes,
+    deactivate_vm_volumes,
+)
+from agent.service.reconcile.operations import reconcile_node
 
 _KINDS: dict[str, GuestKind] = {"vm": "vm", "machine": "vm", "container": "container"}
 
@@ -326,7 +331,7 @@ def start_or_stop_guest(options: argparse.Namespace) -> int:
 
 def show_name_problems(options: argparse.Namespace) -> int:
     """Print the section of the node's report."""
-    print(call_operation(options, operations.find_name_problems, Request()).model_dump_json())
+    print(call_operation(options, find_name_problems, Request()).model_dump_json())
     return 0
 
 
@@ -365,15 +370,15 @@ def write_seed(options: argparse.Namespace) -> int:
 
 def activate_disks(options: argparse.Namespace) -> int:
     """Activate the shared volumes of the VM whose XML is on standard input."""
-    request = volumes.VmVolumesRequest(xml=sys.stdin.read())
-    call_operation(options, volumes.activate_vm_volumes, request)
+    request = VmVolumesRequest(xml=sys.stdin.read())
+    call_operation(options, activate_vm_volumes, request)
     return 0
 
 
 def deactivate_disks(options: argparse.Namespace) -> int:
     """Deactivate the shared volumes of the VM whose XML is on standard input."""
-    request = volumes.VmVolumesRequest(xml=sys.stdin.read())
-    call_operation(options, volumes.deactivate_vm_volumes, request)
+    request = VmVolumesRequest(xml=sys.stdin.read())
+    call_operation(options, deactivate_vm_volumes, request)
     return 0
 
 

@@ -12,8 +12,8 @@ from agent.commands.calls import add_no_wait_option, add_node_option, call_opera
 from agent.commands.parsers import Subcommands, add_dry_run_option, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.guests.importing import operations
-from agent.guests.importing.request import ImportRequest
+from agent.importing import operations
+from agent.importing.request import ImportRequest
 
 
 def add_import_parser(actions: Subcommands) -> None:

@@ -10,8 +10,8 @@ from typing import Any
 from agent.access.scopes import CreationScope, GuestScope
 from agent.core.errors import SlipwayError
 from agent.core.operation import Operation, Request, RequestT
-from agent.dispatch import router
 from agent.guests.numbers.operations import list_guest_numbers
+from agent.runtime.dispatch import router
 
 _NUMBER = re.compile(r"[1-9][0-9]{2,8}")
 

@@ -17,9 +17,9 @@ from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
-from agent.guests.ha import operations
-from agent.guests.ha.model import HaGroup, HaGuest, HaOverview
-from agent.guests.ha.operations import (
+from agent.ha import operations
+from agent.ha.model import HaGroup, HaGuest, HaOverview
+from agent.ha.operations import (
     AddGuestRequest,
     GroupRequest,
     HaGuestRequest,

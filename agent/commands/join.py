@@ -12,7 +12,7 @@ from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.membership import operations
+from agent.lifecycle.membership import operations
 
 
 def add_parser(commands: Subcommands) -> None:

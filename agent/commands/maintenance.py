@@ -17,17 +17,16 @@ from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
-from agent.guests.definitions.model import format_guest_key
-from agent.guests.maintenance import operations
-from agent.guests.maintenance.formatting import format_drain_plan
-from agent.guests.maintenance.model import STOP_RULE, DrainPlan
-from agent.guests.maintenance.operations import (
+from agent.definitions.keys import format_guest_key
+from agent.lifecycle.maintenance import operations
+from agent.lifecycle.maintenance.model import STOP_RULE, DrainPlan, format_drain_plan
+from agent.lifecycle.maintenance.operations import (
     DrainPlanRequest,
     DrainRequest,
     NodeRequest,
     RuleRequest,
 )
-from agent.overview.client import fetch
+from agent.monitoring.overview.client import fetch
 
 DEFAULT_TIMEOUT = datetime.timedelta(hours=2)
 

@@ -8,7 +8,7 @@ from agent.commands.calls import add_no_wait_option, call_change
 from agent.commands.parsers import Subcommands, add_dry_run_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.guests.migration.operations import MigrateRequest, migrate_vm
+from agent.guests.vm.migration.operations import MigrateRequest, migrate_vm
 
 
 def add_parser(commands: Subcommands) -> None:

@@ -18,8 +18,8 @@ from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.guests.networking import DEFAULT_BRIDGE
-from agent.guests.networks import operations
-from agent.guests.networks.model import GuestNetwork
+from agent.network.guest_networks import operations
+from agent.network.guest_networks.model import GuestNetwork
 
 ADD_EXAMPLES = ("slipway network add dmz --vlan 20", "slipway network add lab --nat 10.10.0.1/24")
 

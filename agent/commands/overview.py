@@ -11,8 +11,8 @@ from agent.commands.parsers import INTERNAL, Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.overview.model import Overview, ReportSection
-from agent.overview.operations import follow_overview, read_overview
+from agent.monitoring.overview.model import Overview, ReportSection
+from agent.monitoring.overview.operations import follow_overview, read_overview
 
 
 def add_parser(commands: Subcommands) -> None:

@@ -11,9 +11,9 @@ from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.dispatch import router
-from agent.overview.model import Problem, format_level
-from agent.overview.operations import list_problems
+from agent.monitoring.overview.model import Problem, format_level
+from agent.monitoring.overview.operations import list_problems
+from agent.runtime.dispatch import router
 
 
 def add_parser(commands: Subcommands) -> None:

@@ -11,7 +11,7 @@ from agent.commands.parsers import Subcommands, add_command_group, add_json_opti
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.reconcile import operations
+from agent.service.reconcile import operations
 
 DIFFERENT_STATUS = 3
 

@@ -18,14 +18,9 @@ from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
 from agent.core.operation import Request
-from agent.guests.replication import operations
-from agent.guests.replication.jobs import DivergedDisks, ReplicaStatus
-from agent.guests.replication.operations import (
-    AddJobRequest,
-    HookRequest,
-    JobRequest,
-    SetAsideRequest,
-)
+from agent.ha.replication import operations
+from agent.ha.replication.jobs import DivergedDisks, ReplicaStatus
+from agent.ha.replication.operations import AddJobRequest, HookRequest, JobRequest, SetAsideRequest
 
 DEFAULT_INTERVAL = datetime.timedelta(minutes=15)
 
@@ -175,7 +170,7 @@ def preserve_newer_disk(options: argparse.Namespace) -> int:
     """Keep a newer disk under another name, and print that name."""
     guids = options.guids.split(",")
     request = SetAsideRequest(dataset=options.dataset, suffix=options.suffix, guids=guids)
-    print(call_operation(options, operations.set_disk_aside, request))
+    print(call_operation(options, operations.rename_diverged_disk, request))
     return 0
 
 

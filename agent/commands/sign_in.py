@@ -5,13 +5,13 @@ from __future__ import annotations
 import argparse
 import sys
 
+from agent.access.sign_in import operations
+from agent.access.sign_in.second_factors.operations import synchronize_secrets
 from agent.commands.calls import call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.sign_in import operations
-from agent.sign_in.second_factors.operations import synchronize_secrets
 
 
 def add_parser(commands: Subcommands) -> None:

@@ -9,8 +9,8 @@ from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.core.wait import poll_until
-from agent.first_boot import status
-from agent.first_boot.operations import read_status
+from agent.lifecycle.first_boot import status
+from agent.lifecycle.first_boot.operations import read_status
 
 READY, NOT_READY = 0, 3
 WAIT_SECONDS = 600.0

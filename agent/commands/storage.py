@@ -24,9 +24,9 @@ from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
-from agent.guests.containers.model import parse_size
-from agent.storages.management import operations
-from agent.storages.model import KINDS, Storage, list_storage_fields, needs_secret, parse_storage
+from agent.core.sizes import parse_size
+from agent.storage.management import operations
+from agent.storage.model import KINDS, Storage, list_storage_fields, needs_secret, parse_storage
 
 # The arguments of the example for each kind of storage.
 _EXAMPLES = {

@@ -14,12 +14,12 @@ from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import listening, warn
-from agent.dispatch.operations import list_tasks
-from agent.dispatch.router import TaskFollower, check_task_outcome
-from agent.tasks import operations
-from agent.tasks.model import Task
-from agent.tasks.operations import TaskListRequest, TaskLogRequest, TaskRequest
-from agent.tasks.runner import run_pending_task
+from agent.runtime.dispatch.operations import list_tasks
+from agent.runtime.dispatch.router import TaskFollower, check_task_outcome
+from agent.runtime.tasks import operations
+from agent.runtime.tasks.model import Task
+from agent.runtime.tasks.operations import TaskListRequest, TaskLogRequest, TaskRequest
+from agent.runtime.tasks.runner import run_pending_task
 
 EXAMPLE_ID = "node2-5f3a91c0"
 

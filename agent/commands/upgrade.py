@@ -14,9 +14,14 @@ from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.upgrade import operations
-from agent.upgrade.checks import CHECK_NAMES
-from agent.upgrade.operations import ReleaseRequest, ResumeRequest, RollbackRequest, StartRequest
+from agent.lifecycle.upgrade import operations
+from agent.lifecycle.upgrade.checks import CHECK_NAMES
+from agent.lifecycle.upgrade.operations import (
+    ReleaseRequest,
+    ResumeRequest,
+    RollbackRequest,
+    StartRequest,
+)
 
 
 def add_parser(commands: Subcommands) -> None:

@@ -11,9 +11,9 @@ from agent.core.cli_help import add_command
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
 from agent.core.progress import format_bytes, warn
-from agent.usage import operations
-from agent.usage.model import RESOLUTIONS, History, Point
-from agent.usage.recorder import record_forever
+from agent.monitoring.usage import operations
+from agent.monitoring.usage.model import RESOLUTIONS, History, Point
+from agent.monitoring.usage.recorder import record_forever
 
 HEADINGS = ("TIME", "CPU", "MEMORY", "READ", "WRITTEN", "RECEIVED", "SENT")
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import argparse
 
-from agent.alerts.watch import monitor_forever
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.health.operations import read_health
+from agent.monitoring.alerts.watch import monitor_forever
+from agent.monitoring.health.operations import read_health
 
 
 def add_parser(commands: Subcommands) -> None:

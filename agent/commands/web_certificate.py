@@ -16,9 +16,9 @@ from agent.commands.parsers import (
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import ChangeRequest, Request
-from agent.web_certificate import operations
-from agent.web_certificate.model import HTTP_PORT
-from agent.web_certificate.pem import extract_certificates, format_time
+from agent.node.web_certificate import operations
+from agent.node.web_certificate.model import HTTP_PORT
+from agent.node.web_certificate.pem import extract_certificates, format_time
 
 MAX_FILE_BYTES = 256 * 1024
 RESTARTS = "Cockpit is restarted, which ends its sessions."

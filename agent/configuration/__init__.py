@@ -1,4 +1,4 @@
-"""The configuration that all members of a cluster share, in one section for each feature.
+"""The settings that all members share: their sections, history and secrets.
 
 A feature declares its `Section` in a module `section.py`, reads it with `read_section`, and changes
 it in an operation with `change_section`. A standalone node keeps the same records in files.

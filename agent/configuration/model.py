@@ -12,7 +12,8 @@ from pydantic import TypeAdapter
 
 from agent.cluster.store.records import Transaction
 from agent.core.model import LenientModel
-from agent.core.operation import AGENT, Plan
+from agent.core.operation import Plan
+from agent.features import SECTIONS
 
 T = TypeVar("T")
 SectionReader = Callable[["Section[Any]"], Any]
@@ -96,9 +97,8 @@ class Section(Generic[T]):
 
 
 def load_sections() -> dict[str, Section[Any]]:
-    """Import every `section.py`, and return the sections in the order of their names."""
-    paths = (path.relative_to(AGENT).with_suffix("") for path in AGENT.rglob("section.py"))
-    modules = [importlib.import_module(".".join(("agent", *path.parts))) for path in paths]
+    """Import the sections, and return them in the order of their names."""
+    modules = map(importlib.import_module, SECTIONS)
     found = {x.name: x for each in modules for x in vars(each).values() if isinstance(x, Section)}
     return dict(sorted(found.items()))
 

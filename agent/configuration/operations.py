@@ -24,7 +24,7 @@ from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Request, Secret, operation
-from agent.dispatch.router import call_in_parallel
+from agent.runtime.dispatch.router import call_in_parallel
 
 
 class ExportRequest(Request):

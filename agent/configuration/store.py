@@ -181,3 +181,9 @@ def decode_section(section: Section[T], texts: Mapping[str, str]) -> T:
         if error.where is None:
             raise
         raise UnreadableSectionError(section.name, f"{error.where}: {error.message}") from None
+
+
+def list_member_names() -> tuple[str, ...]:
+    """Return all members, online or not; on a standalone node, only itself."""
+    conf = corosync_conf.read_corosync_conf() if find_cluster() else None
+    return tuple(node.name for node in conf.nodes) if conf else (local_node_name(),)

@@ -7,7 +7,7 @@ import time
 
 from agent.core.errors import CommandFailed
 from agent.core.process import run
-from agent.tasks import runner
+from agent.runtime.tasks import runner
 
 SECONDS = 60
 

@@ -1,1 +1,1 @@
-"""Errors, processes, files and templates, shared by the builder, the installer and the agent."""
+"""Errors, processes, files, templates, plans of commands, and the registry of operations."""

@@ -93,6 +93,11 @@ def plan_call(function: Callable[[], object], *words: Argument) -> Command:
     return Command(("slipway", *_words(words)), call=function)
 
 
+def plan_described_call(function: Callable[[], object], description: str) -> Command:
+    """Plan to call a function that no command replaces. A dry run shows `: DESCRIPTION`."""
+    return Command((":", description), call=function)
+
+
 def plan_create_with_undo(
     *argv: Argument, undo: Sequence[Argument], mine: Precondition | None = None
 ) -> Command:
@@ -142,7 +147,7 @@ def run_plan(
     """Run a plan. After a failure or Ctrl-C, undo the steps that have begun, in reverse order.
 
     `undo` can disable that; a function is evaluated after the failure. Raises CommandFailed,
-    ToolMissing or NotProven.
+    ToolMissing or PreconditionError.
     """
     run_id = f"slipway-{secrets.token_hex(6)}"
     started: list[_StartedStep] = []
@@ -259,3 +264,9 @@ class _StartedStep:
 def format_plan(commands: Iterable[Command]) -> str:
     """Format a plan as shell commands."""
     return "\n".join(map(str, commands))
+
+
+def plan_write_secret(path: Path, content: bytes, about: str = "") -> Command:
+    """Write a file that only root can read. After a failure it has its previous content."""
+    argv = ("install", "-D", "--mode=0600", "/dev/stdin", str(path))
+    return Command(argv, input=content, about_input=about, writes=str(path))

@@ -8,8 +8,19 @@ from __future__ import annotations
 
 from enum import StrEnum
 
-from agent.core.debian_packages import find_debian_package
 from agent.core.urls import mask_secrets
+
+# The programs that a workstation may lack, by Debian package.
+PROGRAMS = {
+    "dnsmasq-base": ("dnsmasq",),
+    "iproute2": ("ip",),
+    "lvm2": ("pvs",),
+    "network-manager": ("nmcli",),
+    "nginx": ("nginx",),
+    "udev": ("udevadm",),
+    "util-linux": ("lsblk", "lscpu", "setpriv", "unshare", "wipefs"),
+    "xorriso": ("xorriso",),
+}
 
 
 class ErrorCode(StrEnum):
@@ -100,3 +111,14 @@ class ToolMissing(SlipwayError):
         package = find_debian_package(name)
         hint = f"Install it with: apt install {package}" if package else f"Install {name}."
         super().__init__(f"the program {name} was not found", hint=hint)
+
+
+class ContainerError(SlipwayError):
+    """A container operation is invalid or impossible."""
+
+    code = ErrorCode.INVALID
+
+
+def find_debian_package(program: str) -> str | None:
+    """Return the package that provides a program, if it is listed here."""
+    return next((package for package, names in PROGRAMS.items() if program in names), None)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import secrets
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -38,13 +39,13 @@ def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o644) -> Non
         os.close(folder)
 
 
-def write_if_changed(path: Path, text: str, *, mode: int = 0o644) -> bool:
+def write_if_changed(path: Path, text: str | bytes, *, mode: int = 0o644) -> bool:
     """Write a file atomically unless it has this content, and return whether it was written.
 
     Permissions beyond `mode` are removed in any case.
     """
     with suppress(FileNotFoundError):
-        if path.read_bytes() == text.encode():
+        if path.read_bytes() == (text.encode() if isinstance(text, str) else text):
             if path.stat().st_mode & 0o777 & ~mode:
                 path.chmod(mode)
             return False
@@ -79,3 +80,12 @@ class OriginalFileState:
             self.path.unlink(missing_ok=True)
         else:
             write_atomically(self.path, self.content, mode=self.mode)
+
+
+@contextmanager
+def expose_as_file(text: str) -> Iterator[str]:
+    """Yield a path with this content, which only the same user can open."""
+    with open(os.memfd_create("slipway"), "w", encoding="utf-8") as file:
+        file.write(text)
+        file.flush()
+        yield f"/proc/{os.getpid()}/fd/{file.fileno()}"

@@ -1,4 +1,4 @@
-"""Asks the node's service to run a reconciler soon; see agent.reconcile."""
+"""Asks the node's service to run a reconciler soon; see agent.service.reconcile."""
 
 from __future__ import annotations
 

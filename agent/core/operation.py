@@ -14,7 +14,6 @@ from contextlib import ExitStack
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import cached_property
-from pathlib import Path
 from typing import Annotated, Any, Generic, TypeVar, get_type_hints
 
 from pydantic import BaseModel, PlainSerializer, SecretStr, TypeAdapter, ValidationError
@@ -26,8 +25,8 @@ from agent.core.model import LenientModel, Model
 from agent.core.process import run
 from agent.core.scope import Scope
 from agent.core.urls import mask_secrets
+from agent.features import OPERATIONS
 
-AGENT = Path(__file__).parents[1]
 # A request's field that is sent to the node that runs the operation, but never logged.
 Secret = Annotated[SecretStr, PlainSerializer(SecretStr.get_secret_value, when_used="json")]
 
@@ -193,15 +192,10 @@ def operation(
 
 
 def load_operations(module: str = "") -> Mapping[str, Operation[Any, Any]]:
-    """Import every `operations.py`, or only one module, and return the registry by name."""
-    for name in [module] if module else _list_modules():
+    """Import all modules with operations, or only one, and return the registry by name."""
+    for name in [module] if module else OPERATIONS:
         importlib.import_module(name)
     return _registry
-
-
-def _list_modules() -> list[str]:
-    paths = sorted(path.relative_to(AGENT).with_suffix("") for path in AGENT.rglob("operations.py"))
-    return [".".join(("agent", *path.parts)) for path in paths]
 
 
 def _format_value(value: object) -> str:

@@ -52,7 +52,7 @@ def wait_until(
     *,
     eager: bool = False,
 ) -> None:
-    """Wait until the condition holds. After the timeout, raise Retry naming `what`."""
+    """Wait until the condition holds. After the timeout, raise TransientError naming `what`."""
     if not poll_until(bool, condition, seconds, pause, eager=eager):
         raise TransientError(f"after {seconds:g} seconds still waiting for {what}")
 

@@ -1,1 +1,1 @@
-"""Lists, starts and stops the guests of this node: VMs and containers."""
+"""Creates, runs, changes and migrates VMs and containers, and keeps their images."""

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from agent.core.operation import Plan, apply_plan
-from agent.guests.definitions.identity import identify
-from agent.guests.definitions.model import GuestKind, make_guest_key
-from agent.guests.definitions.names import check_name_free
+from agent.definitions.identity import identify
+from agent.definitions.keys import GuestKind, make_guest_key
+from agent.definitions.names import check_name_free
 from agent.guests.driver import load_driver
-from agent.guests.lifecycle import events
 from agent.guests.numbers.holding import carrying_number
 from agent.guests.registration import find_registration
+from agent.guests.settings import events
 from agent.node.guest_lock import lock_guests
 
 

@@ -14,14 +14,12 @@ from typing import Protocol, TypeVar
 
 from agent.core.command_plan import Command
 from agent.core.errors import SlipwayError
-from agent.guests.definitions import owner
-from agent.guests.definitions.model import GuestKind
-from agent.guests.definitions.sync import sync_definitions
+from agent.definitions import owner
+from agent.definitions.keys import GuestKind
+from agent.definitions.sync import sync_definitions
+from agent.features import GUEST_DRIVERS
 from agent.guests.model import GuestPowerState
 from agent.node.guest_lock import lock_guest
-
-# Each has a driver DRIVER.
-MODULES = {"vm": "agent.guests.vms.driver", "container": "agent.guests.container_lifecycle.driver"}
 
 
 @dataclass(frozen=True)
@@ -92,7 +90,7 @@ class Driver(ABC):
 
 def load_driver(kind: GuestKind) -> Driver:
     """Return the driver of a kind."""
-    driver: Driver = importlib.import_module(MODULES[kind]).DRIVER
+    driver: Driver = importlib.import_module(GUEST_DRIVERS[kind]).DRIVER
     return driver
 
 

@@ -8,7 +8,7 @@ from pydantic import AfterValidator, Field
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.ssh_keys import check_public_key
-from agent.guests.containers import query
+from agent.definitions.lxc import query
 
 DEFAULT_BRIDGE = "vmbr0"
 MAX_SSH_KEYS = 32

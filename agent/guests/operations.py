@@ -2,28 +2,25 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from pathlib import Path
 
-from agent.access.references import list_existing_keys
 from agent.access.scopes import GuestScope, ListScope, keep_guests
 from agent.cluster.names import local_node_name
 from agent.core.caller import Role
-from agent.core.errors import CommandFailed, CommandTimeout
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
-from agent.guest_model.vm import Vm
-from agent.guests import power, query, seed, shutdown
-from agent.guests.backup.schedule import list_local_schedules
-from agent.guests.definitions.model import GuestKind, make_guest_key, parse_guest_key
-from agent.guests.definitions.query import read_active_guests
-from agent.guests.definitions.running import save_stopped_vm_state
-from agent.guests.definitions.start_guard import authorize_start, transfer_claim
+from agent.definitions.guest_model.vm import Vm
+from agent.definitions.keys import GuestKind, make_guest_key
+from agent.definitions.query import read_active_guests
+from agent.definitions.running import save_stopped_vm_state
+from agent.definitions.start_guard import authorize_start, transfer_claim
+from agent.guests import power, query, shutdown
 from agent.guests.driver import Shutdown
-from agent.guests.ha import handover
-from agent.guests.migration.channel import TUNNELLED, adapt_options, prepare_channel
-from agent.guests.migration.firmware import send_firmware
 from agent.guests.model import Guest, GuestName, GuestOwner
+from agent.guests.vm import seed
+from agent.guests.vm.migration.channel import TUNNELLED, adapt_options, prepare_channel
+from agent.guests.vm.migration.firmware import send_firmware
+from agent.ha import handover
 from agent.node.guest_lock import lock_guest
 
 
@@ -37,13 +34,6 @@ class GuestOwnerList(LenientModel):
     """The cluster's guests."""
 
     guests: tuple[GuestOwner, ...]
-
-
-class NameProblems(LenientModel):
-    """The names that a VM and a container share, and the unknown ones in each backup schedule."""
-
-    shared: tuple[str, ...] = ()
-    unknown: dict[str, tuple[str, ...]] = {}
 
 
 class ActivityQuery(Request):
@@ -130,26 +120,6 @@ def list_local_guests(_request: Request) -> GuestList:
 def list_cluster_guests(_request: Request) -> GuestOwnerList:
     """List the guests of all members with their owners."""
     return GuestOwnerList(guests=query.list_guest_owners())
-
-
-@operation(
-    "guest.name-problems",
-    role=Role.VIEWER,
-    changes=False,
-    scope=ListScope(lambda _problems, _visible: NameProblems()),
-)
-def find_name_problems(_request: Request) -> NameProblems:
-    """Return the names that stand for two guests, or in a backup schedule for none."""
-    try:
-        counts = Counter(parse_guest_key(key)[1] for key in list_existing_keys())
-    except (CommandFailed, CommandTimeout):
-        return NameProblems()
-    jobs = list_local_schedules().items()
-    unknown = {name: [x for x in job.guests if x not in counts] for name, job in jobs}
-    return NameProblems(
-        shared=sorted(name for name, count in counts.items() if count > 1),
-        unknown={name: guests for name, guests in unknown.items() if guests},
-    )
 
 
 @operation("guest.activity", role=Role.VIEWER, changes=False, locate=_locate)

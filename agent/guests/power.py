@@ -9,23 +9,18 @@ from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.guard import plan_target_role
-from agent.core.command_plan import Command
+from agent.core.command_plan import Command, plan_described_call
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.wait import poll_until
-from agent.guests.definitions import owner
-from agent.guests.definitions.model import (
-    JSON_GUEST_KINDS,
-    GuestKind,
-    JsonGuestKind,
-    make_guest_key,
-)
-from agent.guests.definitions.names import is_name_on_this_node, is_on_this_node
-from agent.guests.definitions.query import list_ha_markers
+from agent.definitions import owner
+from agent.definitions.keys import JSON_GUEST_KINDS, GuestKind, JsonGuestKind, make_guest_key
+from agent.definitions.names import is_name_on_this_node, is_on_this_node
+from agent.definitions.query import list_ha_markers
 from agent.guests.driver import Shutdown, load_driver
-from agent.guests.ha.model import parse_ha_resources
-from agent.guests.ha.query import read_cib, read_placement
 from agent.guests.start_order import read_start_metadata
+from agent.ha.model import parse_ha_resources
+from agent.ha.query import read_cib, read_placement
 from agent.node.guest_lock import lock_guest
 
 VIRSH = ("virsh", "--connect", "qemu:///system")
@@ -143,7 +138,7 @@ def plan_ha_state(kind: GuestKind, name: str, resource: str, state: str) -> tupl
             )
 
     role = plan_target_role(resource, started=state == "started")
-    return role, Command(("crm_resource", "--wait"), call=wait)
+    return role, plan_described_call(wait, f"wait until Pacemaker has {state} {name}")
 
 
 def _find_existing(kind: GuestKind, name: str) -> str:

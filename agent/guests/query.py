@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from agent.cluster.pacemaker.cib import Cib
-from agent.guests.containers import lxc
-from agent.guests.definitions import ha_containers
-from agent.guests.definitions import model as definitions
+from agent.definitions import ha_containers
+from agent.definitions import keys as definitions
+from agent.definitions.lxc import config
 from agent.guests.model import Guest, GuestOwner, GuestPowerState
 from agent.node import hypervisor
 from agent.node.hypervisor import VmStatus
@@ -23,11 +23,11 @@ CONTAINER_STATES: dict[str, GuestPowerState] = {
 def list_guests() -> tuple[Guest, ...]:
     """List the VMs and then the containers, each sorted by name.
 
-    Raises Retry, CommandFailed, ContainerError.
+    Raises TransientError, CommandFailed, ContainerError.
     """
-    machines = (describe_vm(each) for each in hypervisor.list_vms())
+    vms = (describe_vm(each) for each in hypervisor.list_vms())
     containers = (_container(*row) for row in ha_containers.list_containers_with_state())
-    return (*sorted(machines, key=lambda one: one.name), *containers)
+    return (*sorted(vms, key=lambda one: one.name), *containers)
 
 
 def describe_vm(machine: VmStatus) -> Guest:
@@ -43,7 +43,7 @@ def describe_vm(machine: VmStatus) -> Guest:
 
 
 def _container(name: str, text: str, lxc_state: str, addresses: tuple[str, ...]) -> Guest:
-    values = lxc.parse_config_values(text)
+    values = config.parse_config_values(text)
     return describe_container(name, CONTAINER_STATES.get(lxc_state, "other"), values, addresses)
 
 
@@ -54,7 +54,7 @@ def describe_container(
     addresses: tuple[str, ...],
 ) -> Guest:
     """Describe a container, given the values of its LXC configuration."""
-    settings = lxc.parse_settings(values)
+    settings = config.parse_settings(values)
     return Guest(
         kind="container",
         name=name,

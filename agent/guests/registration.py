@@ -14,14 +14,14 @@ from agent.cluster.store import registry
 from agent.core.command_plan import Command, plan_call, run_plan
 from agent.core.errors import SlipwayError
 from agent.core.progress import warn
-from agent.guests.definitions.handler import Handler
-from agent.guests.definitions.identity import GuestId
-from agent.guests.definitions.replication_records import ReplicationJob, parse_replication_jobs
-from agent.guests.definitions.sync import sync_definitions
-from agent.guests.ha import operations as ha
-from agent.guests.ha.model import HaResource, parse_ha_resources
-from agent.guests.ha.query import read_cib
-from agent.guests.replication import jobs
+from agent.definitions.handler import Handler
+from agent.definitions.identity import GuestId
+from agent.definitions.replication_records import ReplicationJob, parse_replication_jobs
+from agent.definitions.sync import sync_definitions
+from agent.ha import operations as ha
+from agent.ha.model import HaResource, parse_ha_resources
+from agent.ha.query import read_cib
+from agent.ha.replication import jobs
 
 
 @dataclass(frozen=True)

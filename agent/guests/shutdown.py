@@ -15,9 +15,9 @@ from agent.core.errors import CommandFailed, SlipwayError, TransientError
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.wait import Backoff, poll_until, retry_with_backoff
+from agent.definitions import query as definitions
+from agent.definitions.keys import format_guest_key, make_guest_key, parse_guest_key
 from agent.guests import power
-from agent.guests.definitions import query as definitions
-from agent.guests.definitions.model import format_guest_key, make_guest_key, parse_guest_key
 from agent.guests.driver import load_driver
 from agent.guests.start_order import StartSequence, read_start_metadata
 from agent.node import config, hypervisor
@@ -37,13 +37,13 @@ log = logging.getLogger(__name__)
 
 def list_running_guests() -> frozenset[str]:
     """Return the keys of the guests that can shut down, which excludes paused ones. Raises
-    Retry.
+    TransientError.
     """
-    machines = (
+    vms = (
         make_guest_key("vm", name) for name, runs in hypervisor.list_active_vms().items() if runs
     )
     containers = run(["lxc-ls", "--running", "-1"]).stdout.split()
-    return frozenset([*machines, *(make_guest_key("container", name) for name in containers)])
+    return frozenset([*vms, *(make_guest_key("container", name) for name in containers)])
 
 
 def plan_shutdown_request(one: str) -> Command:
@@ -69,7 +69,8 @@ def shut_down_local_guests(
 ) -> None:
     """Shut down all guests, or those in `only`, and leave a marker in `ran` for each.
 
-    Guests that still run after `seconds` are forcibly stopped. Raises Retry, CommandFailed.
+    Guests that still run after `seconds` are forcibly stopped. Raises TransientError,
+    CommandFailed.
     """
     on = list_running_guests() if only is None else list_running_guests().intersection(only)
     for one in on & definitions.read_local_definitions().keys() - definitions.list_ha_markers():

@@ -1,1 +1,1 @@
-"""The local node: its configuration, services, IP address, disks and boot loader."""
+"""The local server: its settings, services, boot disks, encryption and web certificate."""

@@ -9,7 +9,7 @@ SERVICE = "org.freedesktop.timedate1"
 
 
 def is_synchronized(bus: GetBus = system_bus) -> bool:
-    """Return whether NTP controls the clock. Raises Retry if timedated is unreachable."""
+    """Return whether NTP controls the clock. Raises TransientError if timedated is unreachable."""
     with retry_on_bus_error(SERVICE):
         return bool(bus().get(SERVICE).NTPSynchronized)
 

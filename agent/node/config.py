@@ -25,7 +25,7 @@ JOIN_TOKEN = SECRETS / "join-token"
 CLUSTER_KIT = SECRETS / "cluster-kit.json"
 FORMING_KIT = SECRETS / "forming-kit"
 WEBHOOK = SECRETS / "webhook.json"
-# The alert recipients, see agent.alerts.settings (mode 0600).
+# The alert recipients, see agent.monitoring.alerts.settings (mode 0600).
 ALERTS = Path("/etc/slipway/alerts.json")
 
 # The default time that guests get to shut down with the node.

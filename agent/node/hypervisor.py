@@ -23,13 +23,13 @@ SAVED_MEMORY = "its memory is saved"
 
 
 def verify_hypervisor(uri: str) -> None:
-    """Verify that the hypervisor behind libvirt reports its version. Raises Retry."""
+    """Verify that the hypervisor behind libvirt reports its version. Raises TransientError."""
     with connect(uri) as connection:
         connection.getVersion()
 
 
 def list_pool_problems(name: str, uri: str = SYSTEM_URI) -> tuple[str, ...]:
-    """Return the reasons why the pool is not active with autostart. Raises Retry."""
+    """Return the reasons why the pool is not active with autostart. Raises TransientError."""
     with connect(uri) as connection:
         pool = _find(connection, name)
         if pool is None:
@@ -43,7 +43,7 @@ def list_pool_problems(name: str, uri: str = SYSTEM_URI) -> tuple[str, ...]:
 
 
 def read_pool_states(uri: str = SYSTEM_URI) -> dict[str, bool]:
-    """Return whether each defined pool is active, by name. Raises Retry."""
+    """Return whether each defined pool is active, by name. Raises TransientError."""
     with connect(uri) as connection:
         return {pool.name(): bool(pool.isActive()) for pool in connection.listAllStoragePools()}
 
@@ -59,7 +59,7 @@ class Volume:
 
 
 def list_volumes(uri: str = SYSTEM_URI) -> tuple[str, ...]:
-    """Return POOL/NAME for every volume in the active pools. Raises Retry."""
+    """Return POOL/NAME for every volume in the active pools. Raises TransientError."""
     with connect(uri) as connection:
         _refresh_local_pools(connection)
         pools = [pool for pool in connection.listAllStoragePools() if pool.isActive()]
@@ -83,7 +83,10 @@ def _refresh_local_pools(connection: Any) -> None:
 
 
 def find_volume(place: Path | tuple[str, str], uri: str = SYSTEM_URI) -> Volume | None:
-    """Look up a volume by its path, or by pool and name; None if it is missing. Raises Retry."""
+    """Look up a volume by its path, or by pool and name; None if it is missing.
+
+    Raises TransientError.
+    """
     import libvirt
 
     with connect(uri) as connection:
@@ -103,7 +106,7 @@ def find_volume(place: Path | tuple[str, str], uri: str = SYSTEM_URI) -> Volume 
 
 
 def find_volume_path(pool: str, volume: str, uri: str = SYSTEM_URI) -> str:
-    """Return the path of a volume; empty if it does not exist. Raises Retry."""
+    """Return the path of a volume; empty if it does not exist. Raises TransientError."""
     import libvirt
 
     with connect(uri) as connection:
@@ -125,7 +128,7 @@ class DomainDefinition:
 
 
 def list_domain_definitions(uri: str = SYSTEM_URI) -> tuple[DomainDefinition, ...]:
-    """Return every defined or running VM with its XML definition. Raises Retry."""
+    """Return every defined or running VM with its XML definition. Raises TransientError."""
     with connect(uri) as connection:
         return tuple(
             DomainDefinition(
@@ -137,7 +140,7 @@ def list_domain_definitions(uri: str = SYSTEM_URI) -> tuple[DomainDefinition, ..
 
 def read_definition(name: str, uri: str = SYSTEM_URI, *, stored: bool = False) -> str | None:
     """Return one VM's current definition, or the stored one with its secrets; None if libvirt does
-    not know the VM. Raises Retry.
+    not know the VM. Raises TransientError.
     """
     import libvirt
 
@@ -152,7 +155,7 @@ def read_definition(name: str, uri: str = SYSTEM_URI, *, stored: bool = False) -
 
 
 def list_active_vms(uri: str = SYSTEM_URI) -> dict[str, bool]:
-    """Return the active VMs by name: True if running, False if paused. Raises Retry."""
+    """Return the active VMs by name: True if running, False if paused. Raises TransientError."""
     import libvirt
 
     on, running = libvirt.VIR_CONNECT_LIST_DOMAINS_ACTIVE, libvirt.VIR_CONNECT_LIST_DOMAINS_RUNNING
@@ -162,7 +165,7 @@ def list_active_vms(uri: str = SYSTEM_URI) -> dict[str, bool]:
 
 
 def read_vm_statistics(names: Collection[str], uri: str = SYSTEM_URI) -> dict[str, dict[str, Any]]:
-    """Return libvirt's statistics of those VMs that are active, by name. Raises Retry.
+    """Return libvirt's statistics of those VMs that are active, by name. Raises TransientError.
 
     A VM that is busy with another job has only the values for which QEMU need not be asked.
     """
@@ -185,7 +188,10 @@ def list_active_networks(uri: str = SYSTEM_URI) -> frozenset[str]:
 
 
 def list_persistent_vms(uri: str = SYSTEM_URI) -> frozenset[str]:
-    """Return the names of the VMs that libvirt keeps when they are stopped. Raises Retry."""
+    """Return the names of the VMs that libvirt keeps when they are stopped.
+
+    Raises TransientError.
+    """
     import libvirt
 
     kept = libvirt.VIR_CONNECT_LIST_DOMAINS_PERSISTENT
@@ -205,12 +211,12 @@ class VmStatus:
 
 
 def list_vms(uri: str = SYSTEM_URI) -> tuple[VmStatus, ...]:
-    """Return the state of every defined or running VM. Raises Retry."""
+    """Return the state of every defined or running VM. Raises TransientError."""
     with connect(uri) as connection:
-        return tuple(map(_machine, connection.listAllDomains()))
+        return tuple(map(_describe_domain, connection.listAllDomains()))
 
 
-def _machine(domain: Any) -> VmStatus:
+def _describe_domain(domain: Any) -> VmStatus:
     import libvirt
 
     words: dict[int, Literal["running", "paused", "stopped"]] = {
@@ -248,7 +254,7 @@ class Pool:
 
 
 def list_pools(uri: str = SYSTEM_URI) -> tuple[Pool, ...]:
-    """Return every defined pool, sorted by name. Raises Retry."""
+    """Return every defined pool, sorted by name. Raises TransientError."""
     with connect(uri) as connection:
         found = [describe_pool(pool) for pool in connection.listAllStoragePools()]
     return tuple(sorted(found, key=lambda pool: pool.name))
@@ -272,7 +278,7 @@ def describe_pool(pool: Any) -> Pool:
 
 def list_vm_snapshots_and_saved_state(name: str, uri: str = SYSTEM_URI) -> tuple[str, ...]:
     """Describe a VM's snapshots, checkpoints and saved memory, which exist only on this node.
-    Raises Retry.
+    Raises TransientError.
     """
     with connect(uri) as connection:
         domain = connection.lookupByName(name)
@@ -283,7 +289,10 @@ def list_vm_snapshots_and_saved_state(name: str, uri: str = SYSTEM_URI) -> tuple
 
 
 def read_snapshot_definitions(name: str) -> list[str]:
-    """Return the XML of a VM's snapshots in libvirt; none if it lacks the VM. Raises Retry."""
+    """Return the XML of a VM's snapshots in libvirt; none if it lacks the VM.
+
+    Raises TransientError.
+    """
     with connect(SYSTEM_URI) as connection:
         domains = (each for each in connection.listAllDomains() if each.name() == name)
         return [x.getXMLDesc(0) for domain in domains for x in domain.listAllSnapshots()]
@@ -297,8 +306,8 @@ def _starts_with_node(domain: Any) -> bool:
 def register_pool(name: str, storage: GuestStorage, uri: str = SYSTEM_URI) -> None:
     """Define a libvirt pool for the storage, start it and enable autostart.
 
-    A missing directory is created. Raises WaitForOperator if a pool of that name has another
-    location, and Retry if libvirt fails.
+    A missing directory is created. Raises OperatorRequiredError if a pool of that name has another
+    location, and TransientError if libvirt fails.
     """
     with connect(uri) as connection:
         pool = _find(connection, name)
@@ -352,7 +361,7 @@ def _find(connection: Any, name: str) -> Any:
 
 @contextmanager
 def connect(uri: str) -> Iterator[Any]:
-    """Open a connection, and turn libvirt's errors into Retry."""
+    """Open a connection, and turn libvirt's errors into TransientError."""
     import libvirt
 
     # Without a handler libvirt prints every error by itself.

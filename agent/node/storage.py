@@ -1,4 +1,4 @@
-"""The types of guest storage on a node's own disks. agent.storages.model defines the other types.
+"""The types of guest storage on a node's own disks. agent.storage.model defines the other types.
 
 Each type is declared once, as a class. Its docstring describes it to users. Its fields, with their
 descriptions, are the keys of the storage's file, the options of `slipway storage add`, and the keys

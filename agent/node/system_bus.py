@@ -21,7 +21,7 @@ def system_bus() -> Any:
 
 @contextmanager
 def retry_on_bus_error(service: str) -> Iterator[None]:
-    """Raise Retry when a D-Bus call in this context fails or cannot reach the service."""
+    """Raise TransientError when a D-Bus call in this context fails or cannot reach the service."""
     from gi.repository import GLib
 
     try:

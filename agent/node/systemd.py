@@ -39,7 +39,10 @@ class Unit:
 
 
 class Systemd:
-    """The system manager. Every method raises Retry when it cannot be reached over the bus."""
+    """The system manager.
+
+    Every method raises TransientError when it cannot be reached over the bus.
+    """
 
     def __init__(self, bus: GetBus = system_bus) -> None:
         """`bus` returns the D-Bus connection to use."""
@@ -49,7 +52,7 @@ class Systemd:
     def units(self, names: Sequence[str]) -> tuple[Unit, ...]:
         """Return the state of these units, in the same order.
 
-        Raises Fatal if a unit is not installed, and WaitForOperator if one is masked.
+        Raises FatalError if a unit is not installed, and OperatorRequiredError if one is masked.
         """
         with self._calls() as manager:
             rows = manager.ListUnitsByNames(list(names))
@@ -96,7 +99,7 @@ class Systemd:
                 manager.StartUnit(unit.name, "replace")
 
     def prove(self, names: Sequence[str]) -> None:
-        """Wait for the units to become active. Raises Retry, naming those that did not."""
+        """Wait for the units to become active. Raises TransientError, naming those that did not."""
         broken = [unit for unit in self.settle(names) if unit.active_state != "active"]
         if broken:
             raise TransientError(

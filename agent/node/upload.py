@@ -21,7 +21,10 @@ CHUNK_BYTES = 64 * 1024
 
 
 def write_file_via_libvirt(uri: str, path: Path, content: bytes) -> None:
-    """Replace a file with one that only root reads, and verify its content. Raises Retry."""
+    """Replace a file with one that only root reads, and verify its content.
+
+    Raises TransientError.
+    """
     with connect(uri) as connection, _pool_at(connection, path.parent) as pool:
         if path.name in pool.listVolumes():
             pool.storageVolLookupByName(path.name).delete(0)

@@ -1,4 +1,4 @@
-"""Released functions of agent.guests.backup."""
+"""Released functions of agent.backup."""
 
 from __future__ import annotations
 
@@ -7,19 +7,19 @@ from dataclasses import dataclass
 from pathlib import Path
 from uuid import uuid4
 
+from agent.backup import executor
+from agent.backup import files as backup_files
+from agent.backup import plan as planners
+from agent.backup import vms
+from agent.backup.definition import make_restored_definition
+from agent.backup.model import Backup
 from agent.core.cli_progress import printing_messages
 from agent.core.command_plan import Command
-from agent.guest_model.parts import DeviceSource
-from agent.guest_model.vm import Vm
-from agent.guests.backup import executor
-from agent.guests.backup import files as backup_files
-from agent.guests.backup import plan as planners
-from agent.guests.backup import vms
-from agent.guests.backup.definition import make_restored_definition
-from agent.guests.backup.model import Backup
-from agent.storages.volumes.files import FileVolume
-from agent.storages.volumes.model import QCOW2, RAW, Volume
-from agent.storages.volumes.query import read_storages
+from agent.definitions.guest_model.vm import Vm
+from agent.storage.sources import DeviceSource
+from agent.storage.volumes.files import FileVolume
+from agent.storage.volumes.model import QCOW2, RAW, Volume
+from agent.storage.volumes.query import read_storages
 
 FILE_POOL_TYPES, BLOCK_POOL_TYPES = ("dir", "fs", "netfs"), ("zfs", "logical")
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 
 from agent.cluster.store.registry import COPY_REQUESTS, GUEST_CLAIMS
-from agent.guests.definitions.mixed_versions import select_legacy_claim
+from agent.definitions.mixed_versions import select_legacy_claim
 
 CLAIM, WANTED = GUEST_CLAIMS.prefix, COPY_REQUESTS.prefix
 

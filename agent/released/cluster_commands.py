@@ -10,7 +10,7 @@ from agent.cluster.enrolment.socket_rpc import respond_once
 from agent.cluster.enrolment_protocol import EnrolmentResponse
 from agent.cluster.readdress import change_addresses
 from agent.core.cli_progress import printing_messages
-from agent.membership.joining import retry_until_done
+from agent.lifecycle.membership.joining import retry_until_done
 from agent.node.disk.progress import report_percentages
 
 

@@ -7,13 +7,13 @@ from pathlib import Path
 from typing import cast
 
 from agent.core.preconditions import Precondition
-from agent.guest_model.container import CLONE_SNAPSHOT_PREFIX
-from agent.guests.containers.model import SYNC_SNAPSHOT_PREFIX, ContainerStorage
-from agent.guests.containers.volumes import ContainerVolumes
-from agent.storages.volumes.ext4_images import RbdFileSystem
-from agent.storages.volumes.model import Commands, VolumeInfo
-from agent.storages.volumes.network import RbdVolume
-from agent.storages.volumes.raw_files import RawFileSystem
+from agent.definitions.lxc.model import SYNC_SNAPSHOT_PREFIX, ContainerStorage
+from agent.definitions.lxc.volumes import ContainerVolumes
+from agent.storage.volumes.ext4_images import RbdFileSystem
+from agent.storage.volumes.file_systems import CLONE_SNAPSHOT_PREFIX
+from agent.storage.volumes.model import Commands, VolumeInfo
+from agent.storage.volumes.network import RbdVolume
+from agent.storage.volumes.raw_files import RawFileSystem
 
 INTERNAL_SNAPSHOTS = (CLONE_SNAPSHOT_PREFIX, SYNC_SNAPSHOT_PREFIX)
 _UNKNOWN = VolumeInfo(0, "")
@@ -84,7 +84,7 @@ class VolumeBackend(ContainerVolumes):
         return self[name].plan_delete_replaced()
 
     def remove(
-        self, name: str, snapshots: tuple[str, ...], proofs: Sequence[Precondition]
+        self, name: str, snapshots: tuple[str, ...], proofs: Sequence[Precondition] = ()
     ) -> Commands:
         return self[name].plan_remove(snapshots, proofs)
 

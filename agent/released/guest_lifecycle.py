@@ -9,31 +9,31 @@ from datetime import datetime
 from agent.access import plan as access
 from agent.access.handlers import HANDLERS as ACCESS
 from agent.access.model import AccessConfig, strip_identity
+from agent.backup import failures
+from agent.backup.model import NamedBackup
+from agent.backup.schedule import BackupSchedule, list_local_schedules
+from agent.backup.status import BackupStatus, build_status_rows
 from agent.cluster.pacemaker.guard import plan_target_role
 from agent.configuration import read_section
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
-from agent.firewall import plan as firewall
-from agent.firewall.handlers import HANDLERS as FIREWALL
-from agent.firewall.model import FirewallConfig
-from agent.firewall.section import SECTION
+from agent.definitions.identity import GuestId, identify
+from agent.definitions.keys import GuestKind, JsonGuestKind, make_guest_key
+from agent.definitions.lxc import config as lxc
+from agent.definitions.names import check_name_free
 from agent.guests import power
-from agent.guests.backup import failures
-from agent.guests.backup.model import NamedBackup
-from agent.guests.backup.schedule import BackupSchedule, list_local_schedules
-from agent.guests.backup.status import BackupStatus, build_status_rows
-from agent.guests.container_lifecycle.definition import Container
-from agent.guests.containers import lxc
-from agent.guests.definitions.identity import GuestId, identify
-from agent.guests.definitions.model import GuestKind, JsonGuestKind, make_guest_key
-from agent.guests.definitions.names import check_name_free
+from agent.guests.container.definition import Container
 from agent.guests.driver import Shutdown, load_driver
-from agent.guests.lifecycle import events
 from agent.guests.registration import Registration, find_registration
-from agent.guests.vms import removal, renaming
-from agent.guests.vms.definition import VmState
-from agent.guests.vms.model import STOP_SECONDS
+from agent.guests.settings import events
+from agent.guests.vm import removal, renaming
+from agent.guests.vm.definition import VmState
+from agent.guests.vm.model import STOP_SECONDS
+from agent.network.firewall import plan as firewall
+from agent.network.firewall.handlers import HANDLERS as FIREWALL
+from agent.network.firewall.model import FirewallConfig
+from agent.network.firewall.section import SECTION
 
 Commands = tuple[Command, ...]
 

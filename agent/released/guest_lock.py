@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from agent.core.lock import file_lock
-from agent.guests.replication.jobs import TRANSFER_LOCKS as FOLDER
+from agent.ha.replication.jobs import TRANSFER_LOCKS as FOLDER
 from agent.node.guest_lock import lock_guest
 
 __all__ = ["FOLDER", "alone"]

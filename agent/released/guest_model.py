@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from agent.guest_model.parts import DeviceSource
+from agent.definitions.disk_locations import VmDisk
 from agent.node.storage import StorageKind
-from agent.storages.disks import VmDisk
-from agent.storages.guest_disks import is_stored_on
+from agent.storage.sources import DeviceSource, is_stored_on
 
 
 def is_on(name: str, storage: StorageKind, source: dict[str, str]) -> bool:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from agent.core.cli_progress import printing_messages
 from agent.core.command_plan import Command
 from agent.core.process import run
-from agent.guests.containers.plan import plan_undo_interrupted_rollback
-from agent.guests.containers.state import ContainerState
-from agent.guests.containers.volumes import ContainerVolumes
+from agent.definitions.lxc.state import ContainerState
+from agent.definitions.lxc.volumes import ContainerVolumes
+from agent.guests.container.plan import plan_undo_interrupted_rollback
 from agent.guests.templates.fetch import TemplateFetcher
 from agent.guests.templates.node_fetcher import DownloadReporter, make_fetcher
 from agent.node.config import TemplateConfig

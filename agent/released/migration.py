@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from agent.core.cli_progress import printing_messages
-from agent.guests.migration.executor import migrate_guest
+from agent.guests.vm.migration.executor import migrate_guest
 
 
 def migrate(name: str, node: str, own: str, *, show: bool) -> None:

@@ -9,9 +9,9 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import redirect_stderr, redirect_stdout, suppress
 from functools import partial
 
-from agent.overview import collector
-from agent.overview.model import ReportSection, ReportSubject
-from agent.overview.sections import SECTIONS, SHARED_PROCESS_SECTIONS, Section
+from agent.monitoring.overview import collector
+from agent.monitoring.overview.model import ReportSection, ReportSubject
+from agent.monitoring.overview.sections import SECTIONS, SHARED_PROCESS_SECTIONS, Section
 
 Main = Callable[[Sequence[str]], int]
 COMMANDS = {

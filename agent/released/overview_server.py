@@ -10,8 +10,8 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from socketserver import ForkingMixIn
 
-from agent.overview.model import SUBJECTS, ReportSection, ReportSubject
-from agent.overview.reports import read_cached_report
+from agent.monitoring.overview.model import SUBJECTS, ReportSection, ReportSubject
+from agent.monitoring.overview.reports import read_cached_report
 
 CollectFunction = Callable[[ReportSubject], dict[str, ReportSection]]
 # The server exits after this idle time, and systemd starts it again on the next request. The

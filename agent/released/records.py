@@ -6,14 +6,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
-from agent.alerts.state import STATE_DIR, delete_alert_state
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.removal_cleanup import NODE_RECORDS
 from agent.cluster.store import registry
-from agent.guests.definitions.replication_records import (
-    select_divergence_record,
-    select_outcome_record,
-)
+from agent.definitions.replication_records import select_divergence_record, select_outcome_record
+from agent.monitoring.alerts.state import STATE_DIR, delete_alert_state
 
 ACTIVE_ALERTS = registry.ACTIVE_ALERTS.name
 ALERT_SETTINGS = registry.ALERT_SETTINGS.name

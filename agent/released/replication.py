@@ -9,8 +9,8 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
 from agent.core.cli_progress import printing_messages
 from agent.core.wait import wait_until
-from agent.guests.replication import jobs
-from agent.guests.replication.diverged_disks import list_snapshots
+from agent.ha.replication import jobs
+from agent.ha.replication.diverged_disks import list_snapshots
 
 
 def wait_for_a_name(dataset: str) -> None:

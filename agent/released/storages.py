@@ -1,10 +1,10 @@
-"""Released functions of agent.storages, which printed their plans."""
+"""Released functions of agent.storage, which printed their plans."""
 
 from __future__ import annotations
 
 from agent.core.operation import Plan
-from agent.storages import connection
-from agent.storages.model import Storage
+from agent.storage import connection
+from agent.storage.model import Storage
 
 
 def connect(name: str, storage: Storage, *, explain: bool = False) -> None:

@@ -1,1 +1,1 @@
-"""The node's service, which offers the operations to local users and to other members."""
+"""The node's resident service: its sockets, workers, thin client and reconcilers."""

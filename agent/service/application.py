@@ -22,9 +22,9 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.failure import Failure
 from agent.core.operation import Operation
 from agent.core.progress import Message, listening
-from agent.dispatch import protocol, router
-from agent.dispatch.protocol import Call, Reply
-from agent.overview.model import SUBJECTS, ReportSubject
+from agent.monitoring.overview.model import SUBJECTS, ReportSubject
+from agent.runtime.dispatch import protocol, router
+from agent.runtime.dispatch.protocol import Call, Reply
 from agent.service.consoles import serve_console
 from agent.service.identity import LocalPeer, MemberPeer, identify_caller
 from agent.service.relay import Duplex, relay_streams

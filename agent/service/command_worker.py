@@ -1,4 +1,4 @@
-"""The process that runs one command for a thin client; see agent.launcher.thin_client."""
+"""The process that runs one command for a thin client; see agent.service.launcher.thin_client."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from typing import Any
 
 from agent.core.foreground import TERMINAL_OWNER
 from agent.core.forking import signal_when_readable
-from agent.launcher import thin_client
 from agent.service.impersonation import become
+from agent.service.launcher import thin_client
 
 # Python's own status if it cannot flush the standard output at its exit.
 NOT_FLUSHED = 120

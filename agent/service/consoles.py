@@ -9,12 +9,12 @@ from dataclasses import replace
 from agent.cluster.names import local_node_name
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.failure import Failure
-from agent.dispatch import protocol, router
-from agent.dispatch.protocol import Call, Reply
 from agent.guests.consoles.devices import open_console
 from agent.guests.consoles.model import ConsoleRequest
 from agent.guests.consoles.operations import admit_to_console
 from agent.guests.consoles.session import run_session
+from agent.runtime.dispatch import protocol, router
+from agent.runtime.dispatch.protocol import Call, Reply
 from agent.service.identity import LocalPeer, MemberPeer, identify_caller
 from agent.service.relay import detect_dead_peer, relay_sockets
 from agent.service.worker import send_unless_gone

@@ -12,8 +12,8 @@ from pydantic import BaseModel
 from agent.configuration.model import load_sections
 from agent.core import recent_queries
 from agent.core.operation import load_operations
-from agent.guests.definitions.handler import load_handlers
-from agent.guests.definitions.model import SUFFIXES
+from agent.definitions.handler import load_handlers
+from agent.definitions.keys import SUFFIXES
 from agent.guests.driver import load_driver
 
 # Commands import these only when they need them. A node without a hypervisor has no libvirt.
@@ -22,7 +22,14 @@ LIBRARIES = ("argcomplete", "encodings.ascii", "libvirt", "pydbus")
 EVERYDAY_OPERATIONS = ("guest.", "vm.", "container.", "cluster.status", "ha.", "task.")
 EVERYDAY_MODELS = tuple(
     f"agent.{name}"
-    for name in ("node.stack", "node.config", "cluster", "tasks", "core", "dispatch", "guest_model")
+    for name in (
+        "node.stack",
+        "node.config",
+        "cluster",
+        "runtime",
+        "core",
+        "definitions.guest_model",
+    )
 )
 
 

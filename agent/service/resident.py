@@ -20,11 +20,11 @@ from pathlib import Path
 from agent.core.errors import SlipwayError
 from agent.core.forking import signal_when_readable, start_child
 from agent.core.socket_activation import report_readiness, take_sockets
-from agent.launcher import thin_client
-from agent.reconcile.catalogue import RECONCILERS
-from agent.reconcile.scheduler import Scheduler
 from agent.service.command_worker import serve_command
+from agent.service.launcher import thin_client
 from agent.service.preloading import preload
+from agent.service.reconcile.catalogue import RECONCILERS
+from agent.service.reconcile.scheduler import Scheduler
 from agent.service.server import serve_operations
 
 # Further commands of a user other than root run in their own processes.

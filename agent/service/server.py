@@ -21,8 +21,8 @@ from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
 from agent.core.operation import load_operations
 from agent.core.tls_server import SERVER_OPTIONS
-from agent.dispatch.tls import make_tls_context, parse_peer_name
-from agent.overview.reports import read_report
+from agent.monitoring.overview.reports import read_report
+from agent.runtime.dispatch.tls import make_tls_context, parse_peer_name
 from agent.service.application import PEER, TAKE_OVER, make_application
 from agent.service.identity import LocalPeer, MemberPeer, read_local_peer
 from agent.service.relay import Duplex, detect_dead_peer

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from agent.core.forking import start_child
-from agent.dispatch.protocol import KEEPALIVE_SECONDS
+from agent.runtime.dispatch.protocol import KEEPALIVE_SECONDS
 
 # The work's argument sends bytes to the client.
 Work = Callable[[Callable[[bytes], None]], None]

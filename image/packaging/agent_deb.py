@@ -9,8 +9,8 @@ from agent import __version__
 from agent.core import ports
 from agent.core.process import run
 from agent.core.template import TEMPLATES, render_tree
+from agent.lifecycle.upgrade.releases import ADDRESS, SITE_KEY
 from agent.node.secure_boot import CERTIFICATE
-from agent.upgrade.releases import ADDRESS, SITE_KEY
 from image.core.chroot import PUBLIC_SOURCES_FILE
 from image.core.debian_archive import list_stack_packages
 from image.core.site_keys import SiteKeys
@@ -33,9 +33,9 @@ PACKAGE_TEMPLATES = ("package", "initramfs")
 
 
 def copy_sources(names: tuple[str, ...], top: Path, target: Path) -> None:
-    """Copy Python packages from the checkout, without their bytecode."""
+    """Copy Python packages from the checkout, without their bytecode and design notes."""
     for name in names:
-        ignore = shutil.ignore_patterns("__pycache__", "*.pyc")
+        ignore = shutil.ignore_patterns("__pycache__", "*.pyc", "README.md")
         shutil.copytree(top / name, target / name, ignore=ignore, dirs_exist_ok=True)
 
 

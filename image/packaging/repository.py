@@ -23,7 +23,15 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.template import render_tree
-from agent.upgrade.releases import DEBIAN_SUITE, INDEX, NODE, REPOSITORY, SOURCES, STACK_ROLES, ZFS
+from agent.lifecycle.upgrade.releases import (
+    DEBIAN_SUITE,
+    INDEX,
+    NODE,
+    REPOSITORY,
+    SOURCES,
+    STACK_ROLES,
+    ZFS,
+)
 from image.core.cache import hash_file, hash_inputs
 from image.core.hard_links import link_or_copy
 from image.core.site_keys import SiteKeys

@@ -14,7 +14,7 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 from agent.core.process import run
-from agent.upgrade.releases import REPOSITORY
+from agent.lifecycle.upgrade.releases import REPOSITORY
 from image.admin import admin_deb, wheel
 from image.core.cache import BuildStep, StepCache, hash_file
 from image.core.changelog import read_newest_release

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.upgrade.installed import is_older
+from agent.lifecycle.upgrade.installed import is_older
 from image.core.debian_archive import SECURITY_POOL, fetch_package_lists
 from image.core.lock import LockedPackage, PackageLock
 from image.core.progress import OutputListener

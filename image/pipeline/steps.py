@@ -17,8 +17,8 @@ from tempfile import TemporaryDirectory
 from agent import __version__
 from agent.core.files import write_atomically
 from agent.core.template import TEMPLATES
+from agent.lifecycle.upgrade.releases import REPOSITORY
 from agent.node.stack import SoftwareStack
-from agent.upgrade.releases import REPOSITORY
 from image.admin import admin_deb, wheel
 from image.core.cache import DURATION_FILE, BuildStep, hash_inputs, hash_paths
 from image.core.changelog import read_newest_release

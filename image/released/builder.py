@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import os
 import shutil
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
 
+from agent.lifecycle.upgrade.installed import is_older
 from agent.node.stack import SoftwareStack
-from agent.upgrade.installed import is_older
 from image.core import chroot
 from image.core.cache import BuildStep
 from image.core.lock import parse_paragraphs
@@ -15,7 +20,7 @@ from image.core.package_pool import PackagePool
 from image.core.progress import OutputListener
 from image.core.site_keys import SiteKeys
 from image.pipeline import locking
-from image.pipeline.steps import BuildSteps, StepResult
+from image.pipeline.steps import INSTALL_ISO_NAME, ISO_NAME, BuildSteps, StepResult
 from image.rootfs import base, zfs, zfs_modules
 
 ZFS_VERSION, ARCHIVED = "zfs-version", "archives"
@@ -26,7 +31,15 @@ class Steps(BuildSteps):
 
     apt: Path
 
-    def __init__(
+    def __init__(self, top: Path, apt: Path, *rest: Any, **named: Any) -> None:
+        """Take `keys`, `stack_file`, `stack` and `epoch`; 0.1.0 had no `keys`."""
+        if len(rest) + len(named) == 3 and "keys" not in named:
+            keys = SiteKeys(Path(os.environ["SLIPWAY_KEYS"]))
+            keys.make()
+            rest = (keys, *rest)
+        self._set_up(top, apt, *rest, **named)
+
+    def _set_up(
         self,
         top: Path,
         apt: Path,
@@ -40,6 +53,50 @@ class Steps(BuildSteps):
         pool = PackagePool(archive / "pool", apt)
         super().__init__(top, keys, stack_file, stack, epoch, lock, pool)
         self.apt = apt
+
+    def live(self, tree: StepResult, zfs_packages: Any = None, *, modules: Any = None) -> BuildStep:
+        """The live system. 0.1.0 passed the compiled `modules` instead of their packages."""
+        return self._with_packages(tree, modules or zfs_packages, partial(super().live, tree))
+
+    def zfs(
+        self,
+        tree: StepResult,
+        zfs_packages: Any = None,
+        node_image: Any = None,
+        *,
+        modules: Any = None,
+    ) -> BuildStep:
+        """The layer for nodes with ZFS; see `live`."""
+        define = partial(super().zfs, tree, node_image=node_image)
+        return self._with_packages(tree, modules or zfs_packages, define)
+
+    def iso(
+        self, files: dict[str, Path], upgrades: Any = None, parts: Any = None, loaders: Any = None
+    ) -> BuildStep:
+        """An ISO image. 0.1.0 passed no `upgrades`, and had only one name for the file."""
+        if parts is None:
+            upgrades, parts = None, upgrades
+        step = super().iso(files, upgrades, parts, loaders)
+
+        def make(folder: Path, hear: OutputListener) -> None:
+            step.make(folder, hear)
+            (folder / ISO_NAME).hardlink_to(folder / INSTALL_ISO_NAME)
+
+        return step if upgrades else BuildStep("iso", step.inputs, make)
+
+    def _with_packages(
+        self, tree: StepResult, given: StepResult, define: Callable[[StepResult], BuildStep]
+    ) -> BuildStep:
+        if given.name != "zfs-modules":
+            return define(given)
+        packages = self.zfs_packages(tree, given)
+
+        def make(folder: Path, hear: OutputListener) -> None:
+            with TemporaryDirectory(dir=folder) as made:
+                packages.make(Path(made), hear)
+                define(StepResult(packages.name, packages.id, Path(made))).make(folder, hear)
+
+        return replace(define(StepResult(packages.name, packages.id, given.folder)), make=make)
 
     def zfs_modules(self, tree: StepResult) -> BuildStep:
         """The OpenZFS kernel modules. The lock names the tree's kernel."""

@@ -13,7 +13,7 @@ from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import Argument, run
 from agent.core.template import render
-from agent.upgrade.releases import REPOSITORY
+from agent.lifecycle.upgrade.releases import REPOSITORY
 from image.serve import netboot_scripts
 from image.serve.certificate import Certificate
 from image.serve.child_process import ChildProcess, setpriv_options

@@ -7,7 +7,7 @@ from typing import Annotated
 
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
-from agent.alerts import validators
+from agent.monitoring.alerts import validators
 from installer.answers.system import Email
 from installer.answers.table import AnswerTable, Fingerprint, conflict_error
 

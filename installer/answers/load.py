@@ -46,6 +46,12 @@ def read_answer_bytes(path: Path) -> bytes:
         raise too_large_error(str(path)) from None
 
 
+def read_answer_file(path: Path) -> LoadedAnswer:
+    """Load an answer file, which is JSON if its name says so. Raises SlipwayError."""
+    format: DocumentFormat = "json" if path.suffix == ".json" else "toml"
+    return load_answer(read_answer_bytes(path), str(path), format)
+
+
 def load_answer(text: bytes, name: str, format: DocumentFormat = "toml") -> LoadedAnswer:
     """Parse and validate an answer file. `name` identifies the file in messages.
 

@@ -8,15 +8,15 @@ from pydantic import Field, model_validator
 from pydantic.json_schema import GenerateJsonSchema
 
 from agent.access.model import AccessConfig
+from agent.access.sign_in.model import SignIn
 from agent.api.model import ApiSettings
-from agent.firewall.model import FirewallConfig
-from agent.guests.backup.repository.section import SECTION as BACKUP_REPOSITORIES
-from agent.guests.backup.section import SECTION as BACKUP_JOBS
-from agent.guests.networks.model import GuestNetworks
+from agent.backup.repository.section import SECTION as BACKUP_REPOSITORIES
+from agent.backup.section import SECTION as BACKUP_JOBS
 from agent.guests.templates.section import SECTION as TEMPLATE_SOURCES
-from agent.guests.transfers.model import TransfersConfig
-from agent.sign_in.model import SignIn
-from agent.storages.entries import STORAGE_TABLES
+from agent.ha.transfers.model import TransfersConfig
+from agent.network.firewall.model import FirewallConfig
+from agent.network.guest_networks.model import GuestNetworks
+from agent.storage.entries import STORAGE_TABLES
 from installer.answers.alerts import Alerts
 from installer.answers.cluster import Cluster, Stack
 from installer.answers.disks import DiskSetup

@@ -12,7 +12,7 @@ from pydantic import Field, GetCoreSchemaHandler, SecretStr, create_model, model
 from pydantic_core import CoreSchema, core_schema
 
 from agent.core.field_types import Name
-from agent.storages.model import KINDS, list_storage_fields
+from agent.storage.model import KINDS, list_storage_fields
 from installer.answers.table import AnswerTable, conflict_error
 
 

@@ -11,7 +11,7 @@ from pydantic import SecretStr
 from agent.core.errors import SlipwayError
 from agent.node.disk.devices import wait_for_devices
 from agent.node.encryption import keyring
-from agent.node.encryption.containers import add_container
+from agent.node.encryption.devices import format_luks_device
 from agent.node.encryption.keyring import Keyring
 from installer.plan.model import SealKeys
 from installer.plan.storage_actions import CreateContainer
@@ -55,7 +55,7 @@ class EncryptionExecutor:
     def create_container(self, action: CreateContainer) -> None:
         """Create a container and open it. Raises SlipwayError."""
         wait_for_devices([action.device])
-        add_container(action.device, action.uuid, action.label, action.sector_bytes, self.keys)
+        format_luks_device(action.device, action.uuid, action.label, action.sector_bytes, self.keys)
 
     def write_keys(self, target: Path) -> None:
         """Store the keys in the target. Raises OSError."""

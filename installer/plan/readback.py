@@ -11,13 +11,13 @@ from fnmatch import fnmatchcase
 
 from pydantic import ValidationError
 
-from agent.alerts import settings
 from agent.cluster import kit
 from agent.cluster.trust.token import JoinToken
 from agent.core.errors import SlipwayError
-from agent.first_boot.webhook import WebhookTarget
+from agent.lifecycle.first_boot.webhook import WebhookTarget
+from agent.monitoring.alerts import settings
 from agent.node import ceph, config, template_logins
-from agent.storages import registry
+from agent.storage import registry
 
 # Maps a path pattern to the answer file key that the file is generated from, and to its parser.
 PARSERS_BY_PATH: Mapping[str, tuple[str, Callable[[str], object]]] = {

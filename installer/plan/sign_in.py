@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping
 
 from pydantic import SecretStr
 
-from agent.sign_in import plan
-from agent.sign_in.model import SignIn
+from agent.access.sign_in import plan
+from agent.access.sign_in.model import SignIn
 from installer.plan.model import PlannedFile, RunInTarget, WriteSecret
 
 SSSD_UNIT_PATH = "/usr/lib/systemd/system/sssd.service"

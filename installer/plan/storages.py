@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from pydantic import SecretStr
 
 from agent.core.errors import SlipwayError
-from agent.storages import model, registry
+from agent.storage import model, registry
 from installer.answers.storages import AnyStorageTable
 from installer.plan.model import PlannedFile, WriteSecret
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.node.encryption import clevis, luks
-from agent.node.encryption.containers import list_containers
+from agent.node.encryption.devices import list_containers
 
 log = logging.getLogger("installer")
 

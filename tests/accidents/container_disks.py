@@ -10,14 +10,14 @@ from tempfile import NamedTemporaryFile
 
 from agent.core.command_plan import run_plan
 from agent.core.process import run
-from agent.guests.container_lifecycle.renaming import read_unfinished_rename
-from agent.guests.containers import attachment, query
-from agent.guests.containers.model import LXC_DIR, ContainerStorage
-from agent.guests.containers.rootfs import FIRST_ID
-from agent.guests.containers.state import DiskState
+from agent.definitions.lxc import query
+from agent.definitions.lxc.model import FIRST_ID, LXC_DIR, ContainerStorage
+from agent.definitions.lxc.state import DiskState
+from agent.guests.container import attachment
+from agent.guests.container.renaming import read_unfinished_rename
 from agent.guests.templates.store import STORE_DIR, TemplateStore
 from agent.node.storage import Directory
-from agent.storages import registry
+from agent.storage import registry
 from tests.accidents.containers import create_container
 from tests.accidents.node import Node
 from tests.foreign_guests import make_tar

@@ -10,17 +10,17 @@ from tempfile import TemporaryDirectory
 
 from agent.core.command_plan import run_plan
 from agent.core.process import run
-from agent.guests.containers import lxc
-from agent.guests.containers.model import (
+from agent.definitions.lxc import config
+from agent.definitions.lxc.model import (
+    FIRST_ID,
     LXC_DIR,
+    METADATA_FILE,
     ContainerMetadata,
     ContainerNetwork,
     ContainerSpec,
     rootfs_dir,
 )
-from agent.guests.containers.plan import METADATA_FILE
-from agent.guests.containers.rootfs import FIRST_ID
-from agent.guests.containers.volumes import make_volume_backend
+from agent.definitions.lxc.volumes import make_volume_backend
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from tests.accidents.guests import Guest, Guests
 from tests.accidents.node import Node
@@ -38,7 +38,7 @@ def create_container(name: str, storage: GuestStorage) -> None:
     folder.mkdir(exist_ok=True)
     (folder / METADATA_FILE).write_text(record.model_dump_json())
     container = ContainerSpec(name, network, memory_bytes=512 << 20, cores=1)
-    (folder / "config").write_text(lxc.render_config(container, volumes.rootfs(name)))
+    (folder / "config").write_text(config.render_config(container, volumes.rootfs(name)))
 
 
 class Containers(Guests):

@@ -8,8 +8,8 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 
 from agent.core.process import run
+from agent.definitions.disk_locations import list_vm_disks
 from agent.node import hypervisor
-from agent.storages.disks import list_vm_disks
 from tests.accidents.guests import Guest, Guests
 from tests.accidents.node import Node
 from tests.foreign_guests import make_vma

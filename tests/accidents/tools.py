@@ -20,7 +20,7 @@ from typing import Any, Literal
 from agent.__main__ import main
 from agent.core import process
 from agent.core.process import sh
-from agent.tasks import runner
+from agent.runtime.tasks import runner
 
 # These change nothing, so there is nothing to lose beside them.
 ASKING = re.compile(

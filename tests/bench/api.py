@@ -19,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.inventory.runtime import FOLDER
+from agent.monitoring.inventory.runtime import FOLDER
 from image.tryout.wait import wait_until
 from tests.bench.guests import SIZES, add_guests, locate, wait_until_idle
 from tests.cluster.laboratory import Laboratory, laboratory

@@ -17,15 +17,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from agent.backup.repository import access, restic
+from agent.backup.repository.model import Repository
+from agent.backup.repository.section import SECTION
 from agent.configuration import change_section
 from agent.core.process import run
 from agent.core.progress import listening
-from agent.guests.backup.repository import access, restic
-from agent.guests.backup.repository.model import Repository
-from agent.guests.backup.repository.section import SECTION
 from agent.node import config
-from tests.unit.agent.guests.backup.test_machines import IMAGES, SETTINGS
-from tests.unit.agent.guests.backup.transfer.guests import DISK, MIB, back_up, guest_io, restore
+from tests.unit.agent.backup.transfer.guests import DISK, MIB, back_up, guest_io, restore
+from tests.unit.agent.backup.vms import IMAGES, SETTINGS
 from tests.unit.agent.own_node import MS_BIND, define, libvirt, mount, own_folders
 
 SIZES_MIB = (100, 1000)

@@ -17,9 +17,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from xml.etree.ElementTree import Element
 
-from agent.guests.ha.memory import AUTOSET_OPTIONS
-from agent.guests.ha.plan import VM_OPERATIONS
-from agent.guests.ha.resource_xml import build_primitive, plan_create_resource, plan_delete_resource
+from agent.ha.memory import AUTOSET_OPTIONS
+from agent.ha.plan import VM_OPERATIONS
+from agent.ha.resource_xml import build_primitive, plan_create_resource, plan_delete_resource
 from tests.bench import guests
 from tests.cluster.guests import IMAGES
 from tests.cluster.laboratory import Laboratory, laboratory

@@ -19,8 +19,8 @@ from uuid import NAMESPACE_DNS, uuid5
 
 from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker.cib import SAVED
-from agent.guests.definitions.model import hash_definition
-from agent.guests.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.definitions.keys import hash_definition
+from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
 from tests.cluster.laboratory import laboratory
 from tests.cluster.members import (
     Members,
@@ -51,7 +51,7 @@ WRITE = """
 import os, sys, time
 from dataclasses import replace
 sys.path.insert(0, "/usr/lib/slipway")
-from agent.guests.definitions.sync import Cib, SyncExecutor, WriteClaim, parse_claims
+from agent.definitions.sync import Cib, SyncExecutor, WriteClaim, parse_claims
 seen = Cib().texts()
 claim = parse_claims(seen)["vm-vm0"]
 claim = replace(claim, generation=claim.generation + 1)

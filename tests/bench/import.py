@@ -17,8 +17,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from agent.core.process import run
-from agent.guests.importing.vma_source import VmaSource
-from agent.storages.volumes.model import Image
+from agent.importing.vma_source import VmaSource
+from agent.storage.volumes.model import Image
 from tests.foreign_guests import BLOCK, CLUSTER, Cluster, make_vma_extents, make_vma_header
 
 DISK_BYTES = 2 << 30

@@ -10,8 +10,8 @@ import re
 import statistics
 from dataclasses import dataclass
 
-from agent.ceph.model import POOL
 from agent.core.cli_table import format_table
+from agent.storage.ceph.model import POOL
 from tests.cluster import ceph
 from tests.cluster.guests import IMAGES
 from tests.cluster.node import Node

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from agent.core.process import run
-from agent.health import certificates, collector
+from agent.monitoring.health import certificates, collector
 from image.tryout.wait import wait_until
 from tests.cluster.laboratory import Laboratory
 from tests.cluster.node import Node

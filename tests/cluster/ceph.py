@@ -10,11 +10,11 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
 
-from agent.ceph.model import GUEST_STORAGE, MONITOR_HOSTS, POOL
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.node import ceph as node_ceph
-from agent.storages.model import secret_id
+from agent.storage.ceph.model import GUEST_STORAGE, MONITOR_HOSTS, POOL
+from agent.storage.model import secret_id
 from image.tryout.wait import wait_until
 from tests.cluster.busy import UNITS
 from tests.cluster.guests import start_bridge
@@ -266,3 +266,9 @@ def form(rack: Rack, numbers: Sequence[int], *, ha: bool = True, **settings: str
         # The agent's step `ceph` does this.
         node.run(["systemctl", "start", "--no-block", "slipway-ceph.service"])
     return nodes
+
+
+def refuse(node, *argv):
+    done = node.run(["slipway", *argv], check=False)
+    assert done.status == 1 and "Traceback" not in done.stderr, done
+    return done.stderr

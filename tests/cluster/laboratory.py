@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from xml.etree import ElementTree
 
-from agent.cluster.kit import create_kit
+from agent.cluster.kit import generate_cluster_kit
 from agent.core.process import ProcessResult, run
 from agent.node.config import FORMING_KIT
 from image.tryout.wait import wait_until
@@ -64,7 +64,7 @@ class Laboratory:
     def kit(self, numbers: Iterable[int], *, ha: bool = False) -> str:
         """Return a kit for these nodes, which need not exist."""
         nodes = {f"node{number}": self.switch.addresses(number) for number in numbers}
-        return create_kit("lab", nodes, datetime.now(UTC), ha=ha).encode()
+        return generate_cluster_kit("lab", nodes, datetime.now(UTC), ha=ha).encode()
 
     def start_agent(
         self, node: Node, kit: str = "", *, pause_at: str = ""

@@ -22,9 +22,9 @@ from tests.cluster.api import (
     slipway,
 )
 from tests.cluster.laboratory import wait_online, why_not_quorate
+from tests.cluster.logins import code, enrol
 from tests.cluster.members import running, said
 from tests.cluster.person import PASSWORD, add_account
-from tests.cluster.test_sign_in import code, enrol
 
 __all__ = ["members"]
 

@@ -6,7 +6,8 @@ import json
 
 import pytest
 
-from tests.cluster.test_storages import address, built_iso, ceph, guest_initrd, host
+from tests.cluster.storage_host import address, ceph, host
+from tests.lab.conftest import built_iso, guest_initrd
 from tests.lab.containers import TEMPLATE
 from tests.lab.guests import LOGS
 from tests.lab.host import Host

@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from agent.ceph.model import POOL
 from agent.core.process import run
+from agent.storage.ceph.model import POOL
 from image.tryout.wait import wait_until
 from tests.cluster import api, ceph, upgrades
-from tests.cluster.ceph import Writer, find_osd, wait_for_problem, wait_until_healthy
+from tests.cluster.ceph import Writer, find_osd, refuse, wait_for_problem, wait_until_healthy
 from tests.cluster.cockpit import browsing
 from tests.cluster.laboratory import record, wait_online
 from tests.cluster.members import running, said, wait_for_ha, wait_for_owner, wait_running
@@ -74,12 +74,6 @@ def recover(rack, writer, disks=3):
         ceph.wait_for_storage(node)
     writer.check_writes()
     return status
-
-
-def refuse(node, *argv):
-    done = node.run(["slipway", *argv], check=False)
-    assert done.status == 1 and "Traceback" not in done.stderr, done
-    return done.stderr
 
 
 def test_the_pool_forms_from_the_installers_files(rack, writer):

@@ -21,9 +21,10 @@ NAMES = {"node1", "node2", "node3"}
 
 def boot(lab, number, initial=""):
     node = lab.blank(number)
-    package = node.root / "usr/lib/slipway/agent/probe"
-    package.mkdir()
-    shutil.copy(Path(__file__).with_name("probe_section.py"), package / "section.py")
+    package = node.root / "usr/lib/slipway/agent"
+    shutil.copy(Path(__file__).with_name("probe_section.py"), package / "probe.py")
+    with (package / "features.py").open("a") as features:
+        features.write('SECTIONS += ("agent.probe",)\n')
     if initial:
         (node.root / "var/lib/slipway").mkdir(exist_ok=True)
         (node.root / "var/lib/slipway/initial-configuration.toml").write_text(initial)

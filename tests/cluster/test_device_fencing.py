@@ -11,7 +11,7 @@ from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, wait_online
 from tests.cluster.members import ENABLE_SECONDS, said, start_hosts, wait_for_ha, wait_for_owner
 from tests.cluster.node import Node
-from tests.cluster.test_qdevice import add, certificates, server, wait_for_vote
+from tests.cluster.qdevice import add, certificates, server, wait_for_vote
 from tests.lab import writers
 
 __all__ = ["server"]

@@ -7,7 +7,7 @@ import pytest
 from proxmoxer import ResourceException
 
 from agent.core.process import run
-from agent.upgrade.releases import REPOSITORY
+from agent.lifecycle.upgrade.releases import REPOSITORY
 from image.tryout.wait import wait_until
 from tests.cluster.api import (
     CLIENT_WARNINGS,

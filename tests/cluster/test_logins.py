@@ -7,14 +7,14 @@ import tomllib
 
 import pytest
 
+from agent.access.sign_in.model import SignIn
+from agent.access.sign_in.plan import SSSD_CONF_PATH
 from agent.configuration.document import format_document
-from agent.sign_in.model import SignIn
-from agent.sign_in.plan import SSSD_CONF_PATH
 from image.tryout.wait import wait_until
 from tests.cluster.directory import BASE, BIND_DN, BIND_PASSWORD, password_of
 from tests.cluster.laboratory import wait_online
+from tests.cluster.logins import ask, cockpit, code, enrol, people
 from tests.cluster.person import PASSWORD, open_page
-from tests.cluster.test_sign_in import ask, cockpit, code, enrol, people
 
 __all__ = ["people"]
 

@@ -24,9 +24,9 @@ IMPORTS = f"""
 import pathlib, signal, sys
 sys.path.insert(0, "/usr/lib/slipway")
 from agent.core.command_plan import run_plan
-from agent.storages.locks import cluster
-from agent.storages.model import SharedLvm
-from agent.storages.volumes.shared_lvm import SharedLvmVolume
+from agent.storage.locks import cluster
+from agent.storage.model import SharedLvm
+from agent.storage.volumes.shared_lvm import SharedLvmVolume
 luns = SharedLvm(volume_group="san", wwids=["{WWID}"])
 """
 CREATE = f"""{IMPORTS}

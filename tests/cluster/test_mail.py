@@ -10,8 +10,8 @@ import time
 
 import pytest
 
-from agent.alerts import outbox
-from agent.alerts.watch import CHECK_INTERVAL_SECONDS
+from agent.monitoring.alerts import outbox
+from agent.monitoring.alerts.watch import CHECK_INTERVAL_SECONDS
 from image.tryout.wait import wait_until
 from tests.cluster.alerts import end_certificates, mailbox_of, rounds, watch
 from tests.cluster.guests import start_libvirt

@@ -16,14 +16,13 @@ from tests.cluster.guests import start_host
 from tests.cluster.laboratory import Laboratory
 from tests.cluster.person import cable
 from tests.lab.conftest import built_iso, empty_folder, guest_initrd, other
-from tests.lab.host import Host
-from tests.lab.test_guest_console import (
+from tests.lab.console_scenarios import (
     browser,
     test_a_machine_made_in_cockpit,
     test_the_screen,
     test_the_serial_console,
 )
-from tests.lab.test_guest_containers import (
+from tests.lab.container_scenarios import (
     saved,
     test_a_backup_that_is_stopped_leaves_nothing,
     test_a_container_comes_back_from_a_backup,
@@ -32,12 +31,10 @@ from tests.lab.test_guest_containers import (
     test_a_schedule_that_comes_due,
     test_the_life_of_a_container,
 )
-from tests.lab.test_guest_networks import (
-    test_the_firewall_of_a_guest,
-    test_the_firewall_of_the_node,
-)
-from tests.lab.test_guest_storages import test_a_directory
-from tests.lab.test_guests import (
+from tests.lab.firewall_scenarios import test_the_firewall_of_a_guest, test_the_firewall_of_the_node
+from tests.lab.host import Host
+from tests.lab.storage_scenarios import test_a_directory
+from tests.lab.vm_scenarios import (
     test_backup_and_restore,
     test_ballooning,
     test_linked_and_full_clone,

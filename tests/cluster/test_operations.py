@@ -32,7 +32,7 @@ CALL_ALL = """
 import json, sys
 sys.path.insert(0, "/usr/lib/slipway")
 from agent.core.errors import SlipwayError
-from agent.dispatch import client, protocol
+from agent.runtime.dispatch import client, protocol
 codes = {}
 for name in sys.argv[1:]:
     try:

@@ -10,15 +10,10 @@ import pytest
 from image.tryout.wait import wait_until
 from tests.cluster.laboratory import leader, wait_online, why_not_quorate
 from tests.cluster.members import said, three_members
+from tests.cluster.record_scripts import python, records
 
 pytestmark = pytest.mark.lab
 
-PRELUDE = """
-import json, pathlib, sys
-sys.path.insert(0, "/usr/lib/slipway")
-from agent.cluster.pacemaker.cib import Cib
-from agent.core.errors import SlipwayError
-"""
 # Writes until a file appears, and prints the names of the acknowledged records.
 WRITER = """
 import itertools, time
@@ -40,14 +35,6 @@ for _ in range(5):
         if Cib().compare_and_swap("counter", seen, str(int(seen or 0) + 1)):
             break
 """
-
-
-def python(script, *arguments):
-    return ["python3", "-c", PRELUDE + script, *arguments]
-
-
-def records(node):
-    return json.loads(node.run(python("print(json.dumps(Cib().texts()))")).stdout)
 
 
 def schedule(node, name):

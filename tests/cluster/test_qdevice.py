@@ -5,16 +5,10 @@ Its package is fetched from where the node's packages came from.
 
 from __future__ import annotations
 
-import os
-import shutil
 import time
-from contextlib import chdir
-from pathlib import Path
 
 import pytest
 
-from agent.cluster.view import parse_device_vote
-from image.core.debian_archive import fetch_package_lists
 from image.tryout.wait import wait_until
 from tests.cluster.conftest import quorum_kept
 from tests.cluster.laboratory import (
@@ -27,67 +21,30 @@ from tests.cluster.laboratory import (
     why_not_quorate,
 )
 from tests.cluster.node import Node
-from tests.cluster.tree import TOP
+from tests.cluster.qdevice import (
+    UNIT,
+    VOTE_SECONDS,
+    add,
+    certificates,
+    device_votes,
+    server,
+    wait_for_vote,
+)
+
+__all__ = ["server"]
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
-UNIT = "corosync-qnetd.service"
 DATABASE = "/etc/corosync/qdevice/net/nssdb"
-VOTE_SECONDS = 120.0
-
-
-@pytest.fixture(scope="module")
-def server(lab: Laboratory, tmp_path_factory: pytest.TempPathFactory) -> Node:
-    """The device's server."""
-    folder = tmp_path_factory.mktemp("qnetd")
-    package = fetch("corosync-qnetd", folder)
-    node = lab.machine(9)
-    shutil.copy(package, node.root / "root/qnetd.deb")
-    node.run(["dpkg", "--install", "/root/qnetd.deb"])
-    node.run(["systemctl", "restart", UNIT])
-    return node
-
-
-def fetch(package: str, folder: Path) -> Path:
-    """Download a package from Debian's archive."""
-    with fetch_package_lists(Path(os.environ["SLIPWAY_CACHE"], "apt"), []) as lists, chdir(folder):
-        lists.run("apt-get", "--option=APT::Sandbox::User=root", "download", package)
-    (found,) = folder.glob("*.deb")
-    return found
-
-
-def certificates(server: Node) -> str:
-    """What the server makes for the cluster, by the commands in the documentation."""
-    text = (TOP / "docs/cluster.md").read_text().partition("## Quorum device\n")[2]
-    commands = text.partition("```sh\n")[2].partition("```")[0]
-    server.run(["bash", "-eu", "-c", commands])
-    return server.run(["cat", "lab.pem"]).stdout
-
-
-def device_votes(node: Node) -> bool | None:
-    said = node.run(["corosync-quorumtool", "-s"], check=False).stdout
-    return parse_device_vote(said) or None
 
 
 def silent(node: Node) -> bool | None:
     return None if device_votes(node) else True
 
 
-def wait_for_vote(node: Node) -> None:
-    wait_until(lambda: device_votes(node), VOTE_SECONDS, "the device's vote", where=node.name)
-
-
 def started(node: Node) -> str:
     """The number of the process corosync: another one after a restart."""
     return node.run(["systemctl", "show", "--value", "-p", "MainPID", "corosync"]).stdout
-
-
-def add(node: Node, server: Node, text: str, *, status: int = 0) -> str:
-    """Add the device, and what was said."""
-    argv = ["slipway", "cluster", "qdevice", "add", server.addresses[0]]
-    done = node.run(argv, input=text, check=False, timeout=900)
-    assert done.status == status, done.stdout + done.stderr
-    return done.stdout + done.stderr
 
 
 def test_a_server_that_is_down_is_refused(lab: Laboratory, first: Node, server: Node) -> None:

@@ -8,11 +8,11 @@ import pytest
 
 from agent.cluster.store.registry import RECORD_TYPES, Watcher
 from agent.core.process import run
-from agent.guests.ha.transaction import AFTER
+from agent.ha.transaction import AFTER
 from image.tryout.wait import wait_until
 from tests.cluster.laboratory import leader, wait_online
-from tests.cluster.test_ha_scores import Offline, offline
-from tests.cluster.test_partition import python, records
+from tests.cluster.offline_cib import Offline, offline
+from tests.cluster.record_scripts import python, records
 
 __all__ = ["offline"]
 
@@ -23,13 +23,13 @@ TELLS = {each.name + "x" * each.has_keys: set(each.watchers) for each in RECORD_
 STOPPED = {"inactive", "failed"}
 OUTCOME = "replicated-vm-web__node1"
 SAVE_OUTCOME = """
-from agent.guests.definitions.replication_outcomes import save_outcome
-from agent.guests.definitions.replication_records import ReplicationOutcome
+from agent.definitions.replication_outcomes import save_outcome
+from agent.definitions.replication_records import ReplicationOutcome
 outcome = ReplicationOutcome("node2", int(sys.argv[1]), 1, sys.argv[2])
 save_outcome(Cib(), "vm-web", "node1", outcome)
 """
 READ_TIME = """
-from agent.guests.definitions.replication_outcomes import read_latest_outcome
+from agent.definitions.replication_outcomes import read_latest_outcome
 print(read_latest_outcome(Cib().texts(), "vm-web", "node1").time)
 """
 ANNOUNCE = """
@@ -47,7 +47,7 @@ import sys
 from pathlib import Path
 sys.path.insert(0, "/usr/lib/slipway")
 from agent.core.process import export_variable
-from agent.reconcile import records
+from agent.service.reconcile import records
 records.cib.SAVED = Path(sys.argv[1])
 with export_variable("CIB_file", sys.argv[1]):
     sys.exit(records.reconcile_records() or 0)

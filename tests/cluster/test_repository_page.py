@@ -7,13 +7,13 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.cluster.backup_guests import make_machine, pattern, type_in
 from tests.cluster.cockpit import Cockpit, browsing
 from tests.cluster.guests import blank_host, start_bridge, start_libvirt
 from tests.cluster.laboratory import Laboratory
 from tests.cluster.members import said
 from tests.cluster.node import Node
 from tests.cluster.person import cable, open_page
-from tests.cluster.test_disaster_recovery import make_machine, pattern, type_in
 from tests.places import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]

@@ -5,7 +5,6 @@ What is forbidden is only asked for, with `sudo --list`, which answers as sudo w
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 
 import pytest
@@ -15,6 +14,7 @@ from tests.cluster.laboratory import Laboratory
 from tests.cluster.members import define, domain
 from tests.cluster.node import Node
 from tests.cluster.person import add_account, cable, open_page
+from tests.cluster.roles import FORBIDDEN, LOOK, OPERATE, allowed, may
 from tests.cluster.tree import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -24,75 +24,6 @@ GROUPS = {
     "viewer": "slipway-viewers",
     "runner": "slipway-operators",
 }
-LOOK = (
-    "status",
-    "status --json",
-    "overview --json",
-    "cluster status --json",
-    "cluster address show",
-    "guest list",
-    "guest list --cluster --json",
-    "container list --json",
-    "storage list --json",
-    "template list --json",
-    "ha list --json",
-    "replicate list --json",
-)
-OPERATE = (
-    "guest start machine web",
-    "guest stop machine web",
-    "guest stop --force machine web",
-    "guest start container db-1.old",
-    "migrate web node2",
-)
-# Of each command that changes something, and what leans on an allowed one.
-FORBIDDEN = (
-    "ha enable",
-    "ha add web",
-    "ha remove web",
-    "ha group add g node1=1",
-    "replicate add web node2",
-    "replicate remove web",
-    "replicate run web",
-    "cluster remove node2",
-    "cluster address set 10.99.0.9/24",
-    "cluster address remove",
-    "cluster refresh",
-    "guest give vm web node2",
-    "guest sync",
-    "guest prepare-migration node2",
-    "guest publish vm-web",
-    "guest record-stop",
-    "guest send-firmware web node2",
-    "guest may-start vm web",
-    "container create c --template debian/13",
-    "container clone a b",
-    "container start c",
-    "container remove c",
-    "container rollback c s",
-    "template fetch debian/13",
-    "template list --available",
-    "template remove debian/13",
-    "storage add directory d --path /",
-    "storage remove local",
-    "backup run web --to /srv",
-    "backup restore web --from /srv",
-    "boot sync",
-    "disk replace",
-    "token create",
-    "join --link 10.99.0.1",
-    "agent run",
-    "overview serve",
-    "status --json x",
-    "guest start machine web --explain",
-    "guest start machine --help",
-    "guest start machine -web",
-    "guest start machine 'a b'",
-    "guest start machine ../web",
-    "guest stop machine web --force",
-    "migrate web node2 --explain",
-    "migrate --help node2",
-)
 OTHERS = (
     "/usr/bin/virsh list",
     "/usr/sbin/pcs status",
@@ -112,17 +43,6 @@ def node(lab: Laboratory) -> Iterator[Node]:
     add_account(made, "chief", "sudo")
     define(made, domain("web"))
     yield made
-
-
-def allowed(node: Node, account: str, line: str) -> bool:
-    """Whether sudo would let an account do this without a password."""
-    words = ["sudo", "--non-interactive", "--list", "--", *shlex.split(line)]
-    return node.run(["runuser", "-u", account, "--", *words], check=False).status == 0
-
-
-def may(node: Node, account: str, lines: tuple[str, ...]) -> set[str]:
-    """Those of Slipway's command lines that an account may use."""
-    return {line for line in lines if allowed(node, account, f"/usr/bin/slipway {line}")}
 
 
 def test_who_may_do_what(node: Node) -> None:

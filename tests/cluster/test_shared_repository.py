@@ -14,11 +14,11 @@ from pathlib import Path
 import pytest
 
 from image.tryout.wait import wait_until
-from tests.cluster import test_disaster_recovery as recovery
+from tests.cluster import backup_guests as recovery
+from tests.cluster.backup_guests import PASSPHRASE, STEP_SECONDS, blocks, type_in
 from tests.cluster.laboratory import Laboratory, wait_online
 from tests.cluster.members import define, domain, said, wait_for_owner
 from tests.cluster.node import Node
-from tests.cluster.test_disaster_recovery import PASSPHRASE, STEP_SECONDS, blocks, type_in
 from tests.lab.conftest import empty_folder
 from tests.places import TOP
 

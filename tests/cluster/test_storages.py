@@ -6,49 +6,19 @@ The node is in namespaces; those that need a kernel's client are asked on instal
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from agent.core.process import run
-from tests.cluster.guests import start_host
-from tests.cluster.laboratory import Laboratory
-from tests.cluster.person import cable
+from tests.cluster.storage_host import address, ceph, host
 from tests.lab import storage_servers as servers
 from tests.lab.conftest import built_iso, empty_folder, guest_initrd
 from tests.lab.host import Host
 
-__all__ = ["built_iso", "guest_initrd"]
+__all__ = ["address", "ceph", "host", "built_iso", "guest_initrd"]
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
-
-
-@pytest.fixture(scope="module")
-def host(lab: Laboratory, guest_initrd: Path) -> Iterator[Host]:
-    """The node, which reaches this host's servers."""
-    with cable(lab.switch):
-        host = start_host(lab, empty_folder("storages"))
-        host.guests.prepare(guest_initrd)
-        yield host
-
-
-@pytest.fixture(scope="module")
-def address(lab: Laboratory) -> str:
-    """Where the node finds this host."""
-    return lab.switch.address(254, 0)
-
-
-@pytest.fixture(scope="module")
-def ceph(host: Host, address: str) -> Iterator[Path]:
-    """The node's storage `ceph`. Yields the configuration file for this host's `rbd`."""
-    folder = empty_folder("ceph")
-    with servers.ceph(folder, address) as secret:
-        add = ["slipway", "storage", "add", "rbd", "ceph", "--monitor", address]
-        account = ["--username", servers.ACCOUNT, "--secret-file", "-"]
-        host.ssh.run([*add, "--pool", servers.SHARE, *account], input=secret)
-        yield folder / "ceph.conf"
-        host.run("slipway", "storage", "remove", "ceph")
 
 
 @pytest.mark.usefixtures("ceph")

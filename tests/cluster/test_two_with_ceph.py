@@ -6,12 +6,12 @@ import shutil
 
 import pytest
 
-from agent.ceph.model import POOL
+from agent.storage.ceph.model import POOL
 from tests.cluster import ceph
+from tests.cluster.ceph import refuse
 from tests.cluster.laboratory import record, wait_online
 from tests.cluster.members import said
-from tests.cluster.test_ceph import refuse
-from tests.cluster.test_qdevice import UNIT, add, certificates, fetch, wait_for_vote
+from tests.cluster.qdevice import UNIT, add, certificates, fetch, wait_for_vote
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from agent.core.template import TEMPLATES
+from agent.lifecycle.upgrade.restore import list_dpkg_owned_paths
 from agent.node.stack import load
-from agent.upgrade.restore import list_dpkg_owned_paths
 from image.core.chroot import mount_overlay, mount_system_filesystems, run_in_chroot
 from image.core.site_keys import SiteKeys
 from image.packaging import agent_deb

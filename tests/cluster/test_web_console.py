@@ -11,7 +11,7 @@ from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.keys import Keys
 
 from agent.core.process import run
-from agent.dispatch import protocol
+from agent.runtime.dispatch import protocol
 from image.tryout.wait import wait_until
 from tests.cluster.api import DECLARED
 from tests.cluster.cockpit import LIMIT, PHONE, Cockpit, browsing

@@ -7,7 +7,7 @@ import shutil
 from collections.abc import Iterable
 from pathlib import Path
 
-from agent.upgrade.releases import REPOSITORY
+from agent.lifecycle.upgrade.releases import REPOSITORY
 from image.core.site_keys import SiteKeys
 from image.core.version import compose_version, read_source_date
 from image.packaging import agent_deb, repository

@@ -18,9 +18,9 @@ import atheris
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 # typeshed has only a part of atheris.
-with atheris.instrument_imports(include=["agent.guests.importing"]):  # type: ignore[attr-defined]
-    from agent.guests.importing import vma
-    from tests.unit.agent.guests.importing.parsers import PARSERS, try_parser
+with atheris.instrument_imports(include=["agent.importing"]):  # type: ignore[attr-defined]
+    from agent.importing import vma
+    from tests.unit.agent.importing.parsers import PARSERS, try_parser
 
 NAMES = tuple(PARSERS)
 

@@ -9,10 +9,10 @@ from pathlib import Path
 from agent.core.command_plan import run_plan
 from agent.core.process import run
 from agent.core.wait import wait_until
-from agent.storages.volumes.files import FileVolume
-from agent.storages.volumes.model import estimate_image_data
-from agent.storages.volumes.network import RbdVolume
-from agent.storages.volumes.raw_files import RawFileSystem
+from agent.storage.volumes.files import FileVolume
+from agent.storage.volumes.model import estimate_image_data
+from agent.storage.volumes.network import RbdVolume
+from agent.storage.volumes.raw_files import RawFileSystem
 
 MIB = 1 << 20
 

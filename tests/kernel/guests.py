@@ -1,10 +1,10 @@
 """Small guests with known data."""
 
-from agent.guest_model.disks import list_disks
-from agent.guest_model.vm import Vm
-from agent.guests.containers import query
+from agent.definitions.guest_model.disks import list_disks
+from agent.definitions.guest_model.vm import Vm
+from agent.definitions.lxc import query
 from agent.node import config
-from agent.storages.volumes.query import read_storages
+from agent.storage.volumes.query import read_storages
 from tests.kernel.contents import Blocks, Files
 from tests.kernel.node import sh, slipway
 from tests.unit.agent.own_node import define

@@ -13,12 +13,12 @@ from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.node import config, hypervisor
 from agent.node.storage import Directory
-from agent.storages import thin
-from agent.storages.images import POOL_PATH, VmImageDirectoryMount
+from agent.storage import thin
+from agent.storage.images import POOL_PATH, VmImageDirectoryMount
 from tests.kernel import DISKS, HOST, OTHER_HOST, SAN_TARGET, SAN_WWIDS
 from tests.kernel.inside import ask
 from tests.lab.storage_servers import ACCOUNT, EXPORT, SHARE, TARGET
-from tests.unit.agent.guests.containers.real_node import add_template
+from tests.unit.agent.guests.container.real_node import add_template
 from tests.unit.agent.own_node import QEMU
 
 BTRFS = Path("/var/lib/slipway/pools/btrfs")

@@ -2,7 +2,7 @@
 
 import os
 
-from agent.guests.containers.model import container_dir
+from agent.definitions.lxc.model import container_dir
 from tests.firewall_wire import check_stateful_rules
 from tests.kernel import KERNEL
 from tests.kernel.node import add_storage, slipway

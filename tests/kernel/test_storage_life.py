@@ -8,13 +8,13 @@ import pytest
 
 from agent.core.process import run
 from agent.core.wait import wait_until
-from agent.storages import thin
-from agent.storages.images import POOL_PATH
+from agent.storage import thin
+from agent.storage.images import POOL_PATH
 from tests.kernel import HOST, KERNEL, OTHER_HOST, SAN_WWIDS
 from tests.kernel.contents import MIB, Blocks, Files, qemu_io
 from tests.kernel.guests import DATA, Containers, Vms, find_disks, find_root
 from tests.kernel.node import add_storage, sh, slipway, take_disk
-from tests.unit.agent.guests.containers.real_node import inside
+from tests.unit.agent.guests.container.real_node import inside
 from tests.unit.agent.own_node import define
 
 pytestmark = KERNEL

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from agent.core.command_plan import run_plan
-from agent.guests.migration.target.operations import VolumeRequest, allocate_volume
-from agent.storages.volumes.query import read_storages
+from agent.guests.vm.migration.target import VolumeRequest, allocate_volume
+from agent.storage.volumes.query import read_storages
 from tests.kernel import KERNEL
 from tests.kernel.contents import MIB, Blocks
 from tests.kernel.guests import DATA, Containers, Vms, find_disks

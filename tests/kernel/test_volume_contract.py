@@ -7,10 +7,10 @@ import pytest
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.wait import wait_until
-from agent.guests.containers.query import choose_storage, read_volume_backend
+from agent.definitions.lxc.query import choose_storage, read_volume_backend
 from agent.node import config
-from agent.storages.volumes.model import Ability
-from agent.storages.volumes.query import read_storages
+from agent.storage.volumes.model import Ability
+from agent.storage.volumes.query import read_storages
 from tests.kernel import KERNEL
 from tests.kernel.contents import MIB, Blocks, Files, measure_usage
 from tests.kernel.node import FOR_CONTAINERS, FOR_VMS, add_storage, each_of, list_everything, sh

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from agent.upgrade.releases import REPOSITORY
+from agent.lifecycle.upgrade.releases import REPOSITORY
 from image.serve.paths import OUT
 from tests.lab.login import Login
 

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from image.tryout.wait import wait_until
+from tests.lab import storage_scenarios
 from tests.lab import storage_servers as servers
 from tests.lab.conftest import empty_folder
 from tests.lab.host import Host, InstalledHost
@@ -71,16 +72,7 @@ def test_iscsi(host: Host) -> None:
         host.run("slipway", "storage", "remove", "san")
 
 
-def test_a_directory(host: Host) -> None:
-    host.run("mkdir", "-p", "/srv/disks")
-    host.run("slipway", "storage", "add", "directory", "disks", "--path", "/srv/disks")
-    host.guests.create("on-disks", "pool=disks,size=0.25,format=qcow2")
-    host.guests.write("on-disks", "near")
-    assert host.guests.read("on-disks") == "near"
-    refused = host.ssh.run(["slipway", "storage", "remove", "disks"], check=False)
-    assert refused.status == 1 and "on-disks" in refused.stderr
-    host.guests.remove(["on-disks"])
-    host.run("slipway", "storage", "remove", "disks")
+test_a_directory = storage_scenarios.test_a_directory
 
 
 @pytest.fixture

@@ -21,15 +21,15 @@ from image.tryout.answers import ADDRESS, DNS, FQDN, GATEWAY, PASSWORD, make_ans
 from image.tryout.install import (
     LOGIN_TIMEOUT,
     SSH_PORT,
-    find_free_port,
     install_node,
     make_node_spec,
     wait_until_ready,
 )
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import NicSpec, PortForward, UserNetwork
+from image.tryout.spec import NicSpec, UserNetwork
 from image.tryout.ssh import SshKeyPair, SshLogin
 from image.tryout.wait import wait_until
+from tests.lab.addresses import MAC_0, MAC_1, kept_addresses, user_network
 from tests.lab.conftest import LAYOUT, RunningNode, empty_folder
 from tests.lab.wire import connect_wire
 
@@ -38,7 +38,6 @@ pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 BRIDGE = "vmbr0"
 ADDRESS6, GATEWAY6, DNS6 = "fec0::15/64", "fec0::2", "fec0::3"
 VLAN, VLAN_ID, VLAN_ADDRESS, VLAN_NEIGHBOR = "storage", 100, "192.0.2.15/24", "192.0.2.99"
-MAC_0, MAC_1 = "52:54:00:00:00:01", "52:54:00:00:00:02"
 # Not what DHCP offered while the node was installed.
 LATER_ADDRESS = "10.0.2.77"
 BOND = "/proc/net/bonding/bond0"
@@ -86,11 +85,6 @@ def laboratory(built_iso: Path, accelerator: Accelerator, key: SshKeyPair) -> La
     return Laboratory(built_iso, accelerator, key)
 
 
-def user_network(**more: Any) -> UserNetwork:
-    """QEMU's network, with the node's SSH port within reach."""
-    return UserNetwork((PortForward(find_free_port(), SSH_PORT),), **more)
-
-
 def ssh_through(node: RunningNode, nic: NicSpec) -> SshLogin:
     """The node's SSH server behind this NIC."""
     assert isinstance(nic.network, UserNetwork)
@@ -99,12 +93,6 @@ def ssh_through(node: RunningNode, nic: NicSpec) -> SshLogin:
 
 def host(address: str) -> str:
     return address.partition("/")[0]
-
-
-def kept_addresses(shown: str) -> set[str]:
-    """The addresses in `ip -json address` with their prefix, without IPv6's own of the link."""
-    found = [item for link in json.loads(shown) for item in link["addr_info"]]
-    return {f"{x['local']}/{x['prefixlen']}" for x in found if x["scope"] != "link"}
 
 
 def default_routes(shown: str) -> list[tuple[str, str]]:

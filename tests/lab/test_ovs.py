@@ -13,10 +13,10 @@ from image.tryout.answers import ADDRESS, GATEWAY, make_answer
 from image.tryout.install import LOGIN_TIMEOUT, install_node, make_node_spec, wait_until_ready
 from image.tryout.spec import NicSpec
 from image.tryout.ssh import SshLogin
+from tests.lab.addresses import MAC_0, MAC_1, kept_addresses, user_network
 from tests.lab.conftest import LAYOUT, empty_folder
 from tests.lab.containers import LIMITS, Containers
 from tests.lab.host import InstalledHost
-from tests.lab.test_network import MAC_0, MAC_1, kept_addresses, user_network
 from tests.lab.wire import connect_wire
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]

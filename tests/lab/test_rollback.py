@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from agent.upgrade.releases import REPOSITORY
-from agent.upgrade.rollback import REPLACED
+from agent.lifecycle.upgrade.releases import REPOSITORY
+from agent.lifecycle.upgrade.rollback import REPLACED
 from image.core.site_keys import SiteKeys
 from image.packaging.deb import MAINTAINER, build_deb
 from image.packaging.repository import build_release
@@ -22,7 +22,7 @@ from image.tryout.layouts import LAYOUTS
 from image.tryout.qemu_command import Accelerator
 from image.tryout.ssh import SshKeyPair
 from tests.lab.conftest import RunningNode, empty_folder
-from tests.lab.test_upgrade import COMMAND_LIMIT, system, upgrade
+from tests.lab.upgrades import COMMAND_LIMIT, system, upgrade
 from tests.lab.web_server import served
 from tests.places import TOP
 

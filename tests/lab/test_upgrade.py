@@ -14,10 +14,7 @@ from pathlib import Path
 import pytest
 
 from agent import __version__
-from agent.core.errors import CommandTimeout
-from agent.upgrade.model import PROGRESS, UpgradeProgress
-from agent.upgrade.releases import REPOSITORY
-from agent.upgrade.steps import OWN
+from agent.lifecycle.upgrade.releases import REPOSITORY
 from image.core.site_keys import SiteKeys
 from image.packaging.agent_deb import agent_deb_path
 from image.packaging.deb import MAINTAINER, build_deb
@@ -29,18 +26,15 @@ from image.tryout.iso import OUT
 from image.tryout.layouts import LAYOUTS
 from image.tryout.qemu_command import Accelerator
 from image.tryout.ssh import SshKeyPair
-from image.tryout.wait import wait_until
 from tests.cluster.released import released_iso
 from tests.lab import writers
 from tests.lab.conftest import RunningNode, empty_folder
+from tests.lab.upgrades import COMMAND_LIMIT, kernel, system, upgrade
 from tests.lab.web_server import served
 from tests.places import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
-# Seconds of the machine's time: apt, copies of the system, and restarts.
-UPGRADE_LIMIT = 2400.0
-COMMAND_LIMIT = 600.0
 BROKEN = "9.2"
 BEFORE = "/root/system-before"
 # A kernel without its first process panics.
@@ -136,32 +130,3 @@ def is_whole(node: RunningNode) -> None:
     node.ssh.run(["slipway", "status", "--wait"], limit=COMMAND_LIMIT)
     node.ssh.run(["slipway", "boot", "status"])
     assert "old-" not in node.ssh.output("findmnt", "--output", "SOURCE", "/")
-
-
-def kernel(node: RunningNode) -> str:
-    return node.ssh.output("uname", "--kernel-release")
-
-
-def system(node: RunningNode) -> str:
-    """The kernel that runs, and all packages with their versions."""
-    return f"{kernel(node)}\n{node.ssh.output('dpkg-query', '--show')}"
-
-
-def upgrade(node: RunningNode, *words: str) -> tuple[str, str]:
-    """`slipway upgrade`: the step that the node ends with, and why."""
-    slowness = node.machine.spec.slowness
-
-    def over() -> tuple[str, str] | None:
-        # `slipway upgrade status` would take much of its processor. It may restart meanwhile.
-        try:
-            said = node.ssh.run(
-                ["sh", "-c", f"cat {OWN.folder}/{PROGRESS.prefix}*"], check=False, limit=15
-            )
-        except CommandTimeout:
-            return None
-        now = UpgradeProgress.model_validate_json(said.stdout or "{}")
-        return (now.step, now.why) if now.step in ("done", "failed") else None
-
-    node.ssh.run(["slipway", "upgrade", *words], limit=COMMAND_LIMIT)
-    limit, interval = UPGRADE_LIMIT * slowness, 5 * slowness
-    return wait_until(over, limit, "the upgrade to end", where=node.logs.name, interval=interval)

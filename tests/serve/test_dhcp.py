@@ -8,7 +8,6 @@ import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 
@@ -19,11 +18,12 @@ from image.serve import daemons
 from image.serve.site import Dhcp
 from tests.serve import firmware
 from tests.serve.process import free_ports, make_site, site_text, start, stop
+from tests.serve.wire import LIMIT, SERVER, Wire, enter, network_of, wire
 from tests.unit.agent.own_node import own_network
 
-SERVER = "192.0.2.1"
+__all__ = ["wire"]
+
 NETWORK = "192.0.2.0/24"
-LIMIT = 120
 PROXY = Dhcp(interface="machines", network=IPv4Network(NETWORK))
 FULL = Dhcp(
     interface="machines",
@@ -45,52 +45,6 @@ def test_dnsmasq_takes_the_configuration(dhcp: Dhcp, tmp_path: Path) -> None:
     )
     said = run(["dnsmasq", f"--conf-file={path}", "--test"])
     assert "syntax check OK" in said.stderr
-
-
-@dataclass(frozen=True)
-class Wire:
-    """Two network namespaces, held by processes: `machines` is the server's end, `eth0` the
-    machine's.
-    """
-
-    server: int
-    machine: int
-
-
-@pytest.fixture(scope="module")
-def wire() -> Iterator[Wire]:
-    with namespace() as server, namespace() as machine:
-        ends = ["machines", "netns", str(server), "type", "veth", "peer", "name", "eth0"]
-        run(["ip", "link", "add", *ends, "netns", str(machine)])
-        run([*enter(server), "ip", "address", "add", f"{SERVER}/24", "dev", "machines"])
-        # By this one it speaks TFTP; firmware would use the address that it was offered.
-        run([*enter(machine), "ip", "address", "add", "192.0.2.9/24", "dev", "eth0"])
-        for holder, link in ((server, "lo"), (server, "machines"), (machine, "eth0")):
-            run([*enter(holder), "ip", "link", "set", link, "up"])
-        yield Wire(server, machine)
-
-
-@contextmanager
-def namespace() -> Iterator[int]:
-    """The process that holds a new network namespace."""
-    holder = subprocess.Popen(["unshare", "--net", "sleep", "infinity"])
-    try:
-        end = time.monotonic() + LIMIT
-        while network_of(holder.pid) == network_of(os.getpid()):
-            assert time.monotonic() < end, "no network namespace"
-            time.sleep(0.01)
-        yield holder.pid
-    finally:
-        holder.kill()
-        holder.wait()
-
-
-def network_of(process: int | str) -> str:
-    return os.readlink(f"/proc/{process}/ns/net")
-
-
-def enter(holder: int) -> list[str]:
-    return ["nsenter", f"--net=/proc/{holder}/ns/net", "--"]
 
 
 def others_in(holder: int) -> list[str]:

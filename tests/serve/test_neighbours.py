@@ -7,7 +7,7 @@ import sys
 
 from agent.core.process import run
 from tests.serve.process import TOP
-from tests.serve.test_dhcp import SERVER, Wire, enter, wire
+from tests.serve.wire import SERVER, Wire, enter, wire
 
 __all__ = ["wire"]
 MACHINE = "192.0.2.9"

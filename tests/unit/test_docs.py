@@ -16,7 +16,11 @@ from image.packaging.manpages import list_subcommands
 from installer.__main__ import make_parser as installer
 from tests.places import TOP
 
-PAGES = (TOP / "README.md", *sorted((TOP / "docs").rglob("*.md")))
+MANUAL = (TOP / "README.md", *sorted((TOP / "docs").rglob("*.md")))
+PAGES = (
+    *MANUAL,
+    *sorted(x for name in ("agent", "image") for x in (TOP / name).rglob("README.md")),
+)
 SOURCES = ("agent", "installer", "image", "config-templates", "tests")
 PARSERS = {"agent": slipway(), "image": image(), "installer": installer()}
 # What follows a command of build.sh is for another program; `run` and `test` take any.
@@ -115,7 +119,7 @@ def names(parser, name="slipway"):
 
 
 def test_every_command_is_in_the_manual():
-    text = "\n".join(page.read_text() for page in PAGES)
+    text = "\n".join(page.read_text() for page in MANUAL)
     assert [name for name in names(slipway()) if name not in text] == []
 
 

@@ -8,19 +8,19 @@ from pathlib import Path
 
 import pytest
 
-from agent.alerts import settings
-from agent.alerts import state as alerts_state
-from agent.alerts.outbox import Outbox
+from agent.backup import executor, failures, local_guests, schedule
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker.cib import Cib
 from agent.core import event_log, process
 from agent.core.process import run
-from agent.guests.backup import executor, failures, local_guests, schedule
-from agent.guests.definitions import replication_records, unavailable_nodes
-from agent.guests.maintenance import model as maintenance
+from agent.definitions import replication_records, unavailable_nodes
+from agent.lifecycle.maintenance import model as maintenance
+from agent.lifecycle.upgrade import model as upgrade
+from agent.monitoring.alerts import settings
+from agent.monitoring.alerts import state as alerts_state
+from agent.monitoring.alerts.outbox import Outbox
 from agent.node import nics
-from agent.storages.images import POOL_PATH
-from agent.upgrade import model as upgrade
+from agent.storage.images import POOL_PATH
 from tests.places import DATA
 from tests.unit.agent.own_node import libvirt, own_folders
 

@@ -1,127 +1,96 @@
-"""What may know what: every import is one that the table in docs/architecture.md allows."""
-
-from __future__ import annotations
+"""The packages form layers, and each imports only those below it."""
 
 import ast
 import re
-from collections.abc import Iterator
-from functools import cache
 from graphlib import TopologicalSorter
 
 import pytest
 
 from tests.places import TOP
 
+# The lowest comes first. A module belongs to the layer with the longest matching name.
+LAYERS = """
+agent agent.core agent.node agent.cluster agent.runtime agent.configuration agent.storage
+agent.definitions agent.access agent.network agent.ha agent.guests agent.backup agent.importing
+agent.monitoring agent.lifecycle agent.service agent.api agent.commands agent.__main__
+installer.inventory installer.core installer.answers installer.plan installer.report
+installer.execute installer.rescue installer.session installer.ui installer agent.scripting
+image.serve image.core image.packaging image.rootfs image.media image.tryout image.admin
+image.pipeline image
+""".split()
 PROGRAMS = ("agent", "installer", "image")
-IMPORT_HOOK = "agent.released_names"
-PAGE = TOP / "docs/architecture.md"
 
 
-def _table() -> dict[str, tuple[str, ...]]:
-    """The architecture page's packages, top to bottom, and what each may import."""
-    below = PAGE.read_text().partition("\n## Packages and their dependencies\n")[2]
-    section = below.partition("\n## ")[0]
-    rows = [line.split("|")[1:-1] for line in section.splitlines() if line.startswith("| `")]
-    return {row[0].strip(" `"): tuple(re.findall("`([^`]+)`", row[-1])) for row in rows}
+def list_modules(*folders):
+    paths = (path for folder in folders for path in sorted((TOP / folder).rglob("*.py")))
+    return {
+        ".".join(x.relative_to(TOP).with_suffix("").parts).removesuffix(".__init__"): x
+        for x in paths
+    }
 
 
-ROOMS = _table()
-FILES = {
-    ".".join(path.relative_to(TOP).with_suffix("").parts).removesuffix(".__init__"): path
-    for program in PROGRAMS
-    for path in sorted((TOP / program).rglob("*.py"))
-}
-
-
-@cache
-def _room(module: str) -> str:
-    """The room that a module is in; empty where the table has none.
-
-    A row stands for its folder with all below it. Where that has rows of its own, it stands for
-    what lies in the folder itself.
-    """
-    folder = module if FILES[module].name == "__init__.py" else module.rpartition(".")[0]
-    rows = [row for row in ROOMS if f"{folder}.".startswith(f"{row}.")]
-    row = max(rows, key=len, default="")
-    divided = any(other.startswith(f"{row}.") for other in ROOMS)
-    return "" if divided and row != folder else row
-
-
-def _imports(module: str) -> Iterator[str]:
-    """The modules of Slipway that a module imports, wherever in it. A program's version is free."""
-    for node in ast.walk(ast.parse(FILES[module].read_text())):
-        match node:
-            case ast.Import(names=names):
-                found = {each.name for each in names}
-            case ast.ImportFrom(module=str(whence), names=names):
-                each_full = (f"{whence}.{each.name}" for each in names)
-                found = {full if full in FILES else whence for full in each_full}
-            case _:
+def list_imports(modules):
+    """Yield each module with one that it imports anywhere. A program's version is free."""
+    for module, path in modules.items():
+        for node in ast.walk(ast.parse(path.read_text())):
+            if isinstance(node, ast.Import):
+                found = {each.name for each in node.names}
+            elif isinstance(node, ast.ImportFrom):
+                names = (f"{node.module}.{each.name}" for each in node.names)
+                found = {name if name in modules else node.module for name in names}
+            else:
                 continue
-        yield from (found & FILES.keys()) - set(PROGRAMS)
+            yield from ((module, x) for x in found if x in modules and x not in PROGRAMS)
 
 
-@pytest.fixture(scope="module")
-def imports() -> list[tuple[str, str]]:
-    """Each module with one that it imports."""
-    current = [module for module in FILES if not _is_adapter(module) and module != IMPORT_HOOK]
-    return [(module, known) for module in current for known in _imports(module)]
+def find_layer(module):
+    return LAYERS.index(max((x for x in LAYERS if f"{module}.".startswith(f"{x}.")), key=len))
 
 
-def test_current_code_imports_no_adapter(imports: list[tuple[str, str]]) -> None:
-    assert [(module, known) for module, known in imports if _is_adapter(known)] == []
-
-
-def _is_adapter(module: str) -> bool:
-    """Adapters for released signatures may import anything, so the table does not list them."""
+def is_adapter(module):
     return module.split(".")[1:2] == ["released"]
 
 
-def _allows(rule: str, module: str) -> bool:
-    return f"{module}.".startswith(f"{rule}.")
+@pytest.fixture(scope="module")
+def imports():
+    """Adapters may import anything, and the import hook reads their table."""
+    pairs = list_imports(list_modules(*PROGRAMS))
+    return [(x, y) for x, y in pairs if not is_adapter(x) and x != "agent.released_names"]
 
 
-def test_every_module_is_in_a_room() -> None:
-    assert [module for module in FILES if not _room(module) and not _is_adapter(module)] == []
-    assert [room for room in ROOMS if not (TOP / room.replace(".", "/")).is_dir()] == []
+def test_no_module_imports_a_higher_layer(imports):
+    assert [(x, y) for x, y in imports if find_layer(y) > find_layer(x)] == []
 
 
-def test_a_module_imports_what_its_room_may(imports: list[tuple[str, str]]) -> None:
-    wrong = [
-        f"{module} imports {known}, which {_room(module)} may not"
-        for module, known in imports
-        if _room(module) != _room(known)
-        and not any(_allows(rule, known) for rule in ROOMS[_room(module)])
-    ]
-    assert wrong == []
+def test_current_code_imports_no_adapter(imports):
+    assert [(x, y) for x, y in imports if is_adapter(y)] == []
 
 
-def test_every_rule_is_used(imports: list[tuple[str, str]]) -> None:
-    idle = [
-        f"{room} may import {rule} and does not"
-        for room, rules in ROOMS.items()
-        for rule in rules
-        if not any(_room(module) == room and _allows(rule, known) for module, known in imports)
-    ]
-    assert idle == []
+def test_every_package_is_a_layer():
+    found = [x.parent for name in PROGRAMS for x in (TOP / name).glob("*/__init__.py")]
+    names = {f"{x.parent.name}.{x.name}" for x in found if x.name != "released"}
+    assert names - set(LAYERS) == set()
 
 
-def test_no_room_knows_one_below_it(imports: list[tuple[str, str]]) -> None:
-    order = list(ROOMS)
-    wrong = [
-        f"{module} imports {known}, and {_room(known)} stands below {_room(module)}"
-        for module, known in imports
-        if order.index(_room(known)) > order.index(_room(module))
-    ]
-    assert wrong == []
+def test_the_guide_lists_the_agents_layers_in_order():
+    page = (TOP / "docs/architecture.md").read_text()
+    packages = [x.removeprefix("agent.") for x in LAYERS[1 : LAYERS.index("agent.__main__")]]
+    assert re.findall(r"(?m)^\| \[?`(\w+)`", page) == packages
 
 
-@pytest.mark.parametrize("program", ["installer", "image"])
-def test_there_are_no_import_cycles(imports: list[tuple[str, str]], program: str) -> None:
+def test_the_thin_client_imports_nothing_of_slipway(imports):
+    assert [(x, y) for x, y in imports if x.startswith("agent.service.launcher")] == []
+
+
+def test_there_are_no_import_cycles(imports):
     """Imports that only the type checker sees count too."""
     graph = TopologicalSorter()
-    for module, known in imports:
-        if module.startswith(f"{program}."):
-            graph.add(module, known)
+    for module, imported in imports:
+        graph.add(module, imported)
     # This raises CycleError, which names the modules.
     assert list(graph.static_order())
+
+
+def test_no_test_module_is_imported():
+    pairs = list_imports(list_modules("tests"))
+    assert [(x, y) for x, y in pairs if y.rpartition(".")[2].startswith("test_")] == []

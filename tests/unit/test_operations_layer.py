@@ -9,9 +9,11 @@ from functools import cache
 
 import pytest
 
+from agent import features
 from agent.__main__ import make_parser
 from agent.core.caller import Role
 from agent.core.operation import Operation, Request, load_operations
+from agent.service.preloading import EVERYDAY_MODELS
 from tests.places import TOP
 
 FILES = {str(path.relative_to(TOP)): path for path in sorted((TOP / "agent").rglob("*.py"))}
@@ -22,8 +24,8 @@ FRONT_END = (
     "agent/commands/",
     "agent/core/cli_",
     "agent/core/entry_point.py",
-    "agent/first_boot/console.py",
-    "agent/launcher/",
+    "agent/lifecycle/first_boot/console.py",
+    "agent/service/launcher/",
     "agent/service/command_worker.py",
 )
 LIBRARIES = [name for name in CURRENT if not name.startswith(FRONT_END)]
@@ -154,10 +156,18 @@ def test_no_command_runs_a_change_past_the_router():
     assert wrong == []
 
 
+@pytest.mark.parametrize(
+    ("listed", "pattern"),
+    [(features.OPERATIONS, r"(?m)(^@|= )operation\("), (features.SECTIONS, r"= Section[(\[]")],
+)
+def test_each_module_that_registers_something_is_listed(listed, pattern):
+    found = (x for x in CURRENT if re.search(pattern, FILES[x].read_text()))
+    assert sorted(x.removesuffix(".py").replace("/", ".") for x in found) == list(listed)
+
+
 @pytest.mark.parametrize("name", OPERATIONS)
-def test_an_operation_is_typed_and_in_its_place(name):
+def test_an_operation_is_typed(name):
     operation = OPERATIONS[name]
-    assert operation.function.__module__.endswith(".operations")
     assert issubclass(operation.request_type, Request)
     assert operation.request_type.model_json_schema() and operation._result
     assert not operation.changes or operation.role >= Role.OPERATOR
@@ -177,3 +187,8 @@ def test_operators_can_only_start_stop_and_migrate():
     }
     power |= {f"{x}.{y}" for x in ("vm", "container") for y in ("reboot", "suspend", "resume")}
     assert allowed == {*power, "migrate", "container.migrate", "task.cancel"}
+
+
+@pytest.mark.parametrize("prefix", EVERYDAY_MODELS)
+def test_the_preloaded_models_have_their_current_names(prefix):
+    assert any(name.startswith(prefix.replace(".", "/")) for name in CURRENT)

@@ -19,6 +19,10 @@ from xml.etree import ElementTree
 
 import pytest
 
+from agent.backup import executor
+from agent.backup import local_guests as own_guests
+from agent.backup import schedule
+from agent.backup.schedule import BackupSchedule
 from agent.cluster import floating_ip
 from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.membership_lock import lock_membership
@@ -31,36 +35,32 @@ from agent.core import process
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.model import Model
 from agent.core.process import run
-from agent.first_boot import journal, status, webhook
-from agent.first_boot.steps.cluster import ClusterStep
-from agent.guests.backup import executor
-from agent.guests.backup import local_guests as own_guests
-from agent.guests.backup import schedule
-from agent.guests.backup.schedule import BackupSchedule
-from agent.guests.containers import lxc
-from agent.guests.containers import query as containers
-from agent.guests.containers.model import LXC_DIR as CONTAINERS
-from agent.guests.containers.rootfs import FIRST_ID
-from agent.guests.containers.volumes import make_volume_backend
-from agent.guests.definitions import query as definitions
-from agent.guests.definitions.mixed_versions import parse_copy_requests
-from agent.guests.definitions.model import parse_claims
-from agent.guests.definitions.replication_records import (
+from agent.definitions import query as definitions
+from agent.definitions.keys import parse_claims
+from agent.definitions.lxc import config as lxc
+from agent.definitions.lxc import query as containers
+from agent.definitions.lxc.model import FIRST_ID
+from agent.definitions.lxc.model import LXC_DIR as CONTAINERS
+from agent.definitions.lxc.volumes import make_volume_backend
+from agent.definitions.mixed_versions import parse_copy_requests
+from agent.definitions.replication_records import (
     ReplicationJob,
     ReplicationOutcome,
     parse_replica_nodes,
     parse_replication_jobs,
     parse_replication_outcomes,
 )
-from agent.guests.ha import model as ha
-from agent.guests.replication import ssh_keys
 from agent.guests.templates.store import TemplateStore
+from agent.ha import model as ha
+from agent.ha.replication import ssh_keys
+from agent.lifecycle.first_boot import journal, status, webhook
+from agent.lifecycle.first_boot.steps.cluster import ClusterStep
 from agent.node import config, hypervisor, second_factor
 from agent.node.storage import GuestStorage
 from agent.node.systemd import Systemd
-from agent.storages import registry
-from agent.storages.images import POOL_PATH
-from agent.storages.model import needs_secret
+from agent.storage import registry
+from agent.storage.images import POOL_PATH
+from agent.storage.model import needs_secret
 from image.serve import certificate
 from image.serve.load_site import load_site
 from image.serve.page import session

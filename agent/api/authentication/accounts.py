@@ -12,8 +12,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from agent.access.sign_in.plan import SSSD_CONF_PATH
 from agent.api.authentication.file_cache import cached_until_changed
-from agent.sign_in.plan import SSSD_CONF_PATH
 
 SHADOW = Path("/etc/shadow")
 SSSD_CONF = Path(SSSD_CONF_PATH)

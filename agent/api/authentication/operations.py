@@ -19,6 +19,7 @@ from agent.api.authentication.model import (
     find_record,
     hash_text,
 )
+from agent.backup.disaster_recovery import read_saved_records
 from agent.cluster import view
 from agent.cluster.names import local_node_name
 from agent.core.caller import Role, current_caller
@@ -26,8 +27,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.progress import warn
-from agent.dispatch import router
-from agent.guests.backup.disaster_recovery import read_saved_records
+from agent.runtime.dispatch import router
 
 # Each token enlarges the CIB, which Pacemaker copies at every change.
 MAX_TOKENS = 500

@@ -14,7 +14,7 @@ from agent.api.parameters import Flag, Parameters
 from agent.api.routing import route
 from agent.core.caller import Role
 from agent.core.operation import Request
-from agent.dispatch import router
+from agent.runtime.dispatch import router
 
 TOKEN_PATH = "/access/users/{userid}/token/{tokenid}"
 

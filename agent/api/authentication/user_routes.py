@@ -21,7 +21,7 @@ from agent.api.parameters import Flag, Parameters
 from agent.api.routing import route
 from agent.core.caller import Role, current_caller
 from agent.core.operation import Request
-from agent.dispatch import router
+from agent.runtime.dispatch import router
 
 
 class UserListParameters(Parameters):

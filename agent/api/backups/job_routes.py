@@ -18,17 +18,17 @@ from agent.api.routing import route
 from agent.api.spellings.operations import Text
 from agent.api.spellings.texts import check_deletable, merge_texts, read_texts, write_texts
 from agent.api.storages.catalogue import find_storage
+from agent.backup import operations
+from agent.backup.model import KEEP_ALL
+from agent.backup.operations import ListedSchedule
+from agent.backup.repository.access import is_repository
+from agent.backup.schedule import NAME_PATTERN
+from agent.backup.section import BackupJob
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
-from agent.dispatch.router import call
-from agent.guests.backup import operations
-from agent.guests.backup.model import KEEP_ALL
-from agent.guests.backup.operations import ListedSchedule
-from agent.guests.backup.repository.access import is_repository
-from agent.guests.backup.schedule import NAME_PATTERN
-from agent.guests.backup.section import BackupJob
-from agent.storages.volumes.query import DEFAULT_STORAGE
+from agent.runtime.dispatch.router import call
+from agent.storage.volumes.query import DEFAULT_STORAGE
 
 JobId = Annotated[str, Field(pattern=f"^{NAME_PATTERN.pattern}$", description="The job's name.")]
 # These options have no effect, or only their one supported value.

@@ -10,7 +10,7 @@ from agent.api.errors import invalid
 from agent.api.parameters import Flag, Parameters, Vmid, split_words
 from agent.api.properties import parse_flag_property, parse_properties
 from agent.api.storages.catalogue import ListedStorage, StorageId
-from agent.guests.backup.model import KEEP_ALL
+from agent.backup.model import KEEP_ALL
 
 Vmids = Annotated[tuple[Vmid, ...], BeforeValidator(split_words)]
 

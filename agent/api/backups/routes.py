@@ -16,12 +16,12 @@ from agent.api.parameters import Flag, NodeParameters
 from agent.api.routing import route
 from agent.api.storages.catalogue import find_storage
 from agent.api.tasks import start_task
+from agent.backup.operations import BackupRequest, create_backups
 from agent.core.caller import Role, current_caller
 from agent.core.operation import Request
-from agent.dispatch.router import admit
-from agent.guests.backup.operations import BackupRequest, create_backups
-from agent.inventory.node.operations import read_node_usage
-from agent.storages.volumes.query import DEFAULT_STORAGE
+from agent.monitoring.inventory.node.operations import read_node_usage
+from agent.runtime.dispatch.router import admit
+from agent.storage.volumes.query import DEFAULT_STORAGE
 
 
 class DumpParameters(BackupOptions, NodeParameters):

@@ -10,10 +10,10 @@ from pydantic import AfterValidator, Field
 
 from agent.api.errors import ApiError, invalid
 from agent.api.firewall import places
-from agent.api.firewall.places import Entry, Place, missing_error, route_places
+from agent.api.firewall.places import Entry, Place, not_found_error, route_places
 from agent.api.parameters import Flag
 from agent.core.field_types import Name
-from agent.firewall.model import AddressSet, Comment, FirewallConfig, Network
+from agent.network.firewall.model import AddressSet, Comment, FirewallConfig, Network
 
 OWNERS: dict[type[Place], str] = {Place: places.CLUSTER, places.GuestPlace: places.GUEST}
 SET, ADDRESS = "/ipset/{name}", "/ipset/{name}/{cidr:path}"
@@ -130,7 +130,7 @@ def read_address(params: Address) -> dict[str, object]:
     """Return an address of an IP set."""
     if found := [each for each in list_addresses(params) if each["cidr"] == params.cidr]:
         return found[0]
-    raise missing_error(f"no such address '{params.cidr}'")
+    raise not_found_error(f"no such address '{params.cidr}'")
 
 
 @route_places("POST", OWNERS, SET)
@@ -159,7 +159,7 @@ def _change_address(params: RemoveParameters, comment: str | None, *, is_new: bo
         if is_new and params.cidr in found.addresses:
             raise _conflict_error(f"address '{params.cidr}' already exists")
         if not is_new and params.cidr not in found.addresses:
-            raise missing_error(f"no such address '{params.cidr}'")
+            raise not_found_error(f"no such address '{params.cidr}'")
         texts = {x: found.comments.get(x, "") for x in found.addresses} | {params.cidr: comment}
         addresses = tuple(cidr for cidr, text in texts.items() if text is not None)
         comments = {cidr: text for cidr, text in texts.items() if text}
@@ -198,7 +198,7 @@ def _list_sets(owner: Entry, config: FirewallConfig) -> Mapping[str, AddressSet]
 
 def _require(found: AddressSet | None, name: str) -> AddressSet:
     if found is None:
-        raise missing_error(f"no such IPSet '{name}'")
+        raise not_found_error(f"no such IPSet '{name}'")
     return found
 
 

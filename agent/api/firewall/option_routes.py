@@ -14,7 +14,7 @@ from agent.api.parameters import Flag, Words
 from agent.api.routing import route
 from agent.api.spellings.texts import check_deletable, merge_texts
 from agent.core.caller import Role
-from agent.firewall.model import FirewallConfig, GuestFirewall
+from agent.network.firewall.model import FirewallConfig, GuestFirewall
 
 Policy = Literal["ACCEPT", "DROP"]
 # Slipway's field for each option, and the value that the option has by default.

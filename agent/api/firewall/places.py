@@ -15,15 +15,15 @@ from agent.api.errors import ApiError, invalid
 from agent.api.guests import GUEST_KINDS, GuestType, find_guest
 from agent.api.parameters import NodeName, Parameters, Vmid
 from agent.api.routing import FunctionT, Method, route
-from agent.configuration.members import list_member_names
+from agent.configuration.store import list_member_names
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import Name
 from agent.core.operation import Request
-from agent.dispatch.router import call
-from agent.firewall import operations
-from agent.firewall.model import FirewallConfig
-from agent.firewall.plan import Level, digest_entry
+from agent.network.firewall import operations
+from agent.network.firewall.model import FirewallConfig
+from agent.network.firewall.plan import Level, digest_entry
+from agent.runtime.dispatch.router import call
 
 # Terraform changes up to ten resources at once.
 ATTEMPTS = 12
@@ -60,7 +60,7 @@ class NodePlace(Place):
 
     def locate(self) -> Entry:
         if self.node not in list_member_names():
-            raise missing_error(f"node '{self.node}' does not exist")
+            raise not_found_error(f"node '{self.node}' does not exist")
         return Entry("node", self.node)
 
 
@@ -142,7 +142,7 @@ def change_entry(
                 raise
 
 
-def missing_error(message: str) -> ApiError:
+def not_found_error(message: str) -> ApiError:
     """Return the error for something that does not exist."""
     return ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, message)
 

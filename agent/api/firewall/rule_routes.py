@@ -10,14 +10,14 @@ from pydantic import Field, NonNegativeInt
 
 from agent.api.errors import ApiError, invalid
 from agent.api.firewall import places
-from agent.api.firewall.places import Entry, GroupPlace, Place, missing_error, route_places
+from agent.api.firewall.places import Entry, GroupPlace, Place, not_found_error, route_places
 from agent.api.firewall.rules import format_rule, parse_rule
 from agent.api.parameters import Flag, Words
 from agent.api.routing import route
 from agent.api.spellings.texts import check_deletable, merge_texts
 from agent.core.caller import Role
 from agent.core.field_types import Name
-from agent.firewall.model import Comment, FirewallConfig, Rule
+from agent.network.firewall.model import Comment, FirewallConfig, Rule
 
 GROUPS = f"{places.CLUSTER}/groups"
 RULES: dict[type[Place], str] = {
@@ -184,13 +184,13 @@ def delete_group(params: GroupPlace) -> None:
 def _list_rules(entry: Entry, config: FirewallConfig) -> list[Rule]:
     found = entry.find(config)
     if found is None and entry.level == "group":
-        raise missing_error(f"no such security group '{entry.name}'")
+        raise not_found_error(f"no such security group '{entry.name}'")
     return list(found.rule) if found else []
 
 
 def _select_rule(rules: list[Rule], pos: int) -> Rule:
     if pos >= len(rules):
-        raise missing_error(f"no rule at position {pos}")
+        raise not_found_error(f"no rule at position {pos}")
     return rules[pos]
 
 

@@ -9,7 +9,7 @@ from ipaddress import ip_address, ip_network
 
 from agent.api.errors import ApiError, invalid
 from agent.api.firewall.places import naming_parameter
-from agent.firewall.model import (
+from agent.network.firewall.model import (
     MAX_COMMENT_CHARACTERS,
     Rule,
     expand_address_range,

@@ -17,10 +17,10 @@ from agent.api.routing import route
 from agent.api.spellings.operations import Text
 from agent.api.spellings.texts import check_deletable, merge_texts, read_texts, write_texts
 from agent.core.caller import Role
-from agent.dispatch.router import call
-from agent.guests.ha import operations
-from agent.guests.ha.model import HaGroup, HaOverview
-from agent.guests.ha.plan import GROUP_NAME_PATTERN, MAX_PRIORITY
+from agent.ha import operations
+from agent.ha.model import HaGroup, HaOverview
+from agent.ha.plan import GROUP_NAME_PATTERN, MAX_PRIORITY
+from agent.runtime.dispatch.router import call
 
 GROUPS = "/cluster/ha/groups"
 

@@ -23,14 +23,14 @@ from agent.api.spellings.operations import Text, WriteGuestRequest, write_guest_
 from agent.api.spellings.texts import check_deletable, merge_texts, read_texts
 from agent.api.steps import Step
 from agent.api.tasks import start_task
-from agent.configuration.members import list_member_names
+from agent.configuration.store import list_member_names
 from agent.core.caller import Role
-from agent.dispatch.router import call
-from agent.guests.container_lifecycle.migration import departure
-from agent.guests.container_lifecycle.migration.operations import migrate_to_node
-from agent.guests.ha import operations
-from agent.guests.ha.model import HaGuest, HaOverview
-from agent.guests.migration.operations import MigrateRequest, migrate_vm
+from agent.guests.container.migration import departure
+from agent.guests.container.migration.operations import migrate_to_node
+from agent.guests.vm.migration.operations import MigrateRequest, migrate_vm
+from agent.ha import operations
+from agent.ha.model import HaGuest, HaOverview
+from agent.runtime.dispatch.router import call
 
 RESOURCES = "/cluster/ha/resources"
 Count = Annotated[int, Field(ge=0, le=1000)]

@@ -6,10 +6,10 @@ from agent.api.guests import GuestRef, list_guests
 from agent.api.properties import OptionTexts
 from agent.cluster import local_daemons
 from agent.core.operation import Request
-from agent.dispatch.router import call
-from agent.guests.definitions.model import JSON_GUEST_KINDS
-from agent.guests.ha.model import HaGuest, HaOverview
-from agent.guests.ha.operations import list_ha
+from agent.definitions.keys import JSON_GUEST_KINDS
+from agent.ha.model import HaGuest, HaOverview
+from agent.ha.operations import list_ha
+from agent.runtime.dispatch.router import call
 
 RESOURCE_TYPES = {"vm": "vm", "container": "ct"}
 

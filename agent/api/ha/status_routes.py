@@ -9,8 +9,8 @@ from agent.api.routing import route
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.core.operation import Request
-from agent.guests.ha.model import HaGuest
-from agent.inventory.operations import read_inventory
+from agent.ha.model import HaGuest
+from agent.monitoring.inventory.operations import read_inventory
 
 
 @route("GET", "/cluster/ha/status/current")

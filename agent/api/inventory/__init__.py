@@ -7,8 +7,8 @@ import logging
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
 from agent.core.operation import Operation, Request, RequestT, ResultT
-from agent.dispatch import router
-from agent.inventory.operations import invalidate_inventories
+from agent.monitoring.inventory.operations import invalidate_inventories
+from agent.runtime.dispatch import router
 
 # The API itself, which reads for all callers at once.
 READER = Caller("", Role.VIEWER)

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from agent.core.errors import TransientError
-from agent.inventory.runtime import read_change_mark
+from agent.monitoring.inventory.runtime import read_change_mark
 
 T = TypeVar("T")
 # An older value is still served, but a collection starts in the background.

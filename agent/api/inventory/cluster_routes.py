@@ -13,13 +13,13 @@ from agent.api.inventory.rows import Row
 from agent.api.inventory.view import CACHE
 from agent.api.parameters import Parameters, Vmid
 from agent.api.routing import route
+from agent.backup.operations import list_schedules
 from agent.cluster.pacemaker import corosync_conf
 from agent.core.operation import Request
-from agent.dispatch.router import call
-from agent.guests.backup.operations import list_schedules
 from agent.guests.numbers.operations import list_used_numbers
 from agent.guests.numbers.plan import iterate_free_numbers
-from agent.membership.operations import read_cluster_status
+from agent.lifecycle.membership.operations import read_cluster_status
+from agent.runtime.dispatch.router import call
 
 
 class ResourceParameters(Parameters):

@@ -16,10 +16,10 @@ from agent.api.parameters import Flag, NodeParameters, Parameters, Vmid
 from agent.api.routing import route
 from agent.core.caller import Role, current_caller
 from agent.core.operation import Request
-from agent.dispatch.router import call
 from agent.guests.numbers.model import NumberedGuest
-from agent.inventory.node.operations import list_interfaces
-from agent.inventory.operations import GuestStateRequest, read_guest_state
+from agent.monitoring.inventory.node.operations import list_interfaces
+from agent.monitoring.inventory.operations import GuestStateRequest, read_guest_state
+from agent.runtime.dispatch.router import call
 
 BRIDGES = ("bridge", "OVSBridge")
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from agent.api.guests import GUEST_TYPES
 from agent.api.storages.catalogue import describe_kind
-from agent.inventory.model import (
+from agent.monitoring.inventory.model import (
     Capacity,
     GuestEntry,
     HostUsage,

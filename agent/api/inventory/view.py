@@ -16,9 +16,9 @@ from agent.api.inventory.cache import Cache
 from agent.api.workers import run_in_worker
 from agent.core.caller import Role, acting_as, current_caller
 from agent.core.operation import Request
-from agent.dispatch.router import call
-from agent.inventory.model import Inventory, NodeEntry
-from agent.inventory.operations import read_inventory
+from agent.monitoring.inventory.model import Inventory, NodeEntry
+from agent.monitoring.inventory.operations import read_inventory
+from agent.runtime.dispatch.router import call
 
 
 @dataclass(frozen=True)

@@ -16,9 +16,9 @@ from agent.api.tasks import start_task
 from agent.api.volume_ids import STORAGE_NAME, resolve_storage
 from agent.core.caller import Role
 from agent.core.field_types import NodeName
-from agent.guests.container_lifecycle.migration import departure
-from agent.guests.container_lifecycle.migration.operations import migrate_to_node
-from agent.guests.migration import operations as vms
+from agent.guests.container.migration import departure
+from agent.guests.container.migration.operations import migrate_to_node
+from agent.guests.vm.migration import operations as vms
 
 
 class MigrateParameters(GuestParameters):

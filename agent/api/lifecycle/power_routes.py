@@ -19,11 +19,11 @@ from agent.api.parameters import Flag
 from agent.api.routing import route
 from agent.api.steps import Step
 from agent.core.caller import Role
-from agent.guests.container_lifecycle import model as container
-from agent.guests.container_lifecycle import operations as containers
-from agent.guests.containers.lxc import STOP_TIMEOUT_SECONDS
-from agent.guests.vms import model as vm
-from agent.guests.vms import operations as vms
+from agent.definitions.lxc.config import STOP_TIMEOUT_SECONDS
+from agent.guests.container import model as container
+from agent.guests.container import operations as containers
+from agent.guests.vm import model as vm
+from agent.guests.vm import operations as vms
 
 STATUS = "/nodes/{node}/{type:qemu|lxc}/{vmid}/status"
 Timeout = Annotated[

@@ -14,15 +14,15 @@ from agent.api.routing import route
 from agent.api.steps import Step
 from agent.api.unreadable import read_or_substitute
 from agent.core.caller import Role
-from agent.dispatch.router import call
-from agent.guest_model.volume_record import SnapshotName
-from agent.guests.container_lifecycle import model as container
-from agent.guests.container_lifecycle import operations as containers
-from agent.guests.containers.model import SNAPSHOT_NAME_PATTERN
+from agent.definitions.guest_model.volume_record import SnapshotName
+from agent.definitions.lxc.model import SNAPSHOT_NAME_PATTERN
+from agent.guests.container import model as container
+from agent.guests.container import operations as containers
 from agent.guests.metadata import Description
-from agent.guests.vms.model import VmQuery
-from agent.guests.vms.snapshots import model as vm
-from agent.guests.vms.snapshots import operations as vms
+from agent.guests.vm.model import VmQuery
+from agent.guests.vm.snapshots import model as vm
+from agent.guests.vm.snapshots import operations as vms
+from agent.runtime.dispatch.router import call
 
 SNAPSHOTS = "/nodes/{node}/{type:qemu|lxc}/{vmid}/snapshot"
 # The last entry of a list, which stands for the guest's present state.

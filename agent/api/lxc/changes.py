@@ -16,11 +16,12 @@ from agent.api.properties import OptionTexts
 from agent.api.steps import Step
 from agent.api.volume_ids import resolve_storage
 from agent.core.operation import Request
-from agent.firewall.operations import read_firewall
-from agent.guests.container_lifecycle import model, operations
-from agent.guests.container_lifecycle.disks import operations as disk_operations
-from agent.guests.container_lifecycle.model import ContainerDetails, DiskDetails
-from agent.guests.container_lifecycle.nics import operations as nic_operations
+from agent.guests.container import disks as disk_operations
+from agent.guests.container import model
+from agent.guests.container import nics as nic_operations
+from agent.guests.container import operations
+from agent.guests.container.model import ContainerDetails, DiskDetails
+from agent.network.firewall.operations import read_firewall
 
 
 def select_keys(texts: OptionTexts, pattern: str) -> dict[str, str]:

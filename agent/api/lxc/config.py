@@ -5,7 +5,7 @@ from __future__ import annotations
 from agent.api.guest_config import Config, compute_digest
 from agent.api.lxc import disks, nics
 from agent.api.lxc.options import format_settings
-from agent.guests.container_lifecycle.model import ContainerDetails
+from agent.guests.container.model import ContainerDetails
 
 
 def format_config(details: ContainerDetails, vmid: int, *, current: bool = False) -> Config:

@@ -22,11 +22,11 @@ from agent.api.routing import route
 from agent.api.sizes import parse_new_size
 from agent.api.unreadable import format_partial_config, read_or_substitute
 from agent.core.caller import Role
-from agent.dispatch.router import call
-from agent.guests.container_lifecycle.disks.operations import ResizeRequest, resize_disk
-from agent.guests.container_lifecycle.model import ContainerDetails, ContainerQuery
-from agent.guests.container_lifecycle.operations import show_container
-from agent.guests.containers.interfaces import Interface
+from agent.guests.container.disks import ResizeRequest, resize_disk
+from agent.guests.container.interfaces import Interface
+from agent.guests.container.model import ContainerDetails, ContainerQuery
+from agent.guests.container.operations import show_container
+from agent.runtime.dispatch.router import call
 
 CONTAINER = "/nodes/{node}/lxc/{vmid}"
 DIGEST = Field(None, description="Refuse the change if the configuration has another digest.")

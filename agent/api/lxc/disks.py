@@ -16,9 +16,9 @@ from agent.api.guest_config import assign_unused_keys, blaming
 from agent.api.properties import format_properties, parse_flag_property, parse_properties
 from agent.api.sizes import DECIMAL, format_size, parse_allocation, parse_size
 from agent.api.volume_ids import LVM_ALIAS, STORAGE_NAME, format_disk_id, parse_volume_id
-from agent.guests.container_lifecycle.model import ContainerDetails, DiskDetails
-from agent.guests.containers.model import MIN_DISK_BYTES, ROOT_PATH, MountPath
-from agent.guests.containers.query import LOCAL_STORAGE
+from agent.definitions.lxc.model import MIN_DISK_BYTES, ROOT_PATH, MountPath
+from agent.definitions.lxc.query import LOCAL_STORAGE
+from agent.guests.container.model import ContainerDetails, DiskDetails
 from agent.node.config import ZFS_POOL
 
 ROOT_KEY = "rootfs"

@@ -21,17 +21,12 @@ from agent.api.guest_config import (
 )
 from agent.api.parameters import Flag, Numbered, split_words
 from agent.api.properties import OptionTexts, parse_flag_property, parse_properties
-from agent.guest_model.spellings import get_label
-from agent.guests.container_lifecycle.model import ContainerDetails, DnsRequest, RunningSettings
-from agent.guests.containers.lxc import DEFAULT_WEIGHT
-from agent.guests.containers.model import (
-    MAX_NICS,
-    MIN_MEMORY_BYTES,
-    ContainerError,
-    check_name,
-    parse_cores,
-    parse_size,
-)
+from agent.core.errors import ContainerError
+from agent.core.sizes import parse_size
+from agent.definitions.guest_model.spellings import get_label
+from agent.definitions.lxc.config import DEFAULT_WEIGHT
+from agent.definitions.lxc.model import MAX_NICS, MIN_MEMORY_BYTES, check_name, parse_cores
+from agent.guests.container.model import ContainerDetails, DnsRequest, RunningSettings
 
 DEFAULT_MEMORY_MIB = 512
 MAX_MOUNT_POINTS = 256

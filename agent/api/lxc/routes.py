@@ -27,13 +27,13 @@ from agent.api.tasks import start_task
 from agent.api.volume_ids import STORAGE_NAME, resolve_storage, to_template_name
 from agent.core.caller import Role
 from agent.core.field_types import NodeName
-from agent.dispatch.router import call
-from agent.guests.container_lifecycle import model, operations
-from agent.guests.container_lifecycle.migration.departure import MigrateRequest
-from agent.guests.container_lifecycle.migration.operations import migrate_to_node
-from agent.guests.containers.query import LOCAL_STORAGE
+from agent.definitions.lxc.query import LOCAL_STORAGE
+from agent.guests.container import model, operations
+from agent.guests.container.migration.departure import MigrateRequest
+from agent.guests.container.migration.operations import migrate_to_node
 from agent.guests.metadata import Description
 from agent.guests.networking import SshKeys
+from agent.runtime.dispatch.router import call
 
 DEFAULT_DISK_GIB = "4"
 StorageName = Annotated[str, Field(pattern=f"^({STORAGE_NAME})?$")]

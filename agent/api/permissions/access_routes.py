@@ -22,7 +22,7 @@ from agent.api.storages.catalogue import list_storages
 from agent.core.caller import Role, current_caller
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
-from agent.dispatch.router import call
+from agent.runtime.dispatch.router import call
 
 # Clients look for a privilege on the cluster below these paths too.
 CLUSTER_PATHS = ("/", "/access", "/nodes", "/pool", "/sdn", "/storage", "/vms")

@@ -20,7 +20,7 @@ from agent.api.routing import route
 from agent.api.workers import run_in_worker
 from agent.core.caller import Role, current_caller
 from agent.core.operation import Request
-from agent.dispatch.router import call
+from agent.runtime.dispatch.router import call
 
 PoolId = Annotated[PoolName, Field(description="The pool's name. Pools cannot be nested.")]
 MemberType = Annotated[

@@ -9,8 +9,8 @@ from contextlib import suppress
 from agent.api.errors import ApiError
 from agent.api.parameters import split_words
 from agent.api.properties import parse_properties
-from agent.guest_model.drives import SLOT
-from agent.guests.vms.configuration import VmSettings
+from agent.definitions.guest_model.drives import SLOT
+from agent.guests.vm.configuration import VmSettings
 
 # The older form of the order has a letter for each kind of device.
 LETTERS = {"c": "disk", "d": "cdrom", "n": "network"}

@@ -16,14 +16,14 @@ from agent.api.qemu.nics import asks_for_firewall
 from agent.api.qemu.settings_change import SettingsChange
 from agent.api.steps import Step
 from agent.core.operation import Request
-from agent.dispatch.router import call
-from agent.firewall.operations import read_firewall
-from agent.guest_model.hardware_change import PORTABLE_CPU
-from agent.guest_model.spellings import get_label, spell_label
-from agent.guests.vms import operations
-from agent.guests.vms.clones.operations import TemplateRequest, set_template
-from agent.guests.vms.configuration import VmConfiguration
-from agent.guests.vms.model import CreateRequest, RenameRequest, SetRequest
+from agent.definitions.guest_model.hardware_change import PORTABLE_CPU
+from agent.definitions.guest_model.spellings import get_label, spell_label
+from agent.guests.vm import operations
+from agent.guests.vm.clones.operations import TemplateRequest, set_template
+from agent.guests.vm.configuration import VmConfiguration
+from agent.guests.vm.model import CreateRequest, RenameRequest, SetRequest
+from agent.network.firewall.operations import read_firewall
+from agent.runtime.dispatch.router import call
 
 # What a new VM has unless the client sets these keys. Cloud images need the last three.
 IMPLIED = {

@@ -10,7 +10,7 @@ from agent.api.parameters import split_words
 from agent.api.properties import format_properties, parse_properties
 from agent.api.qemu.keys import Facts, Fields, Key, make_flag, make_neutral
 from agent.api.qemu.options import MAX_NICS
-from agent.guests.vms.cloud_init import PASSWORD_HASH
+from agent.guests.vm.cloud_init import PASSWORD_HASH
 
 MASKED_PASSWORD = "**********"
 # For each version of IP: the keys of the address and the gateway, and the automatic methods.

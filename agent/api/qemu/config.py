@@ -11,8 +11,8 @@ from agent.api.qemu.boot import format_boot
 from agent.api.qemu.drives import format_drive, format_volume, list_unused
 from agent.api.qemu.keys import HIDDEN, Facts, Key, read_facts
 from agent.api.qemu.nics import format_nic
-from agent.guest_model.spellings import get_label
-from agent.guests.vms.configuration import VmConfiguration, VmSettings
+from agent.definitions.guest_model.spellings import get_label
+from agent.guests.vm.configuration import VmConfiguration, VmSettings
 
 KEYS = hardware_keys.KEYS | device_keys.KEYS | cloud_init_keys.KEYS
 

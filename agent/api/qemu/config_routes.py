@@ -20,9 +20,9 @@ from agent.api.steps import Step
 from agent.api.tasks import start_task
 from agent.api.unreadable import format_partial_config, read_or_substitute
 from agent.core.caller import Role
-from agent.dispatch.router import call
-from agent.guests.vms.model import SetRequest
-from agent.guests.vms.operations import change_vm_settings
+from agent.guests.vm.model import SetRequest
+from agent.guests.vm.operations import change_vm_settings
+from agent.runtime.dispatch.router import call
 
 
 class ReadParameters(VmParameters):

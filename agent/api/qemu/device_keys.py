@@ -6,8 +6,8 @@ from agent.api.guest_config import parse_integer
 from agent.api.parameters import parse_flag, split_words
 from agent.api.properties import format_properties, parse_properties
 from agent.api.qemu.keys import Facts, Fields, Key, choose, make_flag, name_choice
-from agent.guest_model.devices import DEFAULT_VIDEO_MIB
-from agent.guests.importing.proxmox_vm import NO_VIDEO, VIDEO_MODELS
+from agent.definitions.guest_model.devices import DEFAULT_VIDEO_MIB
+from agent.importing.proxmox_vm import NO_VIDEO, VIDEO_MODELS
 
 VIDEO = {**VIDEO_MODELS, "qxl": "qxl", **NO_VIDEO}
 SCSI_CONTROLLERS = {

@@ -24,13 +24,13 @@ from agent.api.steps import Step
 from agent.api.tasks import start_task
 from agent.api.volume_ids import resolve_storage
 from agent.core.caller import Role
-from agent.dispatch.router import call
-from agent.guest_model.drives import SLOT
-from agent.guests.vms.configuration import VmConfiguration
-from agent.guests.vms.disks.model import MoveRequest, ResizeRequest
-from agent.guests.vms.disks.operations import move_vm_disk, resize_disk
-from agent.guests.vms.model import SetRequest
-from agent.guests.vms.operations import change_vm_settings
+from agent.definitions.guest_model.drives import SLOT
+from agent.guests.vm.configuration import VmConfiguration
+from agent.guests.vm.disks.model import MoveRequest, ResizeRequest
+from agent.guests.vm.disks.operations import move_vm_disk, resize_disk
+from agent.guests.vm.model import SetRequest
+from agent.guests.vm.operations import change_vm_settings
+from agent.runtime.dispatch.router import call
 
 
 class DiskParameters(VmParameters):

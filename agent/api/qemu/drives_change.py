@@ -13,10 +13,10 @@ from agent.api.qemu.drives import DriveText, format_volume, list_unused, parse_d
 from agent.api.sizes import parse_allocation
 from agent.api.steps import Step
 from agent.api.volume_ids import parse_volume_id, resolve_storage, to_image_reference
-from agent.guest_model.drives import SLOT, split_slot
-from agent.guests.vms.configuration import VmConfiguration, VolumeSummary
-from agent.guests.vms.disks import model, operations
-from agent.guests.vms.model import DriveChange, NewDisk
+from agent.definitions.guest_model.drives import SLOT, split_slot
+from agent.guests.vm.configuration import VmConfiguration, VolumeSummary
+from agent.guests.vm.disks import model, operations
+from agent.guests.vm.model import DriveChange, NewDisk
 
 
 def name_volumes(vmid: int) -> str:

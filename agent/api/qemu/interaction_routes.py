@@ -16,10 +16,10 @@ from agent.api.qemu.options import VM_PATH, VmParameters
 from agent.api.routing import route
 from agent.core.caller import Role
 from agent.core.errors import SlipwayError
-from agent.dispatch.router import call
-from agent.guests.vms.interaction import KEYS
-from agent.guests.vms.model import AgentQuery, AgentQueryName, KeysRequest
-from agent.guests.vms.operations import query_vm_agent, send_vm_keys
+from agent.guests.vm.interaction import KEYS
+from agent.guests.vm.model import AgentQuery, AgentQueryName, KeysRequest
+from agent.guests.vm.operations import query_vm_agent, send_vm_keys
+from agent.runtime.dispatch.router import call
 
 POSTED_QUERIES = ("ping", "fsfreeze-status")
 READ_QUERIES = tuple(name for name in get_args(AgentQueryName) if name not in POSTED_QUERIES)

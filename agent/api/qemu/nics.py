@@ -12,8 +12,8 @@ from agent.api.parameters import parse_flag
 from agent.api.properties import format_properties, parse_properties
 from agent.api.qemu.keys import choose
 from agent.api.sizes import DECIMAL
-from agent.guest_model.nics import KILOBYTES_PER_MEGABIT, Nic
-from agent.guests.vms.model import NicSettings
+from agent.definitions.guest_model.nics import KILOBYTES_PER_MEGABIT, Nic
+from agent.guests.vm.model import NicSettings
 
 MODELS = {name: name for name in ("virtio", "e1000", "e1000e", "rtl8139", "vmxnet3")}
 OPTIONS = ("bridge", "firewall", "link_down", "mtu", "queues", "rate", "tag")

@@ -5,10 +5,10 @@ from __future__ import annotations
 from agent.api.guests import find_guest
 from agent.api.qemu.options import VmParameters
 from agent.api.storages.catalogue import list_storages
-from agent.dispatch.router import call
-from agent.guests.vms.configuration import VmConfiguration, VolumeSummary
-from agent.guests.vms.model import VmQuery
-from agent.guests.vms.operations import read_vm_configuration
+from agent.guests.vm.configuration import VmConfiguration, VolumeSummary
+from agent.guests.vm.model import VmQuery
+from agent.guests.vm.operations import read_vm_configuration
+from agent.runtime.dispatch.router import call
 
 
 def read_vm(params: VmParameters) -> VmConfiguration:

@@ -25,13 +25,13 @@ from agent.api.steps import Step
 from agent.api.tasks import start_task
 from agent.api.volume_ids import resolve_storage
 from agent.core.caller import Role
-from agent.guest_model.drives import SLOT
-from agent.guests.migration.operations import MigrateRequest, migrate_vm
-from agent.guests.vms.clones.operations import CloneRequest, TemplateRequest, clone_vm, set_template
-from agent.guests.vms.configuration import VmConfiguration
-from agent.guests.vms.model import VmRequest
-from agent.guests.vms.operations import boot_vm, delete_stopped_vm
-from agent.storages.volumes.query import DEFAULT_STORAGE
+from agent.definitions.guest_model.drives import SLOT
+from agent.guests.vm.clones.operations import CloneRequest, TemplateRequest, clone_vm, set_template
+from agent.guests.vm.configuration import VmConfiguration
+from agent.guests.vm.migration.operations import MigrateRequest, migrate_vm
+from agent.guests.vm.model import VmRequest
+from agent.guests.vm.operations import boot_vm, delete_stopped_vm
+from agent.storage.volumes.query import DEFAULT_STORAGE
 
 
 class CreateParameters(VmParameters, VmOptions):

@@ -13,13 +13,13 @@ from agent.api.qemu.cloud_init_keys import parse_password
 from agent.api.qemu.config import KEYS
 from agent.api.qemu.keys import HIDDEN, Facts, Fields, list_cloud_init_facts, read_facts
 from agent.api.qemu.nics import parse_nic
-from agent.guest_model.device_change import DeviceChange
-from agent.guest_model.drives import SLOT
-from agent.guest_model.hardware import HOST_CPU_MODES
-from agent.guest_model.hardware_change import MAX_CORES, HardwareChange
+from agent.definitions.guest_model.device_change import DeviceChange
+from agent.definitions.guest_model.drives import SLOT
+from agent.definitions.guest_model.hardware import HOST_CPU_MODES
+from agent.definitions.guest_model.hardware_change import MAX_CORES, HardwareChange
 from agent.guests.metadata import MetadataRequest
-from agent.guests.vms.configuration import VmConfiguration
-from agent.guests.vms.model import CloudInitChange, NicSettings
+from agent.guests.vm.configuration import VmConfiguration
+from agent.guests.vm.model import CloudInitChange, NicSettings
 
 MODELS = {"hardware": HardwareChange, "devices": DeviceChange, "cloud_init": CloudInitChange}
 NEW_VM = {"topology.sockets": 1, "topology.cores": 1, "topology.online": 0, "vm.balloon": True}

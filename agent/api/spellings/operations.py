@@ -9,14 +9,12 @@ from typing import Annotated, Literal
 from pydantic import Field, TypeAdapter
 
 from agent.access.scopes import GuestScope
-from agent.cluster import local_daemons
-from agent.cluster.local_store import LocalRecordStore
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.local_store import LocalRecordStore, choose_store
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import API_SPELLINGS
 from agent.core.caller import Role
 from agent.core.operation import Request, operation
-from agent.guests.definitions.model import GuestKind, make_guest_key
+from agent.definitions.keys import GuestKind, make_guest_key
 from agent.guests.model import GuestName
 
 STORE = LocalRecordStore(Path("/var/lib/slipway/api-spellings"))
@@ -78,4 +76,4 @@ def _write(key: str, texts: dict[str, str]) -> None:
 
 
 def _open_store() -> RecordStore:
-    return Cib() if local_daemons.is_cluster_configured() else STORE
+    return choose_store(STORE)

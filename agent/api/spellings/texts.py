@@ -9,7 +9,7 @@ from agent.api.errors import invalid
 from agent.api.inventory import call_as_reader
 from agent.api.spellings import operations
 from agent.api.spellings.operations import ReadRequest, Subject, WriteRequest
-from agent.dispatch.router import call
+from agent.runtime.dispatch.router import call
 
 
 def read_texts(subject: Subject) -> dict[str, dict[str, str]]:

@@ -15,15 +15,15 @@ from agent.api.parameters import NodeParameters
 from agent.api.properties import OptionTexts
 from agent.api.spellings.texts import read_texts
 from agent.api.volume_ids import LVM_ALIAS, STORAGE_NAME
+from agent.backup.repository.section import SECTION as REPOSITORIES
 from agent.configuration import read_local_section
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
-from agent.guests.backup.repository.section import SECTION as REPOSITORIES
 from agent.node.storage import LvmThin
-from agent.storages.management.operations import read_storage_settings
-from agent.storages.management.settings import StorageSettings
-from agent.storages.model import KINDS, RemoteStorage
-from agent.storages.volumes.query import DEFAULT_STORAGE
+from agent.storage.management.operations import read_storage_settings
+from agent.storage.management.settings import StorageSettings
+from agent.storage.model import KINDS, RemoteStorage
+from agent.storage.volumes.query import DEFAULT_STORAGE
 
 # Clients see a backup repository as a storage of this type.
 REPOSITORY_TYPE = "restic"

@@ -7,10 +7,10 @@ from http import HTTPStatus
 from agent.api.errors import ApiError
 from agent.api.parameters import NodeParameters, Parameters
 from agent.api.routing import route
-from agent.ceph.model import CephProblem, CephStatus
-from agent.ceph.operations import read_status
 from agent.core.operation import Request
-from agent.dispatch.router import call
+from agent.runtime.dispatch.router import call
+from agent.storage.ceph.model import CephProblem, CephStatus
+from agent.storage.ceph.operations import read_status
 
 # Clients recognize a cluster without Ceph by the first words.
 NOT_SET_UP = "pveceph configuration not initialized - see: slipway ceph init --help"

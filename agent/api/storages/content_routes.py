@@ -13,16 +13,16 @@ from agent.api.storages.catalogue import ListedStorage, StorageParameters, find_
 from agent.api.storages.contents import CONTENTS, ListedVolume, find_volume, list_volumes
 from agent.api.tasks import start_task
 from agent.api.volume_ids import parse_volume_id, to_template_name
+from agent.backup import operations as backups
+from agent.backup.repository.operations import ChangeBackupRequest, change_backup
 from agent.core.caller import Role
-from agent.dispatch.router import call
-from agent.guests.backup import operations as backups
-from agent.guests.backup.repository.operations import ChangeBackupRequest, change_backup
-from agent.guests.container_lifecycle.disks import operations as container_disks
-from agent.guests.definitions.model import parse_guest_key
+from agent.definitions.keys import parse_guest_key
+from agent.guests.container import disks as container_disks
 from agent.guests.images import operations as images
 from agent.guests.templates import operations as templates
-from agent.guests.vms.disks import operations as vm_disks
-from agent.guests.vms.disks.model import VolumeRequest
+from agent.guests.vm.disks import operations as vm_disks
+from agent.guests.vm.disks.model import VolumeRequest
+from agent.runtime.dispatch.router import call
 
 CONTENT = "/nodes/{node}/storage/{storage}/content"
 

@@ -11,11 +11,11 @@ from agent.api.errors import ApiError
 from agent.api.guests import GUEST_TYPES, list_guests
 from agent.api.storages.catalogue import ListedStorage
 from agent.api.volume_ids import VolumeId, format_disk_id
-from agent.dispatch.router import call
-from agent.guests.backup.model import TIME_FORMAT
-from agent.guests.contents.model import ItemKind, StoredItem
-from agent.guests.contents.operations import ContentsRequest, list_contents
-from agent.guests.definitions.model import parse_guest_key
+from agent.backup.model import TIME_FORMAT
+from agent.definitions.keys import parse_guest_key
+from agent.monitoring.inventory.contents.model import ItemKind, StoredItem
+from agent.monitoring.inventory.contents.operations import ContentsRequest, list_contents
+from agent.runtime.dispatch.router import call
 
 CONTENTS: dict[ItemKind, str] = {
     "vm-disk": "images",

@@ -23,9 +23,9 @@ from agent.api.storages.catalogue import (
 )
 from agent.core.caller import Role
 from agent.core.field_types import Name
-from agent.dispatch.router import call
-from agent.storages.management import operations
-from agent.storages.model import needs_secret
+from agent.runtime.dispatch.router import call
+from agent.storage.management import operations
+from agent.storage.model import needs_secret
 
 # The only value that each of these options can have.
 FIXED = {

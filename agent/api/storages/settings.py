@@ -9,7 +9,7 @@ from pydantic import ValidationError
 
 from agent.api.errors import invalid
 from agent.api.parameters import REASONS, split_words
-from agent.storages.model import Storage, parse_storage
+from agent.storage.model import Storage, parse_storage
 
 # Slipway's field for each option, by the types that the API can add.
 OPTIONS: dict[str, tuple[str, dict[str, str]]] = {

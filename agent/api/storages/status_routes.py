@@ -15,8 +15,8 @@ from agent.api.storages.catalogue import (
     list_storages,
 )
 from agent.core.operation import Request
-from agent.inventory.model import Capacity, StorageSummary
-from agent.inventory.node.operations import read_node_usage
+from agent.monitoring.inventory.model import Capacity, StorageSummary
+from agent.monitoring.inventory.node.operations import read_node_usage
 
 
 class ListParameters(NodeParameters):

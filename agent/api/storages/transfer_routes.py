@@ -21,14 +21,14 @@ from agent.api.tasks import start_task
 from agent.api.volume_ids import check_volume_name
 from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.dispatch.router import authorize, call
-from agent.guests.contents import operations
-from agent.guests.contents.model import Algorithm, Checksum, Destination
+from agent.guests.images import uploads
+from agent.guests.images.model import Algorithm, Checksum, Destination
+from agent.runtime.dispatch.router import authorize, call
 
 STORAGE = "/nodes/{node}/storage/{storage}"
 # In Base64, this fits into one call to another member.
 PART_BYTES = 720 << 10
-Url = Annotated[str, Field(max_length=4096), AfterValidator(operations.check_url)]
+Url = Annotated[str, Field(max_length=4096), AfterValidator(uploads.check_url)]
 
 
 def _require_verification(verify: bool) -> bool:
@@ -62,24 +62,24 @@ class DownloadParameters(FileParameters, UrlParameters):
 @route("POST", STORAGE + "/upload", Role.ADMINISTRATOR)
 def upload_file(params: FileParameters, upload: Upload) -> str:
     """Upload an ISO, a disk image or a container template. It replaces an unused namesake."""
-    authorize(operations.begin_upload, current_caller())
+    authorize(uploads.begin_upload, current_caller())
     form, node = UploadForm(upload), params.node
     early = _add_form_values(params, form)
     destination = _choose_destination(early)
-    begin = operations.BeginRequest(destination=destination, size_bytes=upload.length)
-    with _deleting_after_failure(call(operations.begin_upload, begin, node), node) as partial:
+    begin = uploads.BeginRequest(destination=destination, size_bytes=upload.length)
+    with _deleting_after_failure(call(uploads.begin_upload, begin, node), node) as partial:
         for index, data in enumerate(form.read_file(PART_BYTES)):
             text, offset = base64.b64encode(data).decode(), index * PART_BYTES
-            part = operations.WriteRequest(partial=partial, offset=offset, data=text)
-            call(operations.write_upload, part, node)
+            part = uploads.WriteRequest(partial=partial, offset=offset, data=text)
+            call(uploads.write_upload, part, node)
         late = _add_form_values(params, form)
         if (late.content, late.filename) != (early.content, early.filename):
             raise invalid("filename", "the file's name and content must precede the file")
-        finish = operations.FinishRequest(
+        finish = uploads.FinishRequest(
             destination=destination, partial=partial, checksum=_parse_checksum(late)
         )
         try:
-            return start_task("imgcopy", "", node, [(operations.finish_upload, finish)])
+            return start_task("imgcopy", "", node, [(uploads.finish_upload, finish)])
         except SlipwayError as error:
             if error.code != ErrorCode.INVALID:
                 raise
@@ -91,12 +91,12 @@ def upload_file(params: FileParameters, upload: Upload) -> str:
 @route("POST", STORAGE + "/download-url", Role.ADMINISTRATOR)
 def download_file(params: DownloadParameters) -> str:
     """Have the node download an ISO, a disk image or a container template."""
-    authorize(operations.download_file, current_caller())
+    authorize(uploads.download_file, current_caller())
     destination = _choose_destination(params)
-    request = operations.DownloadRequest(
+    request = uploads.DownloadRequest(
         destination=destination, url=params.url, checksum=_parse_checksum(params)
     )
-    step = (operations.download_file, request)
+    step = (uploads.download_file, request)
     try:
         return start_task("download", destination.name, params.node, [step])
     except SlipwayError as error:
@@ -110,7 +110,7 @@ def download_file(params: DownloadParameters) -> str:
 @route("GET", "/nodes/{node}/query-url-metadata", Role.ADMINISTRATOR)
 def query_url(params: UrlParameters) -> dict[str, object]:
     """Have the node ask a web server for a file's size and type."""
-    found = call(operations.inspect_url, operations.UrlRequest(url=params.url), params.node)
+    found = call(uploads.inspect_url, uploads.UrlRequest(url=params.url), params.node)
     values = {"filename": found.name, "mimetype": found.media_type, "size": found.size_bytes}
     return {key: value for key, value in values.items() if value not in (None, "")}
 
@@ -159,5 +159,5 @@ def _deleting_after_failure(partial: Path, node: str) -> Iterator[Path]:
     except BaseException:
         # If the node is unreachable, a later upload deletes the file.
         with suppress(SlipwayError, OSError):
-            call(operations.delete_upload, operations.PartialRequest(partial=partial), node)
+            call(uploads.delete_upload, uploads.PartialRequest(partial=partial), node)
         raise

@@ -47,7 +47,7 @@ def remove_sources(path: Path = SOURCES) -> None:
 def sync_clock_and_serve_ntp(chrony: Chrony = Chrony(), path: Path = SOURCES) -> None:
     """Verify or correct this node's clock, then serve it to the other members.
 
-    Raises Retry while the cluster's time cannot be determined, CommandFailed, OSError.
+    Raises TransientError while the cluster's time cannot be determined, CommandFailed, OSError.
     """
     lines = path.read_text().splitlines()
     others = [line.split()[1] for line in lines if line.startswith("server ")]

@@ -68,7 +68,7 @@ class PrivilegedHelper:
     Attributes:
         look: Reads the current membership.
         clashes: Describes the guests of a node whose names the cluster already uses; see
-            agent.guests.definitions.name_conflicts.
+            agent.definitions.name_conflicts.
     """
 
     folder: ClusterStateDir

@@ -62,7 +62,7 @@ def link_certificates(folder: ClusterStateDir, place: Path = PLACE) -> bool:
 def reload_certificates(systemd: Systemd) -> None:
     """Make a running libvirt load the current certificates. Guests keep running.
 
-    Raises Retry or CommandFailed.
+    Raises TransientError or CommandFailed.
     """
     service, socket = systemd.units([SERVICE, SOCKET])
     if service.active_state != "active":
@@ -76,7 +76,10 @@ def reload_certificates(systemd: Systemd) -> None:
 
 
 def stop_listening(systemd: Systemd, place: Path = PLACE) -> None:
-    """Stop listening for members. Guests keep running. Raises Retry, CommandFailed or OSError."""
+    """Stop listening for members.
+
+    Guests keep running. Raises TransientError, CommandFailed or OSError.
+    """
     for link in certificate_symlinks(ClusterStateDir(), place):
         if link.is_symlink():
             link.unlink()

@@ -50,7 +50,8 @@ def resolve_link_addresses(
     """Return this node's address on each link, in order.
 
     On the interfaces in `ipv4_links` an IPv6 address is not accepted, because it may merely have
-    arrived first. Raises Retry if an address is missing, and WaitForOperator if an entry matches
+    arrived first. Raises TransientError if an address is missing, and OperatorRequiredError if an
+    entry matches
     several addresses or two entries match the same one.
     """
     chosen = []

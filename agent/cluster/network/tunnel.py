@@ -12,7 +12,7 @@ from pathlib import Path
 
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
-from agent.core.files import write_atomically
+from agent.core.files import write_if_changed
 from agent.core.template import render
 
 STUNNEL = Path("/etc/stunnel/slipway.conf")
@@ -44,11 +44,5 @@ def render_configurations(addresses: Sequence[str], folder: ClusterStateDir) -> 
 
 def configure(addresses: Sequence[str], folder: ClusterStateDir) -> bool:
     """Write the configuration, and return whether it changed. Raises OSError."""
-    changed = {
-        path: text
-        for path, text in render_configurations(addresses, folder).items()
-        if not path.exists() or path.read_text() != text
-    }
-    for path, text in changed.items():
-        write_atomically(path, text)
-    return bool(changed)
+    files = render_configurations(addresses, folder)
+    return any([write_if_changed(path, text) for path, text in files.items()])

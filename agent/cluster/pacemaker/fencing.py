@@ -76,7 +76,7 @@ def find_watchdog(folder: Path = CLASS) -> Watchdog | None:
 def ensure_watchdog(modules: Path = MODULES) -> Watchdog:
     """Return this node's watchdog. If it has none, load softdog now and at every boot.
 
-    Raises CommandFailed if softdog does not load, and WaitForOperator if there is still none.
+    Raises CommandFailed if softdog does not load, and OperatorRequiredError if there is still none.
     """
     found = find_watchdog()
     if found is None:

@@ -21,7 +21,7 @@ STOP = command("pcs", "cluster", "stop", "--all", undo=START.argv)
 
 
 def check_can_restart(*, quorate: bool, offline: Sequence[str], resources: Sequence[str]) -> None:
-    """Raise Retry while a member is offline, and WaitForOperator while a resource is active."""
+    """Raise TransientError if a member is offline, OperatorRequiredError if a resource runs."""
     if offline or not quorate:
         raise TransientError(
             "all members must change at once, and these are missing: "
@@ -37,7 +37,7 @@ def check_can_restart(*, quorate: bool, offline: Sequence[str], resources: Seque
 
 
 def wait_until_online() -> None:
-    """Wait until all members are online again. Raises Retry.
+    """Wait until all members are online again. Raises TransientError.
 
     pcs's own wait would poll every member's pcsd, which starts Python for each response.
     """

@@ -38,7 +38,7 @@ class SbdState:
 
 
 def read_sbd_state(systemd: Systemd | None = None) -> SbdState:
-    """Read sbd's current state. Raises Retry if systemd does not respond."""
+    """Read sbd's current state. Raises TransientError if systemd does not respond."""
     manager = systemd or _SYSTEMD
     (unit,) = manager.units([UNIT])
     return SbdState(

@@ -45,7 +45,10 @@ def is_certificate_rejected(
 
 
 def renew_through_cib(folder: ClusterStateDir, shared: RecordStore) -> x509.Certificate:
-    """Request a renewal, and install the new node and CA certificates. Raises Retry until then."""
+    """Request a renewal, and install the new node and CA certificates.
+
+    Raises TransientError until then.
+    """
     own = authority.load_certificate(folder.certificate.read_text())
     texts, node = shared.texts(), authority.node_name(own)
     if answer := _RESPONSES[node].read(texts):

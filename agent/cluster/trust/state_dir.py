@@ -102,7 +102,8 @@ class ClusterStateDir:
 
     @contextmanager
     def alone(self) -> Iterator[None]:
-        """Lock the node's membership against other processes. Raises Retry if it is locked.
+        """Lock the node's membership against other processes. Raises TransientError if it is
+        locked.
 
         If no join is in progress, this completes a `bring_back` that a power loss interrupted.
         """

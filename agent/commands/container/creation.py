@@ -25,7 +25,7 @@ from agent.commands.guest_options import (
 from agent.commands.parsers import Subcommands
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.guests.container_lifecycle import model, operations
+from agent.guests.container import model, operations
 from agent.guests.networking import DEFAULT_BRIDGE
 
 NIC_VALUES = ("bridge", "vlan", "rate", "mac", "mtu", "interface", "index")

@@ -8,8 +8,8 @@ from agent.commands.calls import add_no_wait_option, call_change
 from agent.commands.container.common import add_container_command, select_container
 from agent.commands.parsers import Subcommands, add_command_group
 from agent.core.cli_terminal import set_handler
-from agent.guests.container_lifecycle.disks import operations
-from agent.guests.container_lifecycle.model import ContainerRequest
+from agent.guests.container import disks
+from agent.guests.container.model import ContainerRequest
 
 
 def add_parsers(container_actions: Subcommands) -> None:
@@ -98,61 +98,55 @@ def _add_disk_command(
 
 def add_disk(options: argparse.Namespace) -> int:
     """Add a volume."""
-    request = operations.AddDiskRequest(
+    request = disks.AddDiskRequest(
         **select_container(options), path=options.path, size=options.size, storage=options.storage
     )
-    return call_change(options, operations.add_disk, request)
+    return call_change(options, disks.add_disk, request)
 
 
 def resize_disk(options: argparse.Namespace) -> int:
     """Enlarge a disk."""
-    request = operations.ResizeRequest(
-        **select_container(options), disk=options.disk, size=options.size
-    )
-    return call_change(options, operations.resize_disk, request)
+    request = disks.ResizeRequest(**select_container(options), disk=options.disk, size=options.size)
+    return call_change(options, disks.resize_disk, request)
 
 
 def trim_disks(options: argparse.Namespace) -> int:
     """Free the unused space of all disks."""
-    return call_change(
-        options, operations.trim_disks, ContainerRequest(**select_container(options))
-    )
+    return call_change(options, disks.trim_disks, ContainerRequest(**select_container(options)))
 
 
 def move_disk(options: argparse.Namespace) -> int:
     """Move a disk to another storage."""
-    request = operations.MoveRequest(
+    request = disks.MoveRequest(
         **select_container(options),
         disk=options.disk,
         storage=options.storage,
         delete_snapshots=options.delete_snapshots,
     )
-    return call_change(options, operations.move_disk, request)
+    return call_change(options, disks.move_disk, request)
 
 
 def change_disk(options: argparse.Namespace) -> int:
     """Exclude a volume from backups, or include it again."""
-    request = operations.SetDiskRequest(
+    request = disks.SetDiskRequest(
         **select_container(options), disk=options.disk, backup=options.backup
     )
-    return call_change(options, operations.change_disk, request)
+    return call_change(options, disks.change_disk, request)
 
 
 def detach_disk(options: argparse.Namespace) -> int:
     """Detach a volume."""
-    request = operations.DiskRequest(**select_container(options), disk=options.disk)
-    return call_change(options, operations.detach_disk, request)
+    request = disks.DiskRequest(**select_container(options), disk=options.disk)
+    return call_change(options, disks.detach_disk, request)
 
 
 def attach_disk(options: argparse.Namespace) -> int:
     """Attach a detached disk."""
-    request = operations.AttachRequest(
-        **select_container(options), disk=options.disk, path=options.path
-    )
-    return call_change(options, operations.attach_disk, request)
+    request = disks.AttachRequest(**select_container(options), disk=options.disk, path=options.path)
+    return call_change(options, disks.attach_disk, request)
 
 
 def delete_disk(options: argparse.Namespace) -> int:
     """Delete a detached disk."""
-    request = operations.DiskRequest(**select_container(options), disk=options.disk)
-    return call_change(options, operations.delete_disk, request)
+    request = disks.DiskRequest(**select_container(options), disk=options.disk)
+    return call_change(options, disks.delete_disk, request)

@@ -13,7 +13,7 @@ from agent.commands.container.common import (
 )
 from agent.commands.parsers import Subcommands, add_command_group
 from agent.core.cli_terminal import set_handler
-from agent.guests.container_lifecycle.nics import operations
+from agent.guests.container import nics
 from agent.guests.networking import DEFAULT_BRIDGE
 
 
@@ -54,21 +54,21 @@ def add_parsers(container_actions: Subcommands) -> None:
 
 def add_nic(options: argparse.Namespace) -> int:
     """Add a NIC."""
-    request = operations.AddNicRequest(
+    request = nics.AddNicRequest(
         **select_container(options), **select_nic(options), index=options.index
     )
-    return call_change(options, operations.add_nic, request)
+    return call_change(options, nics.add_nic, request)
 
 
 def change_nic(options: argparse.Namespace) -> int:
     """Change a NIC."""
-    request = operations.SetNicRequest(
+    request = nics.SetNicRequest(
         **select_container(options), **select_nic(options), nic=options.nic
     )
-    return call_change(options, operations.change_nic, request)
+    return call_change(options, nics.change_nic, request)
 
 
 def remove_nic(options: argparse.Namespace) -> int:
     """Remove a NIC."""
-    request = operations.NicRequest(**select_container(options), nic=options.nic)
-    return call_change(options, operations.remove_nic, request)
+    request = nics.NicRequest(**select_container(options), nic=options.nic)
+    return call_change(options, nics.remove_nic, request)

@@ -10,10 +10,10 @@ from agent.commands.container.common import add_container_command, select_contai
 from agent.commands.parsers import INTERNAL, Subcommands
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.guests.container_lifecycle import model, operations
-from agent.guests.container_lifecycle.migration.departure import MigrateRequest
-from agent.guests.container_lifecycle.migration.operations import migrate_to_node
-from agent.guests.containers import operations as hooks
+from agent.guests.container import disk_hooks as hooks
+from agent.guests.container import model, operations
+from agent.guests.container.migration.departure import MigrateRequest
+from agent.guests.container.migration.operations import migrate_to_node
 
 
 def add_parsers(actions: Subcommands) -> None:

@@ -11,8 +11,8 @@ from agent.commands.container.common import add_container_command, select_contai
 from agent.commands.parsers import Subcommands
 from agent.core.cli_terminal import is_terminal, set_handler
 from agent.core.foreground import run_in_foreground
-from agent.dispatch.ssh_sessions import SessionKey, make_session_key
-from agent.guests.container_lifecycle.sessions import operations
+from agent.guests.container import sessions
+from agent.runtime.dispatch.ssh_sessions import SessionKey, make_session_key
 
 
 def add_parsers(actions: Subcommands) -> None:
@@ -42,20 +42,20 @@ def add_parsers(actions: Subcommands) -> None:
 def open_console(options: argparse.Namespace) -> int:
     """Connect the terminal to a container's console."""
     with make_session_key() as key:
-        request = operations.ConsoleRequest(**select_container(options), key=key.public)
-        return _join(options, call_operation(options, operations.open_console, request), key)
+        request = sessions.ConsoleRequest(**select_container(options), key=key.public)
+        return _join(options, call_operation(options, sessions.open_console, request), key)
 
 
 def run_command(options: argparse.Namespace) -> int:
     """Run a command in a container."""
     with make_session_key() as key:
-        request = operations.ExecRequest(
+        request = sessions.ExecRequest(
             **select_container(options), key=key.public, command=options.command
         )
-        return _join(options, call_operation(options, operations.open_command, request), key)
+        return _join(options, call_operation(options, sessions.open_command, request), key)
 
 
-def _join(options: argparse.Namespace, session: operations.Session, key: SessionKey) -> int:
+def _join(options: argparse.Namespace, session: sessions.Session, key: SessionKey) -> int:
     if options.explain:
         print(shlex.join(session.argv))
         return 0

@@ -17,7 +17,7 @@ from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.guests.container_lifecycle import model, operations
+from agent.guests.container import model, operations
 
 
 def add_parsers(actions: Subcommands) -> None:

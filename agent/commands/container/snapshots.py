@@ -9,7 +9,7 @@ from agent.commands.calls import add_no_wait_option, call_change, call_operation
 from agent.commands.container.common import add_container_command, select_container
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_terminal import set_handler
-from agent.guests.container_lifecycle import model, operations
+from agent.guests.container import model, operations
 
 
 def add_parsers(actions: Subcommands) -> None:

@@ -15,5 +15,5 @@ def add_vm_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def select_vm(options: argparse.Namespace) -> dict[str, Any]:
-    """Return those arguments as the fields of agent.guests.vms.model.VmRequest."""
+    """Return those arguments as the fields of agent.guests.vm.model.VmRequest."""
     return {"name": options.name, "dry_run": options.explain}

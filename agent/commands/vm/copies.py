@@ -10,8 +10,8 @@ from agent.commands.parsers import Subcommands
 from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.guests.migration.operations import MigrateRequest, migrate_vm
-from agent.guests.vms.clones import operations
+from agent.guests.vm.clones import operations
+from agent.guests.vm.migration.operations import MigrateRequest, migrate_vm
 
 
 def add_parsers(actions: Subcommands) -> None:

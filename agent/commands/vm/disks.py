@@ -12,11 +12,11 @@ from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.progress import format_bytes
-from agent.guest_model.disks import Bus
-from agent.guests.containers.model import parse_size
-from agent.guests.vms.disks import model, operations
-from agent.guests.vms.model import VmQuery
-from agent.storages.volumes.model import MIB, QCOW2, RAW
+from agent.core.sizes import parse_size
+from agent.definitions.guest_model.disks import Bus
+from agent.guests.vm.disks import model, operations
+from agent.guests.vm.model import VmQuery
+from agent.storage.volumes.model import MIB, QCOW2, RAW
 
 
 def add_parsers(commands: Subcommands) -> None:

@@ -12,8 +12,8 @@ from agent.commands.vm.options import NONE, add_settings_options, resolve_image,
 from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
-from agent.guests.containers.model import parse_size
-from agent.guests.vms import model, operations
+from agent.core.sizes import parse_size
+from agent.guests.vm import model, operations
 
 
 def add_parsers(actions: Subcommands) -> None:

@@ -10,7 +10,7 @@ from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.commands.vm.options import add_nic_options, select_nic
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.guests.vms import model, operations
+from agent.guests.vm import model, operations
 
 NIC_HELP = "name of the NIC in `slipway vm show`, such as net0"
 

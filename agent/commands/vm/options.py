@@ -18,9 +18,9 @@ from agent.commands.guest_options import (
 from agent.commands.input_files import read_text_file
 from agent.commands.vm.common import select_vm
 from agent.core.cli_options import ListOption, split_commas
-from agent.guest_model.cloud_init import MAX_RECORD_BYTES
-from agent.guest_model.hardware_change import PORTABLE_CPU
-from agent.guests.containers.model import parse_size
+from agent.core.sizes import parse_size
+from agent.definitions.guest_model.cloud_init import MAX_RECORD_BYTES
+from agent.definitions.guest_model.hardware_change import PORTABLE_CPU
 
 # The value that empties a list or a setting.
 NONE = "none"
@@ -40,7 +40,7 @@ _NIC = ("bridge", "vlan", "rate", "mac", "model", "mtu", "queues", "connected")
 
 
 def add_settings_options(parser: argparse.ArgumentParser) -> None:
-    """Add the options for the fields of agent.guests.vms.model.SetRequest."""
+    """Add the options for the fields of agent.guests.vm.model.SetRequest."""
     _add_hardware_options(parser)
     _add_device_options(parser)
     add_nic_options(parser.add_argument_group("first NIC"))
@@ -107,7 +107,7 @@ def _add_device_options(parser: argparse.ArgumentParser) -> None:
 
 
 def add_nic_options(group: argparse._ActionsContainer) -> None:
-    """Add the options for the fields of agent.guests.vms.model.NicSettings."""
+    """Add the options for the fields of agent.guests.vm.model.NicSettings."""
     add = group.add_argument
     add("--bridge", metavar="BRIDGE", help="bridge to connect to; a new NIC gets vmbr0")
     add("--vlan", type=int, metavar="ID", help="VLAN on a VLAN-aware bridge; 0 for none")

@@ -14,7 +14,7 @@ from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.foreground import run_in_foreground
 from agent.guests.power import VIRSH
-from agent.guests.vms import model, operations
+from agent.guests.vm import model, operations
 
 
 def add_parsers(actions: Subcommands) -> None:

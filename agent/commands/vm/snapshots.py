@@ -12,8 +12,8 @@ from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.guests.vms.model import VmQuery
-from agent.guests.vms.snapshots import model, operations
+from agent.guests.vm.model import VmQuery
+from agent.guests.vm.snapshots import model, operations
 
 
 def add_parsers(actions: Subcommands) -> None:

@@ -9,7 +9,7 @@ from pydantic import Field
 from agent.configuration.secrets import files
 from agent.core.caller import Role
 from agent.core.operation import Request, Secret, operation
-from agent.dispatch.member_calls import require_member
+from agent.runtime.dispatch.member_calls import require_member
 
 SecretId = Annotated[str, Field(pattern=files.ID_PATTERN)]
 

@@ -11,8 +11,8 @@ from agent.configuration.secrets import files, operations
 from agent.core.caller import acting_as
 from agent.core.errors import SlipwayError
 from agent.core.progress import warn
-from agent.dispatch.member_calls import THIS_MEMBER
-from agent.dispatch.router import call, call_in_parallel
+from agent.runtime.dispatch.member_calls import THIS_MEMBER
+from agent.runtime.dispatch.router import call, call_in_parallel
 
 
 def distribute_secrets(values: Mapping[str, str]) -> None:

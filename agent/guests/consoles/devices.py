@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from functools import partial
 
 from agent.core.process import ENVIRONMENT
-from agent.guest_model.hardware import list_display_types
+from agent.definitions.guest_model.hardware import list_display_types
 from agent.guests.consoles.model import ConsoleRequest
-from agent.guests.container_lifecycle.sessions.operations import make_attach_argv
-from agent.guests.vms.definition import read_vm
+from agent.guests.container.sessions import make_attach_argv
+from agent.guests.vm.definition import read_vm
 from agent.node import vm_consoles
 
 CHUNK_BYTES = 2**16

@@ -6,7 +6,7 @@ from typing import Literal
 
 from agent.core.model import LenientModel
 from agent.core.operation import Request
-from agent.guests.definitions.model import GuestKind
+from agent.definitions.keys import GuestKind
 from agent.guests.model import GuestName
 
 ConsoleType = Literal["vnc", "serial", "shell"]

@@ -18,7 +18,7 @@ from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_pla
 from agent.core.preconditions import require_output
 from agent.core.progress import report_output
 from agent.core.urls import mask_secrets
-from agent.guests.definitions.disk_dependencies import list_dependent_guests
+from agent.definitions.disk_dependencies import list_dependent_guests
 from agent.guests.images import store, transfer
 from agent.guests.images.formats import require_regular_file
 from agent.guests.templates.operations import AvailableList, AvailableTemplate

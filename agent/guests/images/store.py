@@ -22,8 +22,8 @@ from agent.core.files import temporary_path
 from agent.core.process import run
 from agent.guests.images.formats import ImageError, inspect_image, is_iso, read_format
 from agent.node import hypervisor
-from agent.storages import registry
-from agent.storages.mounts import is_unmounted_share
+from agent.storage import registry
+from agent.storage.mounts import is_unmounted_share
 
 DEFAULT_STORAGE = "local"
 CLOUD_FOLDER = "cloud-images"

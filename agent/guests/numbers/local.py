@@ -10,11 +10,12 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from agent.cluster.local_store import LocalRecordStore
+from agent.core.caller import Role
 from agent.core.files import write_atomically
-from agent.core.operation import Request
-from agent.guests.definitions.model import make_guest_key
-from agent.guests.definitions.operations import list_local_keys
-from agent.guests.definitions.query import list_ha_markers, list_lxc_names, read_local_definition
+from agent.core.operation import Request, operation
+from agent.definitions.keys import make_guest_key
+from agent.definitions.operations import list_local_keys
+from agent.definitions.query import list_ha_markers, list_lxc_names, read_local_definition
 from agent.guests.numbers.model import TABLE, NodeNumbers, NumberTable
 
 STORE = LocalRecordStore(Path("/var/lib/slipway/numbers"))
@@ -92,3 +93,9 @@ def _is_locked(path: Path) -> bool:
         except BlockingIOError:
             return True
     return False
+
+
+@operation("guest.numbers.here", role=Role.ANYONE, changes=False)
+def describe_local_numbers(_request: Request) -> NodeNumbers:
+    """Report this node's guests, their former numbers, and the numbers that it holds."""
+    return read_node_numbers()

@@ -10,7 +10,7 @@ from pydantic import Field
 
 from agent.cluster.store.registry import GUEST_NUMBERS
 from agent.core.model import LenientModel
-from agent.guests.definitions.model import GuestKind, parse_guest_key
+from agent.definitions.keys import GuestKind, parse_guest_key
 
 MIN_NUMBER, MAX_NUMBER = 100, 999_999_999
 GuestNumber = Annotated[int, Field(ge=MIN_NUMBER, le=MAX_NUMBER)]

@@ -10,6 +10,7 @@ from functools import cache
 
 from agent.access.references import digest_identity
 from agent.cluster import local_daemons
+from agent.cluster.local_store import choose_store
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import Cib
@@ -18,15 +19,15 @@ from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.records import UPDATE_ATTEMPTS, Transaction
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.operation import Request
-from agent.dispatch import router
-from agent.guests.definitions import owner
-from agent.guests.definitions.identity import parse_identity
-from agent.guests.definitions.model import OwnershipClaim, parse_claims
-from agent.guests.definitions.query import read_known_definition
-from agent.guests.definitions.sealing import DefinitionCipher
+from agent.definitions import owner
+from agent.definitions.identity import parse_identity
+from agent.definitions.keys import OwnershipClaim, parse_claims
+from agent.definitions.query import read_known_definition
+from agent.definitions.sealing import DefinitionCipher
 from agent.guests.numbers import local, plan
-from agent.guests.numbers.members.operations import describe_local_numbers
+from agent.guests.numbers.local import describe_local_numbers
 from agent.guests.numbers.model import TABLE, Entry, NodeNumbers, NumberedGuest, NumberTable
+from agent.runtime.dispatch import router
 
 # Returns the new entries, given the current ones and the keys of the existing guests.
 Change = Callable[[Sequence[Entry], Collection[str]], Sequence[Entry]]
@@ -65,7 +66,7 @@ def read_snapshot() -> Snapshot:
 
 def read_number(key: str) -> int | None:
     """Return a guest's stored number, and assign none. Raises SlipwayError or OSError."""
-    store: RecordStore = Cib() if local_daemons.is_cluster_configured() else local.STORE
+    store: RecordStore = choose_store(local.STORE)
     entries = (TABLE.read(store.texts()) or NumberTable()).entries
     return next((entry.number for entry in entries if entry.key == key), None)
 

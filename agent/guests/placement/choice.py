@@ -10,9 +10,9 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import SlipwayError
-from agent.dispatch import router
-from agent.guests.definitions.unavailable_nodes import parse_unavailable_nodes
+from agent.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.placement.operations import GuestNeeds, NodeRoom, measure_room
+from agent.runtime.dispatch import router
 
 # Identical servers report slightly different amounts of RAM.
 EQUAL_WITHIN_BYTES = 64 << 20

@@ -8,9 +8,9 @@ from agent.core.caller import Role
 from agent.core.host import read_ram_bytes
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
+from agent.definitions.lxc.query import list_bridges
 from agent.guests import query
-from agent.guests.containers.query import list_bridges
-from agent.storages.states import read_storage_states
+from agent.storage.states import read_storage_states
 
 
 class GuestNeeds(Request):

@@ -8,7 +8,7 @@ from pathlib import Path
 from agent.core.errors import CommandFailed
 from agent.core.process import run
 from agent.guests.templates.catalogue import TemplateError
-from agent.storages.space import measure_folder
+from agent.storage.space import measure_folder
 
 # The free space that a node needs to keep running.
 RESERVE_BYTES = 256 << 20

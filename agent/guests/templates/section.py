@@ -9,7 +9,7 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator, Field, SecretStr
 
 from agent.configuration import Section
-from agent.configuration.members import list_member_names
+from agent.configuration.store import list_member_names
 from agent.core.field_types import PLAIN_NAME, invalid_value_error
 from agent.core.node_entries import (
     EntryKey,

@@ -31,7 +31,7 @@ from agent.node.disk.model import (
     WriteTable,
 )
 from agent.node.disk.wipe import zero_ends
-from agent.node.encryption import containers, keyring
+from agent.node.encryption import devices, keyring
 
 ROOT = Path("/")
 UEFI = Path("/sys/firmware/efi")
@@ -53,11 +53,11 @@ def execute(action: Action) -> None:
             make_bootable(uuid)
         case EncryptPartition(partition, uuid, label, sector_bytes):
             with keyring.lock_keyring() as keys:
-                containers.add_container(partition, uuid, label, sector_bytes, keys)
+                devices.format_luks_device(partition, uuid, label, sector_bytes, keys)
         case ReplaceMember(group, member, partition):
             replace_member(group, member, partition)
         case EraseContainer(partition, uuid):
-            containers.erase_container(partition, uuid)
+            devices.erase_container(partition, uuid)
 
 
 def wipe_and_partition_disk(action: WriteTable, *, flush_all: bool = True) -> None:
@@ -66,7 +66,7 @@ def wipe_and_partition_disk(action: WriteTable, *, flush_all: bool = True) -> No
 
     With `flush_all`, sfdisk flushes every file system, and so waits for any that is blocked.
     """
-    containers.close_containers(action.old)
+    devices.close_containers(action.old)
     for device in (*action.old, action.disk):
         zero_ends(device, 0, read_device_size(device))
     for slot in action.slots:

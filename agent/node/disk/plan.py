@@ -22,7 +22,7 @@ from agent.node.disk.model import (
     SaveEspUuids,
     WriteTable,
 )
-from agent.node.encryption.containers import Container
+from agent.node.encryption.devices import Container
 from agent.node.encryption.names import format_mapping_path
 
 # The backup GPT follows the last partition: a header and 32 sectors (fewer with 4096 bytes).

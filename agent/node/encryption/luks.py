@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from typing import Any
 
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
+from agent.core.files import expose_as_file
 from agent.core.process import run
-from agent.node.encryption.key_files import expose_as_file
 from agent.node.encryption.keyring import Keyring
 from agent.node.encryption.names import HEADER_KIB, format_mapping_name
 from agent.node.encryption.recovery import is_generated

@@ -10,8 +10,8 @@ from pydantic import AfterValidator, SecretStr
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import invalid_value_error
+from agent.core.files import expose_as_file
 from agent.core.process import run
-from agent.node.encryption.key_files import expose_as_file
 
 # These letters are on the same keys in most keyboard layouts. 32 of them hold 128 bits.
 LETTERS = "cbdefghijklnrtuv"

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from agent.core.errors import SlipwayError
 from agent.core.progress import report_output, warn
 from agent.node.encryption import keyring, luks
-from agent.node.encryption.containers import Container
+from agent.node.encryption.devices import Container
 from agent.node.encryption.keyring import Keyring
 
 

@@ -10,7 +10,7 @@ from agent.core.errors import CommandFailed
 from agent.core.files import write_atomically
 from agent.node import config
 from agent.node.encryption import clevis, keyring, luks, network, tpm
-from agent.node.encryption.containers import Container, list_node_containers
+from agent.node.encryption.devices import Container, list_node_containers
 from agent.node.encryption.keyring import Keyring
 from agent.node.encryption.model import ContainerStatus, EncryptionStatus, UnlockProblem
 from agent.node.encryption.policy import TPM, UnlockPolicy, name_tang_server

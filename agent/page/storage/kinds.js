@@ -1,4 +1,4 @@
-/* The storage types with the fields of their settings. They follow agent/storages/model.py. */
+/* The storage types with the fields of their settings. They follow agent/storage/model.py. */
 
 const text = (name, label, placeholder, more) => ({ name, label, placeholder, required: true, ...more });
 const optional = (name, label, more) => ({ name, label, half: true, ...more });

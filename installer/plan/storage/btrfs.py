@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from agent.node.storage import Directory
-from agent.storages.data_pools import DATA_POOLS
+from agent.storage.data_pools import DATA_POOLS
 from installer.answers.disks import BtrfsOptions
 from installer.inventory.model import Disk
 from installer.plan.model import Unmount

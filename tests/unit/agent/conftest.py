@@ -10,12 +10,12 @@ from collections.abc import Iterator
 import pydbus
 import pytest
 
+from agent.access.sign_in import query as sign_in_query
 from agent.configuration import paths
 from agent.core import event_log
 from agent.core.cli_progress import printing_messages
-from agent.guests.lifecycle import kept, known
-from agent.sign_in import query as sign_in_query
-from agent.tasks import files, runner
+from agent.guests.settings import kept, known
+from agent.runtime.tasks import files, runner
 from tests.unit.agent.configuration.members import Members
 from tests.unit.agent.fake_services import Machine, published
 

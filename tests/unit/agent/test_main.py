@@ -16,13 +16,13 @@ import pytest
 from agent.__main__ import COMMANDS, main, make_parser
 from agent.core.errors import FatalError, OperatorRequiredError, TransientError
 from agent.core.process import ProcessResult
-from agent.first_boot import agent_run as command
-from agent.first_boot import banner, console, facts, journal, status
-from agent.first_boot.converge import StepRunner
-from agent.first_boot.step import Step
+from agent.lifecycle.first_boot import agent_run as command
+from agent.lifecycle.first_boot import banner, console, facts, journal, status
+from agent.lifecycle.first_boot.converge import StepRunner
+from agent.lifecycle.first_boot.step import Step
 from agent.node import clock, config, stack
 from tests.places import TOP
-from tests.unit.agent.first_boot.fake_steps import FakeStep, pace
+from tests.unit.agent.lifecycle.first_boot.fake_steps import FakeStep, pace
 from tests.unit.fake_time import FakeTime
 
 SHIPPED = TOP / "image" / "stacks" / "kvm-ha.toml"

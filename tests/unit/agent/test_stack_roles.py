@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 
 from agent.core.errors import SlipwayError
-from agent.first_boot.probes import collect_probe_failures
-from agent.first_boot.steps import build_steps
-from agent.first_boot.steps.pools import LocalPoolsStep
+from agent.lifecycle.first_boot.probes import collect_probe_failures
+from agent.lifecycle.first_boot.steps import build_steps
+from agent.lifecycle.first_boot.steps.pools import LocalPoolsStep
+from agent.monitoring.overview.sections import select_sections
 from agent.node import stack
 from agent.node.config import BootConfig, NodeConfig
 from agent.node.storage import Zfs
-from agent.overview.sections import select_sections
 from image.core.stack_source import find_stack_file, read_stack_source
 from installer.plan.stack import check_answer_fits_stack
 from tests.unit.installer.answers.files import MINIMAL, load

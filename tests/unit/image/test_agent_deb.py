@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 from agent import __version__
@@ -29,6 +30,8 @@ def test_contents_and_control(tmp_path: Path, quick_packages: None) -> None:
     assert modes["/etc/sudoers.d/slipway-roles"] == "-r--r-----"
     for path in ("agent/__main__.py", "stack.toml", "config-templates/boot/grub.cfg.j2"):
         assert f"/usr/lib/slipway/{path}" in modes
+    command = (TOP / "config-templates/package/usr/bin/slipway").read_text()
+    assert re.search(r'insert\(0, "(.*launcher)"', command)[1] + "/thin_client.py" in modes
     assert "/usr/lib/systemd/system/slipway-agent.service" in modes
     assert "/usr/lib/systemd/system-preset/85-slipway-stack.preset" in modes
     assert "shim-signed | grub-pc |" in run(["dpkg-deb", "--field", deb, "Depends"]).stdout

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from agent import __version__
 from agent.core.process import run
-from agent.upgrade.installed import is_older
+from agent.lifecycle.upgrade.installed import is_older
 from image.core import version
 from image.packaging import repository
 from image.packaging.metapackage import Metapackage, build_metapackage

@@ -11,8 +11,7 @@ import tomllib
 import pytest
 
 from agent import __version__
-from agent.core.debian_packages import PROGRAMS
-from agent.core.errors import ToolMissing
+from agent.core.errors import PROGRAMS, ToolMissing
 from agent.core.process import run
 from image import administrator
 from image.admin.admin_deb import make_command_parsers

@@ -6,7 +6,7 @@ import pytest
 
 from image.tryout.layouts import LAYOUTS, REDUNDANT_LAYOUTS
 from tests.lab.cells import FIRMWARE
-from tests.lab.test_layouts import checks
+from tests.lab.layout_checks import checks
 
 ONCE = {"taken-over"}
 

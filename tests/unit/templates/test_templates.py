@@ -213,12 +213,12 @@ READ = {
 # Why no program of the tools tree can tell whether it understands them.
 UNREAD = {
     "administrator/DEBIAN/con*": "dpkg-deb makes the package of it in another test",
-    "agent/ceph/alert.xml": "cibadmin reads it in tests/unit/agent/ceph",
+    "agent/ceph/alert.xml": "cibadmin reads it in tests/unit/agent/storage/ceph",
     "agent/container/etc/[hmr]*": "names and addresses: what is none is skipped in silence",
     "agent/etc/corosync/*": "tests/cluster/test_forming.py compares it with what pcs writes",
     "agent/etc/dma/*": "dma reads them in another test",
     "agent/etc/modules-load.d/*": "one name",
-    "agent/firewall/*": "tests/unit/agent/firewall sends packets through them",
+    "agent/firewall/*": "tests/unit/agent/network/firewall sends packets through them",
     "agent/run/slipway/banner": "people read it",
     "agent/storages/iscsi-node": "open-iscsi is on nodes",
     "agent/storages/multipath.conf": "multipath needs the kernel's device-mapper",

@@ -13,8 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from agent import __version__
-from agent.ceph import node_files
-from agent.ceph.model import CephCluster
+from agent.backup import schedule
 from agent.cluster import kit, kit_tables
 from agent.cluster.clock import peers
 from agent.cluster.forming import member_files
@@ -23,25 +22,27 @@ from agent.cluster.trust import authority, identity
 from agent.cluster.trust.authority import CertificateAuthority, RevokedCertificate
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.template import render, render_tree
-from agent.first_boot.steps.storage import LocalStorageStep as StorageStep
-from agent.guests.backup import schedule
-from agent.guests.containers import lxc, rootfs
-from agent.guests.containers.model import ContainerNetwork, ContainerSpec
-from agent.guests.definitions.model import OwnershipClaim
-from agent.guests.definitions.replication_records import ReplicationJob
-from agent.guests.networks.model import GuestNetwork
-from agent.guests.networks.plan import render_dhcp_configuration, render_rules
-from agent.guests.replication import plan as replication
+from agent.definitions.keys import OwnershipClaim
+from agent.definitions.lxc import config
+from agent.definitions.lxc.model import ContainerNetwork, ContainerSpec
+from agent.definitions.replication_records import ReplicationJob
+from agent.guests.container import rootfs
+from agent.ha.replication import plan as replication
+from agent.lifecycle.first_boot.steps.storage import LocalStorageStep as StorageStep
+from agent.lifecycle.upgrade import rollback
+from agent.lifecycle.upgrade.root_snapshots import BtrfsRoot, LvmRoot, ZfsRoot
+from agent.network.guest_networks.model import GuestNetwork
+from agent.network.guest_networks.plan import render_dhcp_configuration, render_rules
 from agent.node import ceph as node_ceph
 from agent.node.boot.fallback_menu import render_fallback_menu
 from agent.node.boot.layout import esp_files
 from agent.node.config import FIRST_BOOT
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from agent.node.systemd import Systemd
-from agent.storages import images, registry
-from agent.storages.model import Nfs, SharedLvm, Smb, ZfsIscsi
-from agent.upgrade import rollback
-from agent.upgrade.root_snapshots import BtrfsRoot, LvmRoot, ZfsRoot
+from agent.storage import images, registry
+from agent.storage.ceph import node_files
+from agent.storage.ceph.model import CephCluster
+from agent.storage.model import Nfs, SharedLvm, Smb, ZfsIscsi
 from image.packaging.agent_deb import render_package_files
 from image.packaging.deb import MAINTAINER
 from image.packaging.manpages import write_man_pages
@@ -52,7 +53,7 @@ from image.serve.site import Dhcp, Server
 from installer.execute.files import write_files, write_root_only_executable, write_secret
 from installer.plan.model import WriteSecret
 from installer.plan.planner import collect_secrets, make_plan
-from tests.unit.agent.adoption import test_plan as adoption
+from tests.unit.agent.lifecycle.adoption import samples as adoption
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.plan.network.machines import STATIC, lease, nic
 from tests.unit.installer.plan.storage.machines import disk, machine
@@ -207,7 +208,7 @@ def kits(folder: Path) -> Iterator[Path]:
 
 def kit_members(folder: Path) -> Iterator[Path]:
     """The fencing settings of a kit's node."""
-    made = kit.create_kit("lab", {"node1": ["192.0.2.1"]}, NOW, ha=True)
+    made = kit.generate_cluster_kit("lab", {"node1": ["192.0.2.1"]}, NOW, ha=True)
     yield put(folder, {"etc/default/sbd": member_files.render_sbd_settings(made, "node1")})
 
 
@@ -224,7 +225,7 @@ def containers(folder: Path) -> Iterator[Path]:
         ),
     }.items():
         made = ContainerSpec(name, network, memory_bytes=512 << 20, cores=0.5, start_at_boot=True)
-        text = lxc.render_config(made, f"lvm:/dev/slipway/container-{name}")
+        text = config.render_config(made, f"lvm:/dev/slipway/container-{name}")
         tree = folder / name
         render_package_files(tree)
         put(tree, {"agent/container/config": text, **rootfs.render_identity_files(made)})

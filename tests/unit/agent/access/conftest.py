@@ -11,8 +11,8 @@ from agent.access import identity, operations, references
 from agent.access.identity import identify_account
 from agent.cluster import local_daemons
 from agent.core.operation import Request
-from agent.guests.definitions import operations as definitions
-from agent.guests.definitions import query
+from agent.definitions import operations as definitions
+from agent.definitions import query
 
 UNPRIVILEGED = "lxc.idmap = u 0 1000000 65536\nlxc.idmap = g 0 1000000 65536\n"
 # The groups of each account.

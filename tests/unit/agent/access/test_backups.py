@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
+from agent.backup import executor
+from agent.backup.labels import LABEL_FILE, BackupLabel
+from agent.backup.model import DEFINITION_FILES
 from agent.core.caller import Role, acting_as
 from agent.core.errors import SlipwayError
-from agent.guests.backup import executor
-from agent.guests.backup.labels import LABEL_FILE, BackupLabel
-from agent.guests.backup.model import DEFINITION_FILES
+from tests.unit.agent.access.calls import refusal
 from tests.unit.agent.access.conftest import UNPRIVILEGED
-from tests.unit.agent.access.test_scopes import refusal
 
 CONFIG = f"{UNPRIVILEGED}lxc.net.0.type = veth\nlxc.net.0.hwaddr = 02:00:00:00:00:01\n"
 TIMES = [f"2026010{day}T000000Z" for day in (1, 2, 3)]

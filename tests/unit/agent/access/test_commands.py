@@ -11,8 +11,8 @@ from agent.access.model import AccessConfig
 from agent.access.rights import read_rights
 from agent.core.errors import SlipwayError
 from tests.places import TOP
+from tests.unit.agent.access.calls import call
 from tests.unit.agent.access.conftest import list_pools
-from tests.unit.agent.access.test_scopes import call
 
 pytestmark = pytest.mark.usefixtures("node")
 

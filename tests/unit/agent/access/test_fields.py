@@ -7,13 +7,8 @@ from pydantic import BaseModel
 
 from agent.access import fields
 from agent.core.errors import SlipwayError
-from agent.core.operation import ChangeRequest, load_operations
-
-OPERATIONS = {
-    name: each
-    for name, each in load_operations().items()
-    if each.function.__module__.startswith("agent.")
-}
+from agent.core.operation import ChangeRequest
+from tests.unit.agent.access.calls import OPERATIONS
 
 
 def list_fields(annotation):

@@ -4,10 +4,10 @@ import pytest
 
 from agent.core import event_log
 from agent.core.caller import acting_as
-from agent.overview import operations
-from agent.overview.client import OverviewPoller
-from agent.overview.model import NodeReport, Overview, Problem, ReportSection
-from tests.unit.agent.access.test_scopes import call
+from agent.monitoring.overview import operations
+from agent.monitoring.overview.client import OverviewPoller
+from agent.monitoring.overview.model import NodeReport, Overview, Problem, ReportSection
+from tests.unit.agent.access.calls import call
 
 pytestmark = pytest.mark.usefixtures("node")
 

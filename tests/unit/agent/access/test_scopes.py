@@ -12,33 +12,17 @@ from agent.core import event_log
 from agent.core.caller import Caller, Role, acting_as, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
-from agent.dispatch import router
-from agent.dispatch.protocol import Call
 from agent.guests import query
 from agent.guests.model import Guest
-from agent.tasks import runner
-from agent.tasks.files import TaskFiles
+from agent.runtime.dispatch import router
+from agent.runtime.dispatch.protocol import Call
+from agent.runtime.tasks import runner
+from agent.runtime.tasks.files import TaskFiles
+from tests.unit.agent.access.calls import OPERATIONS, call, refusal
 from tests.unit.agent.access.conftest import create_pool, grant
-from tests.unit.agent.access.test_fields import OPERATIONS
 
 pytestmark = pytest.mark.usefixtures("node")
 NEW_VM = {"name": "new", "pool": "shop"}
-
-
-def refusal(caller, name, /, **values):
-    """Return why the router refuses a request, or "" if it admits it."""
-    operation = OPERATIONS[name]
-    try:
-        router.admit(operation, operation.parse_request(values), caller)
-    except SlipwayError as error:
-        assert error.code == ErrorCode.FORBIDDEN, error
-        return error.message
-    return ""
-
-
-def call(caller, name, /, **values):
-    with acting_as(caller):
-        return router.call(OPERATIONS[name], OPERATIONS[name].parse_request(values))
 
 
 def test_roles_come_from_groups_pools_and_guests_up_to_the_limit(accounts):

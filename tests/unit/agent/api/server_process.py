@@ -11,9 +11,9 @@ from agent.api.routing import Route, load_routes
 from agent.cluster.pacemaker import corosync_conf
 from agent.core import event_log
 from agent.core.caller import Caller, Role
-from agent.inventory import runtime
-from agent.tasks import files, runner
-from agent.web_certificate import cockpit
+from agent.monitoring.inventory import runtime
+from agent.node.web_certificate import cockpit
+from agent.runtime.tasks import files, runner
 from tests.unit.agent.api import samples
 
 TIMEOUT, PER_SOURCE, WORKERS_PER_USER = 1.0, 16, 2

@@ -6,7 +6,7 @@ from agent.api.inventory import view
 from agent.core.caller import Caller, Role
 from agent.guests.numbers import local
 from agent.guests.numbers.model import NumberedGuest
-from agent.inventory.model import GuestEntry, Inventory
+from agent.monitoring.inventory.model import GuestEntry, Inventory
 from tests.unit.agent.access.conftest import accounts, node  # noqa: F401
 
 # The fixture's guests get their VMIDs in the order of their keys.

@@ -6,14 +6,14 @@ from types import SimpleNamespace
 import pytest
 
 from agent.__main__ import main
-from agent.alerts import state
 from agent.api import listener
-from agent.api.section import SECTION
+from agent.api.listener import SECTION
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.names import local_node_name
 from agent.configuration.sync import synchronize
 from agent.core.caller import Caller, Role
 from agent.core.errors import CommandFailed
+from agent.monitoring.alerts import state
 
 
 class Systemctl:

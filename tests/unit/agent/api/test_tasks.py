@@ -18,8 +18,8 @@ from agent.core import event_log, wait
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
 from agent.core.operation import load_operations
-from agent.dispatch.router import call
-from agent.tasks import files, runner
+from agent.runtime.dispatch.router import call
+from agent.runtime.tasks import files, runner
 from tests.unit.agent.api import samples
 
 TASKS = "/nodes/localhost/tasks"

@@ -9,7 +9,7 @@ import pytest
 from agent.api import volume_ids
 from agent.api.volume_ids import VolumeId, parse_volume_id
 from agent.guests.images.store import StoredImage
-from agent.storages.management import operations
+from agent.storage.management import operations
 
 
 @pytest.mark.parametrize(

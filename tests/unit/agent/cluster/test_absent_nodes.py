@@ -9,7 +9,7 @@ import pytest
 
 from agent.cluster import kit_closing, kit_quorum
 from agent.cluster.forming import member_files
-from agent.cluster.kit import create_kit
+from agent.cluster.kit import generate_cluster_kit
 from agent.cluster.kit_state import KIT, KitState
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.cluster.pacemaker.crm_mon import NodeState, PacemakerView
@@ -27,7 +27,7 @@ def cluster(monkeypatch):
     KIT.write(made.shared, OPEN)
 
     def read_conf():
-        kit = create_kit("lab", made.nodes, datetime.datetime.now(datetime.UTC))
+        kit = generate_cluster_kit("lab", made.nodes, datetime.datetime.now(datetime.UTC))
         return member_files.render_corosync_conf(kit)[1]
 
     def read_view():

@@ -18,7 +18,6 @@ from agent.cluster.enrolment_client import (
 from agent.cluster.enrolment_protocol import (
     AddNodeCommand,
     EnrolCommand,
-    EnrolmentMessage,
     EnrolmentResponse,
     EnrolRequest,
     GuestNameCheckRequest,
@@ -29,24 +28,14 @@ from agent.cluster.trust import authority, identity
 from agent.cluster.trust.authority import CertificateAuthority
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import OperatorRequiredError, TransientError
-from tests.unit.agent.cluster.enrolment.endpoint import Ask, Running, no_answer, running
+from tests.unit.agent.cluster.enrolment.endpoint import Running, no_answer, running
+from tests.unit.agent.cluster.joining import answering
 
 DAY = datetime.timedelta(days=1)
 
 
 def now() -> datetime.datetime:
     return datetime.datetime.now(datetime.UTC)
-
-
-def answering(*answers: EnrolmentResponse) -> tuple[Ask, list[EnrolmentMessage]]:
-    heard: list[EnrolmentMessage] = []
-    waiting = list(answers)
-
-    async def ask(message: EnrolmentMessage) -> EnrolmentResponse:
-        heard.append(message)
-        return waiting.pop(0) if len(waiting) > 1 else waiting[0]
-
-    return ask, heard
 
 
 def request(member: Running) -> EnrolRequest:

@@ -14,8 +14,8 @@ from agent.cluster.pacemaker.crm_mon import parse_status
 from agent.cluster.status import ClusterState
 from agent.core import process
 from agent.core.errors import SlipwayError
-from tests.unit.agent.cluster.pacemaker.test_cib import EMPTY
-from tests.unit.agent.cluster.test_status import HARDWARE, ON, RECORDED
+from tests.unit.agent.cluster.pacemaker.cib_file import EMPTY
+from tests.unit.agent.cluster.status_samples import HARDWARE, ON, RECORDED
 
 OWN = {"eth0": (ip_interface("10.77.0.1/24"),), "lo": (ip_interface("127.0.0.1/8"),)}
 RESOURCES = """<resources>

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import datetime
-import time
 
 import pytest
 from cryptography.hazmat.primitives.serialization import load_pem_public_key
@@ -11,13 +10,12 @@ from cryptography.hazmat.primitives.serialization import load_pem_public_key
 from agent.cluster import join as module
 from agent.cluster import local_daemons
 from agent.cluster.enrolment_protocol import CheckGuestNamesCommand, EnrolmentResponse
-from agent.cluster.join import JoinRequest, join
+from agent.cluster.join import join
 from agent.cluster.pacemaker import pcs
 from agent.cluster.trust import authority
-from agent.cluster.trust.token import JoinToken
 from agent.core.errors import OperatorRequiredError, TransientError
 from tests.unit.agent.cluster.enrolment.endpoint import no_answer, running
-from tests.unit.agent.cluster.test_enrolment_client import answering
+from tests.unit.agent.cluster.joining import answering, request
 
 OLD = {"authority.crt": "old authority", "node.crt": "old", "authority.pem": "the only one"}
 
@@ -31,18 +29,6 @@ def member_of_another(folder):
 
 def kept(folder):
     return all((folder.root / name).read_text() == text for name, text in OLD.items())
-
-
-def request(member, expires=None, node="node2"):
-    token = JoinToken(
-        members=(member.address,),
-        fingerprint=member.authority.fingerprint,
-        id="0" * 16,
-        secret="s" * 43,
-        node="node2",
-        expires=int(time.time()) + 3600 if expires is None else expires,
-    )
-    return JoinRequest(token=token, node=node, links=("127.0.0.1",))
 
 
 @pytest.fixture

@@ -16,7 +16,7 @@ from agent.core.errors import OperatorRequiredError, TransientError
 from agent.node import clock
 from agent.node.chrony import Chrony
 from tests.unit.agent.cluster.enrolment.endpoint import no_answer, running
-from tests.unit.agent.cluster.test_join import request
+from tests.unit.agent.cluster.joining import request
 
 HOUR, DAY = 3600, 86400
 

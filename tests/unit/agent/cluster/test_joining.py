@@ -18,8 +18,8 @@ from agent.cluster.trust import authority
 from agent.cluster.trust.envelope import encrypt_for_certificate
 from agent.core.errors import SlipwayError, TransientError
 from tests.unit.agent.cluster.enrolment.endpoint import Running, running
+from tests.unit.agent.cluster.joining import request
 from tests.unit.agent.cluster.shared import Memory
-from tests.unit.agent.cluster.test_join import request
 
 PCSD_TOKEN = "t" * 64
 

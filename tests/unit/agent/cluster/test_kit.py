@@ -174,7 +174,7 @@ LINKS = {"node2": ("192.0.2.2", "2001:DB8::2"), "node1": ("192.0.2.1", "2001:db8
 
 
 def test_a_kit_keeps_its_order_through_its_text_and_hides_its_key():
-    made = kit.create_kit("rack", LINKS, NOW, ha=True)
+    made = kit.generate_cluster_kit("rack", LINKS, NOW, ha=True)
     word = made.encode()
     assert kit.ClusterKit.decode(f" {word[:70]}\r\n{word[70:]}\n") == made
     assert list(kit.ClusterKit.decode(word).nodes.items()) == [
@@ -183,7 +183,7 @@ def test_a_kit_keeps_its_order_through_its_text_and_hides_its_key():
     ]
     assert made.expires == (NOW + kit.LIFETIME).timestamp()
     assert made.key not in repr(made)
-    other = kit.create_kit("rack", LINKS, NOW)
+    other = kit.generate_cluster_kit("rack", LINKS, NOW)
     assert other.key != made.key and other.id != made.id
 
 
@@ -203,8 +203,11 @@ def test_a_kit_keeps_its_order_through_its_text_and_hides_its_key():
 )
 def test_an_invalid_membership_is_rejected_when_created_and_when_read(name, nodes, message):
     with pytest.raises(SlipwayError, match=message):
-        kit.create_kit(name, nodes, NOW)
-    fields = kit.create_kit("rack", LINKS, NOW).model_dump() | {"name": name, "nodes": nodes}
+        kit.generate_cluster_kit(name, nodes, NOW)
+    fields = kit.generate_cluster_kit("rack", LINKS, NOW).model_dump() | {
+        "name": name,
+        "nodes": nodes,
+    }
     with pytest.raises(SlipwayError, match=message):
         kit.ClusterKit.decode(kit.ClusterKit(**fields).encode())
 
@@ -217,5 +220,5 @@ def test_the_command_names_a_repeated_node(capsys):
 @pytest.mark.parametrize("length", [0, 100, -3])
 def test_a_truncated_kit_is_rejected_without_showing_its_key(length):
     with pytest.raises(SlipwayError, match="kit is damaged") as raised:
-        kit.ClusterKit.decode(kit.create_kit("rack", LINKS, NOW).encode()[:length])
+        kit.ClusterKit.decode(kit.generate_cluster_kit("rack", LINKS, NOW).encode()[:length])
     assert raised.value.__suppress_context__

@@ -72,9 +72,12 @@ def test_the_authority_does_not_leave_with_its_last_signer() -> None:
 
 
 def test_one_alone_removes_those_that_leave() -> None:
-    turns = {leave.choose_remover(["node1", "node2", "node3"], going) for going in (["node1"], [])}
+    turns = {
+        leave.choose_removing_member(["node1", "node2", "node3"], going)
+        for going in (["node1"], [])
+    }
     assert turns == {"node2", "node1"}
-    assert leave.choose_remover(["node1"], ["node1"]) == ""
+    assert leave.choose_removing_member(["node1"], ["node1"]) == ""
 
 
 def test_a_member_lets_another_go_with_its_guests(

@@ -15,7 +15,7 @@ from agent.cluster.pacemaker.crm_mon import parse_status
 from agent.cluster.qdevice import QdevicePlanInputs, QuorumDeviceServer, plan_add, plan_remove
 from agent.core.command_plan import Command, run_plan
 from agent.core.errors import OperatorRequiredError, SlipwayError, TransientError
-from tests.unit.agent.cluster.test_status import HARDWARE, ON, RECORDED
+from tests.unit.agent.cluster.status_samples import HARDWARE, ON, RECORDED
 
 WANTED = QuorumDeviceServer("q.example.org", "ffsplit")
 WITHOUT = QdevicePlanInputs(

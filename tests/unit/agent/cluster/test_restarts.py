@@ -16,8 +16,8 @@ from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import process, wait
 from agent.core.errors import OperatorRequiredError, SlipwayError, TransientError
 from tests.unit.agent.cluster.daemons import Daemons
-from tests.unit.agent.cluster.test_qdevice_certificates import GOOD
-from tests.unit.agent.cluster.test_status import HARDWARE
+from tests.unit.agent.cluster.qdevice_samples import GOOD
+from tests.unit.agent.cluster.status_samples import HARDWARE
 from tests.unit.agent.own_node import own_folders
 from tests.unit.fake_time import FakeTime
 

@@ -15,18 +15,14 @@ from agent.cluster.expiry import ExpiryDates
 from agent.cluster.pacemaker import corosync_conf, crm_mon, fencing, knet, quorum, sbd
 from agent.cluster.pacemaker.corosync_conf import READER, CorosyncConf
 from agent.cluster.pacemaker.crm_mon import PacemakerView, parse_status
-from agent.cluster.pacemaker.fencing import Watchdog
 from agent.cluster.pacemaker.sbd import SbdState
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
 from agent.core.process import ProcessResult
-from agent.guests.definitions import report
-from agent.membership.operations import read_cluster_status
+from agent.definitions import report
+from agent.lifecycle.membership.operations import read_cluster_status
 from tests.places import DATA
-
-RECORDED = DATA / "cluster"
-ON = SbdState(enabled=True, running=True, watchdog_seconds=10, fencing_seconds=30)
-HARDWARE = Watchdog("i6300ESB timer", hardware=True)
+from tests.unit.agent.cluster.status_samples import HARDWARE, ON, RECORDED
 
 
 @pytest.fixture

@@ -16,16 +16,8 @@ from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.commands import cluster
 from agent.core.errors import SlipwayError
 from agent.node import config
+from tests.unit.agent.commands.samples import SETTINGS
 from tests.unit.agent.own_node import own_folders
-
-SETTINGS = """fqdn = "node1.example.org"
-[storage]
-kind = "directory"
-path = "/guests"
-[boot]
-esps = []
-kernel_parameters = []
-"""
 
 
 def test_a_node_that_is_alone_or_was_removed_begins_a_cluster(

@@ -11,7 +11,7 @@ import pytest
 from agent.__main__ import main
 from agent.core import cli_terminal
 from agent.core.process import run
-from agent.disk_replacement import operations as disk
+from agent.lifecycle.disk_replacement import operations as disk
 from agent.node import config, hypervisor
 from agent.node.hypervisor import DomainDefinition
 from tests.accidents.disks import DISK_BYTES, TABLE, mirror

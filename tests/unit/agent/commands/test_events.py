@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from agent.commands.events import format_event
-from agent.overview.events import merge_events
-from agent.overview.model import NodeReport, ReportSection
+from agent.monitoring.overview.events import merge_events
+from agent.monitoring.overview.model import NodeReport, ReportSection
 
 
 def answer(*rows: dict[str, object]) -> NodeReport:

@@ -7,17 +7,9 @@ import pytest
 
 from agent.__main__ import make_parser
 from agent.commands import adopt, disk
+from tests.unit.agent.commands.samples import walk
 
 TOP = make_parser()
-
-
-def walk(parser, listed=True):
-    yield parser, listed
-    for action in parser._actions:
-        if isinstance(action, argparse._SubParsersAction):
-            names = {choice.dest for choice in action._choices_actions}
-            for name, child in action.choices.items():
-                yield from walk(child, listed and name in names)
 
 
 PARSERS = {parser.prog: parser for parser, _ in walk(TOP)}

@@ -14,7 +14,7 @@ from agent.cluster.trust.token import issue_token
 from agent.core import event_log
 from agent.core.errors import SlipwayError
 from agent.node import config
-from tests.unit.agent.commands.test_cluster import SETTINGS
+from tests.unit.agent.commands.samples import SETTINGS
 from tests.unit.agent.own_node import own_folders
 
 TOKEN = issue_token(["192.0.2.1:443"], "ab" * 32, int(time.time()) + 3600, None).encode()
@@ -37,7 +37,7 @@ def test_a_failed_join_is_audited_without_its_token(events, monkeypatch, capsys)
         raise SlipwayError("the cluster refused the node")
 
     monkeypatch.setattr(join, "join", refuse)
-    monkeypatch.setattr("agent.guests.definitions.name_conflicts.read_local_identities", dict)
+    monkeypatch.setattr("agent.definitions.name_conflicts.read_local_identities", dict)
     monkeypatch.setattr(links, "read_local_addresses", dict)
     monkeypatch.setattr(links, "resolve_link_addresses", lambda specs, *_: tuple(specs))
     assert main(("join", TOKEN, "--link", "192.0.2.2")) == 1

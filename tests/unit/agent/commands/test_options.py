@@ -10,7 +10,7 @@ from agent.core.cli_options import ListOption, SingleOption
 from image.__main__ import make_parser as make_image_parser
 from image.admin.parser import make_parser as make_admin_parser
 from installer.__main__ import make_parser as make_installer_parser
-from tests.unit.agent.commands.test_help import walk
+from tests.unit.agent.commands.samples import walk
 
 MAKERS = (make_parser, make_installer_parser, make_image_parser, make_admin_parser)
 OPTIONS = [

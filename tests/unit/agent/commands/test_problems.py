@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from agent.commands.problems import choose_exit_status, format_problems
-from agent.overview.model import Problem
+from agent.monitoring.overview.model import Problem
 
 FULL = Problem(name="node1/storage/local/space", level="warning", what="local is full", todo="tidy")
 OFF = Problem(name="node2/member", level="danger", what="node2 is offline")

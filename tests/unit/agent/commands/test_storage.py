@@ -10,8 +10,8 @@ from agent.__main__ import main, make_parser
 from agent.commands.storage import parse_storage_options
 from agent.core.errors import SlipwayError
 from agent.node.storage import Directory, StorageKind, Zfs
-from agent.storages.management import operations
-from agent.storages.model import (
+from agent.storage.management import operations
+from agent.storage.model import (
     KINDS,
     Gluster,
     Iscsi,

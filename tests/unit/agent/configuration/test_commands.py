@@ -19,8 +19,8 @@ from agent.configuration.store import open_local_store
 from agent.configuration.values import dump_value, parse_value
 from agent.core import event_log
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.guests.transfers.section import SECTION as TRANSFERS
-from agent.storages.management.section import SECTION as STORAGES
+from agent.ha.transfers.section import SECTION as TRANSFERS
+from agent.storage.management.section import SECTION as STORAGES
 from tests.unit.agent.configuration.samples import Folder, make_section, put, share
 
 SHARES = make_section()

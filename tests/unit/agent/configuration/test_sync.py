@@ -11,8 +11,8 @@ import pytest
 from agent.configuration import change_section, initial, paths, read_section
 from agent.configuration.records import read_history
 from agent.configuration.sync import synchronize
-from agent.overview.model import NodeReport, ReportSection
-from agent.overview.problems.node import evaluate_node
+from agent.monitoring.overview.model import NodeReport, ReportSection
+from agent.monitoring.overview.problems.node import evaluate_node
 from tests.unit.agent.configuration.samples import Folder, make_section, put, share
 
 INITIAL = '[share.a]\nkind = "share"\nserver-name = "nas"\npassword = "hunter2"\n'

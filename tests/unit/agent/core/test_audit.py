@@ -10,7 +10,7 @@ from agent.core import audit, caller, event_log
 from agent.core.caller import Caller, Role
 from agent.core.errors import SlipwayError
 from agent.core.operation import ChangeRequest, Operation, Plan
-from agent.tasks.runner import run_audited
+from agent.runtime.tasks.runner import run_audited
 
 
 class Remove(ChangeRequest):

@@ -1,7 +1,7 @@
 """The description of a request in the task list and the audit log."""
 
-from agent.guests.vms.model import AddNicRequest, NicSettings
-from agent.guests.vms.operations import add_vm_nic
+from agent.guests.vm.model import AddNicRequest, NicSettings
+from agent.guests.vm.operations import add_vm_nic
 
 
 def test_nested_settings_are_described_as_words():

@@ -10,7 +10,7 @@ import pytest
 
 from agent import __main__
 from agent.core import process
-from agent.guests.containers import query
+from agent.definitions.lxc import query
 from agent.guests.templates.store import STORE_DIR as TEMPLATES
 from agent.node import config, hypervisor
 from tests.unit.agent.own_node import mount, own_folders

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
+from agent.backup import executor as backup
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
-from agent.guests.backup import executor as backup
-from agent.guests.definitions.model import parse_claims
-from agent.guests.definitions.replication_records import (
+from agent.definitions.disk_locations import list_vm_disks
+from agent.definitions.keys import parse_claims
+from agent.definitions.replication_records import (
     REPLICATION_JOBS,
     parse_replica_nodes,
     parse_replication_jobs,
 )
-from agent.guests.ha import plan as ha
-from agent.guests.ha.model import HaPlacement, HaResource
-from agent.guests.replication import plan
-from agent.storages.disks import list_vm_disks
-from tests.unit.agent.guests.definitions.world import digest
+from agent.ha import plan as ha
+from agent.ha.model import HaPlacement, HaResource
+from agent.ha.replication import plan
+from tests.unit.agent.definitions.world import digest
+from tests.unit.agent.guests.cluster_histories import KEEP, MACHINE, Years, disk
 from tests.unit.agent.guests.volumes import Volume
-from tests.unit.agent.guests.years import KEEP, MACHINE, Years, disk
 
 DAY = 86400.0
 

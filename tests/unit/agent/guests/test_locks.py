@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from agent.__main__ import dispatch, make_parser
+from agent.backup import executor as backup
 from agent.core import process
-from agent.guests.backup import executor as backup
 from agent.node import guest_lock
 from tests.unit.agent.guests.disks_in_memory import STORAGES, new_node
 

@@ -7,12 +7,12 @@ import pytest
 
 from agent.__main__ import dispatch
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
+from agent.definitions import owner
+from agent.definitions.lxc import query
 from agent.guests import operations, power
-from agent.guests.container_lifecycle import driver
-from agent.guests.container_lifecycle import operations as lifecycle
-from agent.guests.container_lifecycle.model import ContainerRequest
-from agent.guests.containers import query
-from agent.guests.definitions import owner
+from agent.guests.container import driver
+from agent.guests.container import operations as lifecycle
+from agent.guests.container.model import ContainerRequest
 from tests.unit.agent.guests.disks_in_memory import STORAGES, new_node
 
 pytestmark = pytest.mark.usefixtures("node_in_memory")
@@ -133,5 +133,5 @@ def test_error_codes(line, code):
 
 def test_the_templates_unit_records_no_task(monkeypatch):
     new_node(STORAGES["zfs"])
-    monkeypatch.setattr("agent.tasks.runner.TaskFiles", None)
+    monkeypatch.setattr("agent.runtime.tasks.runner.TaskFiles", None)
     slipway("template fetch --wanted")

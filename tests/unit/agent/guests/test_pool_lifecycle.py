@@ -5,10 +5,10 @@ import pytest
 from agent.access.rights import pool_of, read_rights
 from agent.core.caller import Caller, Role
 from agent.core.errors import SlipwayError
-from agent.guests.container_lifecycle import renaming
-from agent.guests.containers.model import LXC_DIR
+from agent.definitions.lxc.model import LXC_DIR
+from agent.guests.container import renaming
+from tests.unit.agent.access.calls import call
 from tests.unit.agent.access.conftest import create_pool, grant
-from tests.unit.agent.access.test_scopes import call
 from tests.unit.agent.guests.disks_in_memory import STORAGES, new_node
 
 ROOT = Caller("root", Role.ADMINISTRATOR)

@@ -13,7 +13,7 @@ from agent.guests import power, query
 from agent.guests.model import Guest
 from agent.node import hypervisor
 from agent.node.hypervisor import Pool, VmStatus
-from agent.storages.usage import read_pool_sizes
+from agent.storage.usage import read_pool_sizes
 
 libvirt = pytest.importorskip("libvirt")
 URI = "test:///default"

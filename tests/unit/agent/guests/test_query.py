@@ -6,9 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from agent.definitions.lxc.model import LXC_DIR, METADATA_FILE
 from agent.guests import query
-from agent.guests.containers.model import LXC_DIR
-from agent.guests.containers.plan import METADATA_FILE
 from agent.guests.model import Guest
 from agent.node import hypervisor
 from tests.unit.agent.own_node import own_folders, stand_in

@@ -8,18 +8,18 @@ import pytest
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
-from agent.guests.containers.model import ContainerMetadata
-from agent.guests.definitions import query as definitions
-from agent.guests.definitions.model import OwnershipClaim
-from agent.guests.ha import plan as ha_plan
-from agent.guests.ha import query as ha
-from agent.guests.ha.model import HaResource
-from agent.guests.maintenance import query as maintenance
-from agent.guests.migration import plan as migration
-from agent.guests.migration import query as migration_query
-from agent.guests.networks.needs import NodeNetworks
+from agent.definitions import query as definitions
+from agent.definitions.keys import OwnershipClaim
+from agent.definitions.lxc.model import ContainerMetadata
+from agent.guests.vm.migration import plan as migration
+from agent.guests.vm.migration import query as migration_query
+from agent.ha import plan as ha_plan
+from agent.ha import query as ha
+from agent.ha.model import HaResource
+from agent.lifecycle.maintenance import query as maintenance
+from agent.network.guest_networks.needs import NodeNetworks
 from agent.node import hypervisor
-from tests.unit.agent.guest_model.samples import CONTAINER, STORAGES, VMS
+from tests.unit.agent.definitions.guest_model.samples import CONTAINER, STORAGES, VMS
 
 MEMBERS = frozenset({"node1", "node2"})
 CLUSTER = migration.MigrationMembers(

@@ -12,9 +12,9 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.core.progress import listening
 from agent.core.template import render
+from agent.lifecycle.upgrade import releases
+from agent.lifecycle.upgrade.installed import read_versions
 from agent.node import ceph_packages
-from agent.upgrade import releases
-from agent.upgrade.installed import read_versions
 from image.core.site_keys import SiteKeys
 from image.packaging.metapackage import Metapackage, build_metapackage
 from image.packaging.repository import build_release

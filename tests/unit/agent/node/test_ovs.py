@@ -13,10 +13,10 @@ from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.operation import Request
 from agent.core.process import run
 from agent.core.wait import wait_until
-from agent.guest_model.nics import NicChange, with_nic, with_ovs_ports
-from agent.guest_model.vm import Vm
+from agent.definitions.guest_model.nics import NicChange, with_nic, with_ovs_ports
+from agent.definitions.guest_model.vm import Vm
 from agent.guests import networking
-from agent.health.nics import read_uplinks
+from agent.monitoring.health.nics import read_uplinks
 from agent.node import nics
 from agent.node.ovs import model, operations, query
 from agent.node.ovs.model import Link

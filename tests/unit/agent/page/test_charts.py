@@ -5,7 +5,7 @@ import json
 import pytest
 
 from agent.core.process import run
-from agent.usage.model import RESOLUTIONS
+from agent.monitoring.usage.model import RESOLUTIONS
 from tests.places import TOP
 
 

@@ -13,7 +13,7 @@ import pytest
 from agent.__main__ import dispatch
 from agent.core.operation import load_operations
 from agent.core.process import run
-from agent.dispatch import router
+from agent.runtime.dispatch import router
 from tests.places import TOP
 
 OPERATIONS = load_operations()

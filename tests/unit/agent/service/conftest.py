@@ -20,15 +20,15 @@ from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import caller, event_log, ports
 from agent.core.files import write_atomically
 from agent.core.process import run
-from agent.dispatch import protocol
-from agent.tasks import files, runner
+from agent.runtime.dispatch import protocol
+from agent.runtime.tasks import files, runner
 from image.tryout.wait import wait_until
 from tests.places import TOP
 from tests.unit.agent.own_node import own_folders, own_network, stand_in
 
 MEMBERS = {"node1": "127.0.0.1", "node2": "127.0.0.2"}
 SERVE = """import pathlib
-from agent.tasks import runner
+from agent.runtime.tasks import runner
 from tests.unit.agent.service.samples import serve
 runner.SYSTEMD_MARKER = pathlib.Path("/run/slipway")
 serve({}, {})"""

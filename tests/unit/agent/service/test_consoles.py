@@ -9,11 +9,11 @@ from functools import partial
 
 import pytest
 
-from agent.dispatch import protocol
 from agent.guests.consoles.devices import Console
 from agent.guests.consoles.session import HEADER, INPUT, RESIZE, SIZE, run_session
+from agent.runtime.dispatch import protocol
 from agent.service.relay import relay_sockets
-from tests.unit.agent.service.test_service import NOBODY, connect_as, read_audit_log
+from tests.unit.agent.service.clients import NOBODY, connect_as, read_audit_log
 
 SHELL = {"kind": "container", "name": "web", "type": "shell"}
 

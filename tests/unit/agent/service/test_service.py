@@ -1,6 +1,5 @@
 """The node's service identifies and authorizes its callers, and runs their tasks."""
 
-import grp
 import json
 import os
 import signal
@@ -19,41 +18,27 @@ from agent.cluster.trust.identity import ensure_node_key
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.configuration.model import StoredSection
 from agent.configuration.records import SECTIONS
-from agent.core import event_log, ports
+from agent.core import ports
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.operation import Plan, Request
 from agent.core.progress import Message
-from agent.dispatch import client, protocol, router
-from agent.dispatch.protocol import Call
+from agent.runtime.dispatch import client, protocol, router
+from agent.runtime.dispatch.protocol import Call
+from agent.runtime.tasks import files
+from agent.runtime.tasks.files import TaskFiles
 from agent.service.server import CONNECTIONS_PER_CLIENT
-from agent.tasks import files
-from agent.tasks.files import TaskFiles
 from image.tryout.wait import wait_until
 from tests.unit.agent.service import samples
+from tests.unit.agent.service.clients import NOBODY, connect_as, read_audit_log
 from tests.unit.agent.service.conftest import now
 from tests.unit.agent.service.samples import GATE, WORK, Copy, Login
 
 pytestmark = pytest.mark.usefixtures("service")
 
-NOBODY = 65534
 RECORDS = Path("/var/lib/slipway/configuration/records")
 LOGIN = {"name": "a", "password": "hunter2"}
 ALICE = Caller("alice", Role.OPERATOR)
-
-
-def connect_as(uid, *groups):
-    """Connect with other credentials, which the kernel records at that moment."""
-    before = os.getgroups()
-    os.setgroups([grp.getgrnam(x).gr_gid if isinstance(x, str) else x for x in groups])
-    os.setegid(uid)
-    os.seteuid(uid)
-    try:
-        return client.connect_locally()
-    finally:
-        os.seteuid(0)
-        os.setegid(0)
-        os.setgroups(before)
 
 
 def send(connection, name, request=None, **fields):
@@ -65,10 +50,6 @@ def raises_code(code):
     with pytest.raises(SlipwayError) as raised:
         yield raised
     assert raised.value.code == code, raised.value
-
-
-def read_audit_log():
-    return [(x.kind, x.who, x.what) for x in event_log.read_events(0, event_log.FOLDER)]
 
 
 def wait_for(condition, what):

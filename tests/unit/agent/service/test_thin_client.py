@@ -11,7 +11,7 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from agent.launcher import thin_client
+from agent.service.launcher import thin_client
 from image.tryout.wait import wait_until
 from tests.places import TOP
 
@@ -21,7 +21,7 @@ import os, signal, sys
 from pathlib import Path
 from agent.core.caller import identify_process
 from agent.core.foreground import run_in_foreground
-from agent.launcher.thin_client import read_version
+from agent.service.launcher.thin_client import read_version
 from agent.service.resident import CommandSocket
 import subprocess, time
 signal.signal(signal.SIGCHLD, signal.SIG_IGN)

@@ -22,6 +22,7 @@ from image.serve.states import TransitionRefusedError
 from image.serve.tokens import InvalidTokenError
 from tests.serve.process import ANSWER
 from tests.serve.simulated import event, identity
+from tests.unit.image.serve.samples import CLUSTER
 from tests.unit.image.serve.server import HOOK, Make, Server
 
 LISTED = '[[machines]]\nname = "db"\nmatch.serial = "SIM00001"\nanswer.global.fqdn = "db.lan"\n'
@@ -355,15 +356,6 @@ def test_ambiguity_waits_with_a_reason(make: Make) -> None:
     server.press(decision.machine, "approve")
     with pytest.raises(AmbiguousMatchError):
         server.install(1)
-
-
-CLUSTER = """
-[[groups]]
-name = "rack"
-match.mac = "*"
-cluster = "lab"
-nodes = {node1 = "10.0.0.10", node2 = ""}
-"""
 
 
 def test_a_group_becomes_a_cluster(make: Make) -> None:

@@ -14,7 +14,7 @@ from image.serve.answers import AnswerRenderError
 from image.serve.facts import MachineFacts, parse_boot_query
 from image.serve.report_parser import parse_report
 from tests.serve.simulated import identity, mac_of
-from tests.unit.image.serve.test_answer_access import CLUSTER
+from tests.unit.image.serve.samples import CLUSTER
 
 ELSEWHERE = "192.0.2.66"
 UUID = identity(1)["dmi"]["system"]["uuid"]

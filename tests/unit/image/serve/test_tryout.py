@@ -15,9 +15,9 @@ from installer.answers.load import load_answer
 from installer.plan.model import WriteSecret
 from installer.plan.planner import collect_secrets, make_plan
 from tests.unit.image.serve.server import Server
+from tests.unit.installer.plan.cluster_samples import node_config
 from tests.unit.installer.plan.network.machines import nic
 from tests.unit.installer.plan.storage.machines import disk, machine
-from tests.unit.installer.plan.test_cluster import node_config
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
 

@@ -15,7 +15,7 @@ from installer.answers.reference import render_reference_tables
 from installer.answers.schema import SECTION_FIELDS, Answer, answer_json_schema
 from installer.answers.table import to_kebab_case
 from tests.places import TOP
-from tests.unit.installer.answers import test_keys, test_own_tables
+from tests.unit.installer.answers import accepted_keys, accepted_tables
 from tests.unit.installer.answers.files import changed
 
 PAGE = TOP / "docs/answer-file.md"
@@ -31,7 +31,7 @@ def test_is_a_valid_schema() -> None:
     jsonschema.Draft202012Validator.check_schema(validator().schema)
 
 
-@pytest.mark.parametrize(("path", "value"), test_keys.ACCEPTED + test_own_tables.ACCEPTED)
+@pytest.mark.parametrize(("path", "value"), accepted_keys.ACCEPTED + accepted_tables.ACCEPTED)
 def test_accepts_what_the_loader_accepts(path: str, value: object) -> None:
     data = changed(path, value)
     # Upper-case RAID levels are taken and not proposed.

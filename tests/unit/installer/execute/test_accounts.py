@@ -10,7 +10,7 @@ from agent.core.errors import CommandFailed, SlipwayError
 from installer.execute.accounts import add_user, check_accounts_can_be_created
 from installer.execute.files import write_files
 from installer.plan.model import AddUser, PlannedFile
-from tests.unit.installer.plan.test_plan_files import KEY, answer, files
+from tests.unit.installer.plan.file_samples import KEY, answer, files
 
 NAME = "Ann & 'Söhne' \"$HOME\""
 

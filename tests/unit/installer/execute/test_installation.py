@@ -22,8 +22,8 @@ from installer.plan.storage_actions import StorageAction
 from installer.report.events import Event, EventReporter
 from tests.credentials import HASH
 from tests.unit.installer.answers.files import MINIMAL
-from tests.unit.installer.plan.test_plan_files import KEY
-from tests.unit.installer.plan.test_sign_in import whole_plan
+from tests.unit.installer.plan.file_samples import KEY
+from tests.unit.installer.plan.sign_in_samples import whole_plan
 
 OTHER_HASH = HASH.replace("saltsalt", "pepper")
 PROGRAM = b"#!/bin/sh\nexit 0\n\xff"

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from agent.alerts import settings
-from agent.alerts.settings import AlertSettings
+from agent.monitoring.alerts import settings
+from agent.monitoring.alerts.settings import AlertSettings
 from installer.answers.alerts import Alerts
 from installer.plan.alerts import plan_alerts_file, serialize_alert_settings
 from tests.unit.installer.answers.files import MINIMAL, load

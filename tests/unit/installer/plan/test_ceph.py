@@ -6,7 +6,6 @@ import tomllib
 
 import pytest
 
-from agent.cluster.kit import create_kit
 from agent.cluster.kit_tables import create_kit_tables
 from agent.core.errors import SlipwayError
 from agent.node import ceph
@@ -22,22 +21,14 @@ from installer.plan.storage_actions import SetPartitionName, WipeDisk
 from installer.plan.validation import validate_answer
 from installer.session.draft import draft_from_answer, validate_draft
 from tests.unit.installer.answers.files import MINIMAL, load
+from tests.unit.installer.plan.cluster_samples import TWO_LINKS, node_config
+from tests.unit.installer.plan.kit_samples import NOW, form, list_nodes, select
 from tests.unit.installer.plan.network.machines import nic
 from tests.unit.installer.plan.storage.machines import content, disk, machine
-from tests.unit.installer.plan.test_cluster import TWO_LINKS, node_config
-from tests.unit.installer.plan.test_kit import NOW
 
 ENTRY = {"layout": "ceph", "disk-list": ["sdb"]}
 TANK = {"name": "tank", "layout": "zfs", "disk-list": ["sdc"], "zfs": {"raid": "raid0"}}
 NFS = {"type": "nfs", "server": "nas.example.org", "export": "/guests"}
-
-
-def list_nodes(count):
-    return {f"node{n}": (f"192.0.2.{9 + n}",) for n in range(1, count + 1)}
-
-
-def form(count):
-    return {"mode": "form", "kit": create_kit("lab", list_nodes(count), NOW).encode()}
 
 
 def create(count):
@@ -59,10 +50,6 @@ def answer(*data, **tables):
 def plan(wanted, *disks, memory_mib=16384):
     found = machine(disk("sda"), *(disks or (disk("sdb"), disk("sdc"))), memory_mib=memory_mib)
     return make_plan(wanted, found.model_copy(update={"interfaces": (nic(1), nic(2))}))
-
-
-def select(made, kind):
-    return [action for action in made.actions if isinstance(action, kind)]
 
 
 @pytest.mark.parametrize(

@@ -18,6 +18,7 @@ from installer.plan.cluster import ClusterPlanError, collect_cluster_warnings, p
 from installer.plan.model import InstallationPlan, WriteSecret
 from installer.plan.planner import collect_secrets, make_plan
 from tests.unit.installer.answers.files import MINIMAL, load
+from tests.unit.installer.plan.cluster_samples import TWO_LINKS, node_config
 from tests.unit.installer.plan.network.machines import STATIC, machine, network, nic, plan, static
 from tests.unit.installer.plan.storage.machines import disk
 from tests.unit.installer.plan.storage.machines import machine as storage_machine
@@ -28,22 +29,12 @@ KIT = {
     "authority": CertificateAuthority.create("lab", datetime.now(UTC)).text(),
     "tokens": [RECORD],
 }
-TWO_LINKS = {
-    **STATIC,
-    "bridges": [{"name": "vmbr1", "ports": ["eno2"], "cidr": "10.9.0.1/24"}],
-    "interface": "eno1",
-}
 
 
 def planned(cluster: dict[str, Any]) -> tuple[InstallationPlan, Any]:
     answer = load(MINIMAL | {"network": STATIC, "cluster": cluster}).answer
     inventory = storage_machine(disk("sda")).model_copy(update={"interfaces": (nic(1),)})
     return make_plan(answer, inventory), answer
-
-
-def node_config(made: InstallationPlan) -> config.NodeConfig:
-    (text,) = (file.content for file in made.files if file.path == str(config.PATH))
-    return config.parse(text)
 
 
 def test_a_node_without_a_cluster_is_as_before() -> None:

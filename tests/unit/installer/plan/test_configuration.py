@@ -15,7 +15,7 @@ from installer.answers.load import load_answer
 from installer.plan.model import WriteSecret
 from installer.plan.planner import check_answer, collect_secrets, make_plan
 from installer.session.draft import draft_from_answer
-from tests.unit.image.serve.test_site_check import found
+from tests.unit.image.serve.samples import found
 from tests.unit.installer.answers.files import MINIMAL_TOML, errors_of_text, load
 from tests.unit.installer.plan.network.machines import lease, nic
 from tests.unit.installer.plan.storage.machines import disk, machine

@@ -6,14 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from image.serve.netboot_scripts import KERNEL_PARAMETERS
-from installer.inventory.platform_info import console_exists, parse_consoles
+from installer.inventory.platform_info import console_exists
 from installer.plan.model import InstallBootLoader
 from tests.unit.installer.answers.files import MINIMAL
-from tests.unit.installer.plan.test_planner import plan
-
-COM1, COM2, SCREEN = "console=ttyS0,115200", "console=ttyS1,57600", "console=tty0"
-DEFAULT = parse_consoles(" ".join(KERNEL_PARAMETERS))
+from tests.unit.installer.plan.console_samples import COM1, COM2, DEFAULT, SCREEN
+from tests.unit.installer.plan.plan_samples import plan
 
 
 @pytest.mark.parametrize(

@@ -18,9 +18,9 @@ from installer.plan.model import InstallationPlan, InstallBootLoader, SealKeys, 
 from installer.plan.planner import collect_secrets, make_plan
 from installer.plan.validation import validate_answer
 from tests.unit.installer.answers.files import MINIMAL, load
+from tests.unit.installer.plan.kit_samples import form, select
 from tests.unit.installer.plan.network.machines import nic
 from tests.unit.installer.plan.storage.machines import content, disk, machine
-from tests.unit.installer.plan.test_ceph import form, select
 
 KEY = "a recovery key 4711"
 NETWORK = {

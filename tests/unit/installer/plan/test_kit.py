@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 
 import pytest
 
-from agent.cluster.kit import ClusterKit, create_kit
+from agent.cluster.kit import ClusterKit, generate_cluster_kit
 from agent.core.errors import SlipwayError
 from agent.node import config
 from installer.inventory.model import DhcpLease
@@ -16,13 +16,13 @@ from installer.plan.planner import collect_secrets, make_plan
 from installer.plan.validation import TokenExpiredError, validate_answer
 from installer.session.draft import draft_from_answer, mask_draft_secrets
 from tests.unit.installer.answers.files import MINIMAL, load
+from tests.unit.installer.plan.cluster_samples import TWO_LINKS, node_config
+from tests.unit.installer.plan.kit_samples import NOW
 from tests.unit.installer.plan.network.machines import STATIC, nic
 from tests.unit.installer.plan.storage.machines import disk, machine
-from tests.unit.installer.plan.test_cluster import TWO_LINKS, node_config
 
-NOW = datetime(2027, 1, 1, tzinfo=UTC)
 NODES = {"node2": ("192.0.2.11", "10.9.0.2"), "node1": ("192.0.2.10", "10.9.0.1")}
-KIT = create_kit("lab", NODES, NOW)
+KIT = generate_cluster_kit("lab", NODES, NOW)
 INVENTORY = machine(disk("sda")).model_copy(update={"interfaces": (nic(1), nic(2))})
 
 
@@ -50,7 +50,7 @@ def test_the_kit_reaches_the_node_and_nothing_that_is_shown():
 
 @pytest.mark.parametrize("links", [["vmbr0", "vmbr1"], ["192.0.2.0/24", "10.9.0.1"]])
 def test_links_and_ha_that_agree_with_the_kit_are_accepted(links):
-    answer = load_with_kit(create_kit("lab", NODES, NOW, ha=True), links=links, ha=True)
+    answer = load_with_kit(generate_cluster_kit("lab", NODES, NOW, ha=True), links=links, ha=True)
     assert node_config(make_plan(answer, INVENTORY)).cluster == config.ClusterConfig(mode="form")
 
 
@@ -88,7 +88,7 @@ def test_the_plan_rejects_other_links_than_the_kits(links, message):
 
 
 def test_the_plan_says_which_cluster_the_node_forms():
-    plan = make_plan(load_with_kit(create_kit("lab", NODES, NOW, ha=True)), INVENTORY)
+    plan = make_plan(load_with_kit(generate_cluster_kit("lab", NODES, NOW, ha=True)), INVENTORY)
     assert "cluster lab, with HA: forms once 2 of 2 nodes have booted" in plan.summary
 
 
@@ -102,7 +102,7 @@ def test_the_plan_names_the_kit_if_the_lease_has_another_address():
 
 
 def test_an_address_from_dhcp_and_a_single_link_are_warnings():
-    kit = create_kit("lab", {"node1": ["192.0.2.10"]}, NOW)
+    kit = generate_cluster_kit("lab", {"node1": ["192.0.2.10"]}, NOW)
     plan = make_plan(load_with_kit(kit, {"source": "dhcp", "interface": "eno1"}), INVENTORY)
     warnings = "\n".join(plan.warnings)
     assert "192.0.2.10, which is not a static address" in warnings and "has one link" in warnings

@@ -17,26 +17,17 @@ from installer.plan.install_marker import derive_installation_id
 from installer.plan.keyboard import XKB_OVERRIDES
 from installer.plan.model import (
     AddUser,
-    InstallationPlan,
     InstallBootLoader,
     SetPassword,
     UnpackImage,
     WriteFirstBootProgram,
     WriteSecret,
 )
-from installer.plan.planner import collect_secrets, make_plan
+from installer.plan.planner import collect_secrets
 from tests.credentials import HASH, SSH_KEY
 from tests.unit.installer.answers.files import MINIMAL, REMOVED, changed, load
-from tests.unit.installer.plan.network.machines import STATIC, nic
-from tests.unit.installer.plan.storage.machines import disk, machine
-
-
-def plan(data: dict[str, Any], firmware: Any = "uefi", **inventory: Any) -> InstallationPlan:
-    found = machine(disk("sda"), disk("sdb"), firmware=firmware)
-    return make_plan(
-        load(data | {"network": STATIC}).answer,
-        found.model_copy(update={"interfaces": (nic(1),), **inventory}),
-    )
+from tests.unit.installer.plan.plan_samples import plan
+from tests.unit.installer.plan.storage.machines import machine
 
 
 def test_the_password_of_root_as_it_was_given() -> None:

@@ -7,16 +7,19 @@ from typing import Any
 
 import pytest
 
+from agent.access.sign_in.plan import (
+    BIND_CONF_PATH,
+    CA_PATH,
+    SSHD_CONF_PATH,
+    SSSD_CONF_PATH,
+    SUDOERS_PATH,
+)
 from agent.core.template import TEMPLATES
-from agent.sign_in.plan import BIND_CONF_PATH, CA_PATH, SSHD_CONF_PATH, SSSD_CONF_PATH, SUDOERS_PATH
-from installer.answers.schema import Answer
 from installer.plan.formatting import format_action
-from installer.plan.model import InstallationPlan, PlannedFile, RunInTarget, WriteSecret
-from installer.plan.planner import collect_secrets, make_plan
+from installer.plan.model import PlannedFile, RunInTarget, WriteSecret
+from installer.plan.planner import collect_secrets
 from installer.plan.sign_in import SSSD_UNIT_LINK
-from tests.unit.installer.answers.files import MINIMAL, load
-from tests.unit.installer.plan.network.machines import STATIC, nic
-from tests.unit.installer.plan.storage.machines import disk, machine
+from tests.unit.installer.plan.sign_in_samples import whole_plan
 
 PEM = "-----BEGIN CERTIFICATE-----\nMII\n-----END CERTIFICATE-----\n"
 SECRET = "bind geheim"
@@ -29,13 +32,6 @@ DIRECTORY: dict[str, Any] = {
     "administrators": "Domänen-Admins",
 }
 BOUND = DIRECTORY | {"bind-dn": "cn=node,dc=example,dc=com", "bind-password": SECRET}
-
-
-def whole_plan(tables: dict[str, Any]) -> tuple[InstallationPlan, Answer]:
-    """A plan, and the answer it is from. tables: beside those that an answer must have."""
-    answer = load(MINIMAL | {"network": STATIC, **tables}).answer
-    inventory = machine(disk("sda")).model_copy(update={"interfaces": (nic(1),)})
-    return make_plan(answer, inventory), answer
 
 
 def planned(**table: Any) -> tuple[dict[str, PlannedFile], list[tuple[str, ...]]]:

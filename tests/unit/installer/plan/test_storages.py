@@ -9,7 +9,7 @@ import pytest
 from pydantic import TypeAdapter
 
 from agent.node.storage import Directory, Zfs
-from agent.storages import model, registry
+from agent.storage import model, registry
 from installer.answers.storages import AnyStorageTable
 from installer.plan.storages import (
     collect_storage_secrets,

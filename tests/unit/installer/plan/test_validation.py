@@ -13,7 +13,7 @@ from agent.cluster.trust import token
 from agent.core import template
 from agent.core.errors import SlipwayError
 from agent.node import config, template_logins
-from agent.storages import registry
+from agent.storage import registry
 from image.media import prepare
 from installer.__main__ import main
 from installer.core import clock

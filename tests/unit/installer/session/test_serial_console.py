@@ -6,7 +6,7 @@ import pytest
 
 from installer.session.protocol import AttachFrontEnd, SetDraftValue
 from tests.unit.installer.hall import Hall
-from tests.unit.installer.plan.test_consoles import COM1, DEFAULT
+from tests.unit.installer.plan.console_samples import COM1, DEFAULT
 
 
 @pytest.mark.parametrize(("console", "expected"), [("ttyS0", [COM1]), ("tty1", None), ("", None)])

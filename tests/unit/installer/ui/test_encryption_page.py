@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from installer.session.protocol import ExportAnswerFile
 from installer.ui.page import Button, GoToPage, PreformattedText, SingleChoice, TextField
-from tests.unit.installer.ui.test_pages import field, shown
+from tests.unit.installer.ui.pages import field, shown
 
 
 def open_page(hall, mode):

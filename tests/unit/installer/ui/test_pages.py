@@ -22,7 +22,6 @@ from installer.ui.page import (
     Button,
     GoToPage,
     MultiChoice,
-    Page,
     PreformattedText,
     SingleChoice,
     TextField,
@@ -33,21 +32,7 @@ from tests.unit.installer.hall import Hall
 from tests.unit.installer.plan.network.machines import nic
 from tests.unit.installer.plan.storage.machines import disk
 from tests.unit.installer.session.machines import KEY, PASSWORD, inventory
-
-
-def field[T](page: Page, kind: type[T], name: str) -> T:
-    found = next(x for x in page.fields if x.name == name)
-    assert isinstance(found, kind)
-    return found
-
-
-def shown(page: Page) -> str:
-    """All texts of a page."""
-    words = [page.title, *page.lines, page.warning, page.blocked]
-    for x in page.fields:
-        words += x.lines if isinstance(x, PreformattedText) else [getattr(x, "label", "")]
-        words += [y.label for y in getattr(x, "options", ())]
-    return "\n".join(words)
+from tests.unit.installer.ui.pages import field, shown
 
 
 def test_the_way_there_and_back(hall: Hall) -> None:

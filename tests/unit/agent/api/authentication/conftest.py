@@ -20,7 +20,7 @@ from agent.cluster.trust.authority import CertificateAuthority
 from agent.cluster.trust.records import record_issued
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.files import write_atomically
-from agent.dispatch import router
+from agent.runtime.dispatch import router
 from tests.unit.agent.api.client import exchange_in_this_process
 
 PASSWORD, CODE = "pässword +&=%", "123456"

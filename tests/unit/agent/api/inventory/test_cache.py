@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from agent.api.inventory import cache
-from agent.inventory import runtime
+from agent.monitoring.inventory import runtime
 
 
 class Source:
@@ -71,12 +71,12 @@ def test_an_aging_value_is_served_while_the_next_is_collected(play):
 def test_a_collection_that_began_before_a_change_does_not_count(play):
     async def scenario(source):
         early = await source.ask()
-        runtime.mark_changed()
+        runtime.invalidate_inventories()
         source.now += 0.1
         await source.fill("after")
         source.collections[0].set_result("before")
         assert (await early, await source.cache.read()) == ("before", "after")
-        runtime.mark_changed()
+        runtime.invalidate_inventories()
         await source.fill("later")
 
     play(scenario)
@@ -87,7 +87,7 @@ def test_a_slow_collection_is_awaited_only_after_a_change(play, monkeypatch):
         await source.fill("a")
         source.now = cache.USABLE_SECONDS
         assert await source.cache.read() == "a"
-        runtime.mark_changed()
+        runtime.invalidate_inventories()
         await source.fill("b")
 
     monkeypatch.setattr(cache, "PATIENCE_SECONDS", 0)

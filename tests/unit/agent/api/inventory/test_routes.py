@@ -10,16 +10,15 @@ from agent.access.model import AccessConfig, format_grantee
 from agent.access.rights import Rights
 from agent.api import guests
 from agent.api.inventory import announce_change, view
+from agent.backup import operations as backups
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.core.caller import Caller, Role
 from agent.core.errors import CommandFailed, TransientError
-from agent.dispatch import router
-from agent.guests.backup import operations as backups
-from agent.guests.definitions.model import definition_copy_path
+from agent.definitions.keys import definition_copy_path
 from agent.guests.numbers import table
-from agent.guests.replication import jobs
-from agent.inventory import collection, settings
-from agent.inventory.model import (
+from agent.ha.replication import jobs
+from agent.monitoring.inventory import collection, settings
+from agent.monitoring.inventory.model import (
     Capacity,
     GuestSettings,
     GuestUsage,
@@ -27,8 +26,9 @@ from agent.inventory.model import (
     NodeUsage,
     StorageSummary,
 )
-from agent.inventory.node.host import read_host
-from agent.inventory.node.operations import GuestReading
+from agent.monitoring.inventory.node.host import read_host
+from agent.monitoring.inventory.node.operations import GuestReading
+from agent.runtime.dispatch import router
 from tests.unit.agent.guests.numbers.conftest import NODES, cluster  # noqa: F401
 
 WEB = "<domain><name>web</name><memory unit='MiB'>64</memory><vcpu>2</vcpu></domain>"

@@ -7,7 +7,7 @@ from agent.api.guests import list_guests
 from agent.api.lifecycle import guest, migration_routes
 from agent.guests import power
 from agent.node import hypervisor
-from tests.unit.agent.guests.vms.test_lifecycle import SMALL, node  # noqa: F401
+from tests.unit.agent.guests.vm.real_node import SMALL, node  # noqa: F401
 
 pytestmark = pytest.mark.usefixtures("node")
 
@@ -74,5 +74,5 @@ def test_an_ha_managed_vm_is_disabled_before_it_loses_power(api, path, monkeypat
         patched.setattr(guest, "start_task", plan)
         assert api.post(f"{path}/status/stop", skiplock=1).status == 200
         assert api.post(f"{path}/status/shutdown", forceStop=1).status == 200
-    for (disable, *_, middle, _), verb in zip(plans, ("destroy", "domstate"), strict=True):
+    for (disable, *_, middle, _), verb in zip(plans, ("destroy", "is off"), strict=True):
         assert "--resource vm-web" in disable and disable.endswith(" Stopped") and verb in middle

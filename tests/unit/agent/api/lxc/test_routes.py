@@ -12,17 +12,17 @@ import pytest
 from agent.__main__ import main
 from agent.api import tasks, volume_ids
 from agent.api.lxc import config_routes
+from agent.backup import local_guests
 from agent.core import wait
 from agent.core.caller import Caller, Role
 from agent.core.process import run
-from agent.guests.backup import local_guests
-from agent.guests.containers import query
-from agent.guests.containers.model import container_dir
+from agent.definitions.lxc import query
+from agent.definitions.lxc.model import container_dir
 from agent.guests.numbers.holding import reserving_number
 from agent.node import hypervisor
-from agent.tasks import runner
+from agent.runtime.tasks import runner
 from tests.unit.agent.access.conftest import accounts, create_pool, grant  # noqa: F401
-from tests.unit.agent.guests.containers.real_node import (
+from tests.unit.agent.guests.container.real_node import (
     DISKS,
     container,
     inside,

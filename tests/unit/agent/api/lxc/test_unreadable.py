@@ -2,7 +2,7 @@
 
 import pytest
 
-from agent.guests.containers.model import LXC_DIR
+from agent.definitions.lxc.model import LXC_DIR
 from tests.unit.agent.api.storages.conftest import node  # noqa: F401
 
 pytestmark = pytest.mark.usefixtures("node")

@@ -7,7 +7,7 @@ from agent.api.guest_config import collect_texts
 from agent.api.qemu.changes import translate_creation
 from agent.api.qemu.options import VmOptions, is_known_key
 from agent.core.errors import SlipwayError
-from agent.guests.vms.model import DriveChange, NewDisk
+from agent.guests.vm.model import DriveChange, NewDisk
 
 REFUSED = """
 args -device x | hookscript local:snippets/a | hostpci0 00:02.0 | usb0 host=1:2 | virtiofs0 share

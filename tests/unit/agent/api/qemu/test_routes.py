@@ -10,20 +10,20 @@ from agent.access import operations as access
 from agent.access.identity import identify_account
 from agent.core.caller import Caller, Role
 from agent.core.process import run
-from agent.firewall.model import FirewallConfig
-from agent.guest_model.cloud_init import read_cloud_init
-from agent.guests.containers import query as containers
-from agent.guests.definitions.model import definition_copy_path
+from agent.definitions.guest_model.cloud_init import read_cloud_init
+from agent.definitions.keys import definition_copy_path
+from agent.definitions.lxc import query as containers
 from agent.guests.images.store import list_images
-from agent.guests.seed import write_seed
-from agent.guests.vms import configuration, definition, interaction, live, operations
-from agent.guests.vms.model import SetRequest
+from agent.guests.vm import configuration, definition, interaction, live, operations
+from agent.guests.vm.model import SetRequest
+from agent.guests.vm.seed import write_seed
+from agent.network.firewall.model import FirewallConfig
 from agent.node import hypervisor
-from agent.storages.images import POOL_PATH
+from agent.storage.images import POOL_PATH
 from tests.places import TOP
 from tests.unit.agent import own_node
 from tests.unit.agent.access.conftest import accounts  # noqa: F401
-from tests.unit.agent.guests.vm_volumes import machines
+from tests.unit.agent.guests.vm.volumes import vms
 
 QEMU, VM = "/nodes/node1/qemu", "/nodes/node1/qemu/7100"
 KEY = (
@@ -74,13 +74,13 @@ DISK_OPTIONS = "aio=io_uring,backup=1,iothread=0,discard=ignore,cache=none,repli
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
     sysfs, folder = tmp_path_factory.mktemp("sysfs"), tmp_path_factory.mktemp("node")
-    with own_node.own_network(), machines.open_node(folder), pytest.MonkeyPatch.context() as patch:
+    with own_node.own_network(), vms.open_node(folder), pytest.MonkeyPatch.context() as patch:
         own_node.mount("sysfs", sysfs, "sysfs")
         run(["ip", "link", "add", "vmbr0", "up", "type", "bridge"])
         run(["ip", "link", "set", "lo", "up"])
         patch.setattr(containers, "SYSFS_NET_DIR", sysfs / "class/net")
         # The hook has its own tests, and starts Python several times for each VM.
-        machines.HOOK.unlink()
+        vms.HOOK.unlink()
         (POOL_PATH / "cloud-images").mkdir()
         run(["qemu-img", "create", "-q", "-f", "qcow2", POOL_PATH / "cloud-images/a.qcow2", "2M"])
         run(["xorrisofs", "-quiet", "-output", POOL_PATH / "a.iso", TOP / "LICENSE"])
@@ -98,7 +98,7 @@ def client(node, api):
 
 
 def list_volumes():
-    paths = map(Path, machines.list_files())
+    paths = map(Path, vms.list_files())
     return [path for path in paths if path.is_file() and path.suffix != ".iso"]
 
 
@@ -276,8 +276,8 @@ def test_a_failed_creation_leaves_nothing(client):
         "net0"
     ]
     client.finish(client.post(QEMU, vmid=7100, memory=64, start=1, storage="nas", sata0="1"))
-    assert list_volumes() == [machines.NAS / "vm-7100-disk-0.qcow2"]
-    assert machines.state("vm-7100") == "running"
+    assert list_volumes() == [vms.NAS / "vm-7100-disk-0.qcow2"]
+    assert vms.state("vm-7100") == "running"
 
 
 def test_a_refused_deletion_leaves_the_disk_of_a_protected_vm_attached(client):
@@ -336,7 +336,7 @@ def test_a_backup_is_restored_with_its_keys(client):
     client.finish(client.post(QEMU, restore, name="copy", start=1))
     copy = client.get(f"{QEMU}/7101/config").data
     assert copy.keys() == config.keys() and copy["net1"] != config["net1"]
-    assert copy["scsi3"].endswith(",ssd=1,size=2M") and machines.state("copy") == "running"
+    assert copy["scsi3"].endswith(",ssd=1,size=2M") and vms.state("copy") == "running"
     client.finish(client.post(QEMU, restore, vmid=7100, force=1))
     again = client.get(f"{VM}/config").data
     assert (again["net1"], again["smbios1"]) == (config["net1"], config["smbios1"])
@@ -368,7 +368,7 @@ def test_disks_of_a_running_vm_become_unused_and_keep_their_keys(client):
 def test_the_definition_wins_over_the_spelling(client, monkeypatch):
     nic = "<interface type='bridge'><source bridge='vmbr0'/><model type='e1000e'/></interface>"
     cd = "<disk type='file' device='cdrom'><target dev='sdb' bus='sata'/></disk>"
-    machines.make("old", devices=nic + cd)
+    vms.make("old", devices=nic + cd)
     (vmid,) = (row["vmid"] for row in client.get(QEMU).data)
     path = f"{QEMU}/{vmid}/config"
     config = client.get(path).data
@@ -446,7 +446,7 @@ def test_an_administrator_of_a_pool_manages_only_its_vms(client, accounts):  # n
         net0="virtio,bridge=vmbr0",
     )
     assert ann.put(f"{VM}/config", scsi1="local:0.001", ide0="local:iso/a.iso").data is None
-    foreign = machines.make("payroll")
+    foreign = vms.make("payroll")
     for change in ({"scsi2": f"local:{foreign.name}"}, {"affinity": "0"}, {"cpuunits": 5000}):
         assert ann.put(f"{VM}/config", change).status == 403
     viewer = client.as_caller(Caller("eve", Role.VIEWER))

@@ -11,21 +11,22 @@ from agent.access import operations as access
 from agent.access.identity import identify_account
 from agent.core.caller import Role
 from agent.core.process import run
-from agent.guests.containers import lxc, query
-from agent.guests.containers.model import (
+from agent.definitions.lxc import config as lxc
+from agent.definitions.lxc import query
+from agent.definitions.lxc.model import (
+    FIRST_ID,
     LXC_DIR,
     ContainerMetadata,
     ContainerNetwork,
     ContainerSpec,
 )
-from agent.guests.containers.rootfs import FIRST_ID
-from agent.guests.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
 from agent.guests.templates import free_space
 from agent.node import config, hypervisor
 from agent.node.hypervisor import Pool
 from agent.node.storage import Directory
-from agent.storages import registry
-from tests.unit.agent.guests.backup.test_containers import SETTINGS
+from agent.storage import registry
+from tests.unit.agent.backup.containers import SETTINGS
 from tests.unit.agent.own_node import install, own_folders, stand_in
 
 LOCAL, FILES = Path("/var/lib/libvirt/images"), Path("/var/lib/files")

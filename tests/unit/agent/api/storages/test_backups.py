@@ -12,18 +12,19 @@ from agent.api.backups import restore_steps
 from agent.api.errors import ApiError
 from agent.api.guests import find_guest
 from agent.api.tasks import start_task
+from agent.backup import executor, operations, schedule
+from agent.backup.labels import BackupLabel
+from agent.backup.replacement.operations import ReplaceRequest, replace_guest
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
-from agent.dispatch.router import call
-from agent.guest_model.container import ContainerConfig
-from agent.guests.backup import executor, operations, schedule
-from agent.guests.backup.labels import BackupLabel
-from agent.guests.containers.model import LXC_DIR
-from agent.guests.definitions.query import LIBVIRT_DEFINITIONS_DIR
-from agent.guests.offers.operations import read_offer
-from agent.guests.replacement.operations import ReplaceRequest, replace_guest
+from agent.definitions.guest_model.container import ContainerConfig
+from agent.definitions.lxc.model import LXC_DIR
+from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.monitoring.inventory.offers import read_offer
+from agent.runtime.dispatch.router import call
 from tests.unit.agent.api.client import ADMINISTRATOR
+from tests.unit.agent.api.storages.backups import DUMP, restore
 from tests.unit.agent.api.storages.conftest import (
     FILES,
     LOCAL,
@@ -38,7 +39,6 @@ from tests.unit.agent.api.storages.conftest import (
 from tests.unit.agent.own_node import stand_in
 
 pytestmark = pytest.mark.usefixtures("node")
-DUMP = "/nodes/node1/vzdump"
 ANSIBLE = {
     "mode": "snapshot",
     "notes-template": "{{guestname}}",
@@ -60,14 +60,6 @@ def add_old_backup():
 def delete_container():
     shutil.rmtree(LXC_DIR / "mail")
     shutil.rmtree(LOCAL / "container-mail")
-
-
-def restore(api, vmid, archive, **values):
-    with acting_as(api.caller):
-        name, steps = restore_steps("container", vmid, "node1", archive, **values)
-        api.finish(start_task("vzrestore", vmid, "node1", steps))
-        assert find_guest(vmid).name == name
-    return name
 
 
 def test_a_backup_is_listed_with_its_vmid_also_after_its_guest_is_gone(api):
@@ -190,7 +182,7 @@ def test_a_failure_after_the_deletion_names_the_command_that_restores_the_guest(
 
 def test_a_pools_user_is_offered_the_storages_that_can_hold_backups(api, monkeypatch):
     monkeypatch.setattr(
-        "agent.guests.offers.operations.read_capabilities", lambda: SimpleNamespace(kind="qemu")
+        "agent.monitoring.inventory.offers.read_capabilities", lambda: SimpleNamespace(kind="qemu")
     )
     monkeypatch.setattr("agent.guests.query.list_guests", lambda: [])
     with acting_as(give_pool("shop", "nobody")):
@@ -267,7 +259,7 @@ def test_a_pools_user_reaches_only_the_pools_backups(api):
 
 
 def test_a_guest_is_not_deleted_for_a_restore_that_would_then_be_refused(api, monkeypatch):
-    monkeypatch.setattr("agent.guests.replacement.operations.list_vm_disks", lambda _query: ())
+    monkeypatch.setattr("agent.backup.replacement.operations.list_vm_disks", lambda _query: ())
     add_old_backup()
     api.finish(api.post(DUMP, ANSIBLE))
     shop = give_pool("shop", "nobody", "web")

@@ -2,9 +2,9 @@
 
 import pytest
 
-from agent.ceph import availability
-from agent.ceph.model import CephProblem, CephStatus, Monitor, Osd
 from agent.cluster.names import local_node_name
+from agent.storage.ceph import availability
+from agent.storage.ceph.model import CephProblem, CephStatus, Monitor, Osd
 
 PATH = "/cluster/ceph/status"
 

@@ -14,10 +14,10 @@ from agent.api.storages import form, transfer_routes
 from agent.core import event_log
 from agent.core.caller import Caller, Role
 from agent.core.process import run
-from agent.dispatch.protocol import MAX_CALL_BYTES, Call
-from agent.guests.contents import operations
+from agent.guests.images.uploads import WriteRequest
 from agent.guests.templates.store import STORE_DIR, TemplateStore
-from agent.tasks import files
+from agent.runtime.dispatch.protocol import MAX_CALL_BYTES, Call
+from agent.runtime.tasks import files
 from tests.unit.agent.api.storages.conftest import (
     FILES,
     LOCAL,
@@ -28,8 +28,7 @@ from tests.unit.agent.api.storages.conftest import (
     give_pool,
     list_ids,
 )
-from tests.unit.agent.guests.images.test_formats import make_image
-from tests.unit.agent.guests.images.test_images import ISO
+from tests.unit.agent.guests.images.samples import ISO, make_image
 from tests.unit.agent.guests.templates.server import serving
 from tests.unit.agent.own_node import mount
 
@@ -148,7 +147,7 @@ def test_a_full_disk_leaves_nothing(api):
 def test_a_part_fits_into_a_call_to_another_member():
     data = "A" * (transfer_routes.PART_BYTES * 4 // 3)
     partial = Path("/" * 4000, "a" * 4000, f".image.{'0' * 12}.new")
-    request = operations.WriteRequest(partial=partial, offset=1 << 40, data=data)
+    request = WriteRequest(partial=partial, offset=1 << 40, data=data)
     assert len(Call(request=request.model_dump(mode="json")).model_dump_json()) < MAX_CALL_BYTES
 
 

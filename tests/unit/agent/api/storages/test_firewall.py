@@ -6,9 +6,9 @@ from agent.__main__ import main
 from agent.api.firewall import places
 from agent.configuration import change_section, read_deadline, read_section
 from agent.core.caller import Caller, Role
-from agent.firewall import enforcement, plan
-from agent.firewall.rules import list_guest_rules
-from agent.firewall.section import SECTION
+from agent.network.firewall import enforcement, plan
+from agent.network.firewall.rules import list_guest_rules
+from agent.network.firewall.section import SECTION
 from tests.unit.agent.api.storages.conftest import WEB, give_pool
 from tests.unit.agent.own_node import own_network
 

@@ -8,9 +8,9 @@ import pytest
 
 from agent.api.ha import state
 from agent.core.operation import Plan
-from agent.guests.definitions.model import OwnershipClaim
-from agent.guests.ha import operations, plan, query
-from agent.guests.ha.model import HaOverview, HaResource, _shown
+from agent.definitions.keys import OwnershipClaim
+from agent.ha import operations, plan, query
+from agent.ha.model import HaOverview, HaResource, _shown
 from tests.unit.agent.api.storages.conftest import WEB, give_pool
 
 pytestmark = pytest.mark.usefixtures("node")

@@ -3,15 +3,15 @@
 import pytest
 
 from agent.api.storages import status_routes
+from agent.backup import schedule
+from agent.backup.replacement import operations as replacement
+from agent.backup.repository.operations import ChangeBackupRequest, change_backup
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
-from agent.dispatch.router import call
-from agent.guests.backup import schedule
-from agent.guests.backup.repository.operations import ChangeBackupRequest, change_backup
-from agent.guests.replacement import operations as replacement
+from agent.runtime.dispatch.router import call
+from tests.unit.agent.api.storages.backups import DUMP, restore
 from tests.unit.agent.api.storages.conftest import LOCAL, MAIL, STORAGE, give_pool, list_ids
-from tests.unit.agent.api.storages.test_backups import DUMP, restore
-from tests.unit.agent.guests.backup.conftest import own_repository_files, vault  # noqa: F401
+from tests.unit.agent.backup.conftest import own_repository_files, vault  # noqa: F401
 
 pytestmark = pytest.mark.usefixtures("node", "vault")
 CONTENT = f"{STORAGE}/vault/content"

@@ -6,10 +6,10 @@ import pytest
 
 from agent.api.storages import settings, status_routes
 from agent.configuration import read_section
-from agent.inventory.model import Capacity, StorageSummary
+from agent.monitoring.inventory.model import Capacity, StorageSummary
 from agent.node import config
-from agent.storages import connection, registry
-from agent.storages.management.section import SECTION
+from agent.storage import connection, registry
+from agent.storage.management.section import SECTION
 from tests.unit.agent.api.storages.conftest import FILES, LOCAL, STORAGE, give_pool
 
 pytestmark = pytest.mark.usefixtures("node")

@@ -12,7 +12,7 @@ from agent.cluster.enrolment.privileged_helper import PrivilegedHelper
 from agent.cluster.enrolment_protocol import KitInquiryCommand
 from agent.cluster.forming import form
 from agent.cluster.forming.grants import GRANTS, Grant
-from agent.cluster.kit import create_kit
+from agent.cluster.kit import generate_cluster_kit
 from agent.cluster.kit_state import KIT, KitState
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.cluster.trust.state_dir import ClusterStateDir
@@ -44,7 +44,7 @@ def test_a_node_stops_before_it_configures_anything(
     monkeypatch.setattr(form.member_files, "configure_corosync", lambda *_: pytest.fail("started"))
     folder = ClusterStateDir(tmp_path)
     with pytest.raises(error, match=message):
-        form.form_cluster(create_kit("lab", NODES, created), node, None, folder)
+        form.form_cluster(generate_cluster_kit("lab", NODES, created), node, None, folder)
     assert not folder.forming.exists()
 
 

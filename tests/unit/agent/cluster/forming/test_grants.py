@@ -11,7 +11,7 @@ from agent.cluster.enrolment.admission import is_admitted_by_kit
 from agent.cluster.enrolment_protocol import KitInquiry
 from agent.cluster.forming import grants, member_files
 from agent.cluster.forming.grants import GRANTS
-from agent.cluster.kit import create_kit
+from agent.cluster.kit import generate_cluster_kit
 from agent.cluster.kit_state import KIT
 from agent.cluster.trust import authority, identity, renewal, server_certificate
 from agent.cluster.trust.records import TrustRecords
@@ -25,7 +25,7 @@ class Rack:
     """The nodes' state directories, the attributes that they have published, and the records."""
 
     def __init__(self, folder):
-        self.kit = create_kit("lab", NODES, datetime.datetime.now(datetime.UTC))
+        self.kit = generate_cluster_kit("lab", NODES, datetime.datetime.now(datetime.UTC))
         self.folders = {name: ClusterStateDir(folder / name) for name in NODES}
         self.attributes, self.shared = {}, Memory()
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 
 from agent.cluster.pacemaker.cib import (
@@ -16,18 +14,9 @@ from agent.cluster.pacemaker.cib import (
 from agent.cluster.pacemaker.query import cached_queries
 from agent.core import process
 from agent.core.errors import CommandFailed
+from tests.unit.agent.cluster.pacemaker.cib_file import cib
 
-EMPTY = """<cib crm_feature_set="3.20.1" validate-with="pacemaker-3.10" epoch="1" num_updates="1"
-admin_epoch="0"><configuration><crm_config/><nodes/><resources/><constraints/></configuration>
-<status/></cib>"""
-
-
-@pytest.fixture
-def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cib:
-    file = tmp_path / "cib.xml"
-    file.write_text(EMPTY)
-    monkeypatch.setitem(process.ENVIRONMENT, "CIB_file", str(file))
-    return Cib()
+__all__ = ["cib"]
 
 
 def test_a_text_is_created_once_and_deleted_as_it_was_seen(cib: Cib) -> None:

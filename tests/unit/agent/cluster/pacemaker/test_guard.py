@@ -15,7 +15,7 @@ from agent.cluster.pacemaker.guard import NoQuorumError, OutcomeUnknownError, pl
 from agent.core import process
 from agent.core.command_plan import run_plan
 from tests.places import TOP
-from tests.unit.agent.cluster.pacemaker.test_cib import EMPTY
+from tests.unit.agent.cluster.pacemaker.cib_file import EMPTY
 
 WRITES = {
     "create": lambda: Cib().create("new", "1"),

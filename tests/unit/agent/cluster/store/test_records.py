@@ -10,7 +10,7 @@ from agent.cluster.pacemaker import cib as cib_module
 from agent.cluster.store.records import RecordFamily, Transaction
 from agent.cluster.store.registry import NUMBER, TEXT
 from agent.core.errors import SlipwayError, TransientError
-from tests.unit.agent.cluster.pacemaker.test_cib import cib
+from tests.unit.agent.cluster.pacemaker.cib_file import cib
 from tests.unit.agent.cluster.shared import Memory
 
 __all__ = ["cib"]

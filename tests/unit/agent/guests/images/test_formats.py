@@ -1,23 +1,14 @@
 """Images from elsewhere are identified and verified with the real qemu-img."""
 
 import os
-import random
 
 import pytest
 
 from agent.core.process import run
 from agent.guests.images.formats import BIOS_BOOT, ESP, ImageError, inspect_image, needs_uefi
+from tests.unit.agent.guests.images.samples import CONTENT, make_image
 
-CONTENT = random.Random(1).randbytes(1 << 20)
 FORMATS = ("qcow2", "vmdk", "vhdx", "vdi", "vpc")
-
-
-def make_image(path, image_format="qcow2", options="", content=CONTENT):
-    raw = path.with_suffix(".source")
-    raw.write_bytes(content)
-    run(["qemu-img", "convert", "-fraw", f"-O{image_format}", *options.split(), raw, path])
-    raw.unlink()
-    return path
 
 
 def read_back(image):

@@ -10,10 +10,8 @@ from agent.core.errors import SlipwayError
 from agent.guests.images import lookup, operations, store
 from agent.guests.templates import simplestreams
 from agent.node import config
-from tests.unit.agent.guests.images.test_formats import make_image
+from tests.unit.agent.guests.images.samples import ISO, make_image
 from tests.unit.agent.guests.templates.server import serving
-
-ISO = bytes(0x8001) + b"CD001".ljust(2047, b"\0")
 
 
 def digest(data):

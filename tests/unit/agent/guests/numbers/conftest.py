@@ -12,11 +12,11 @@ from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.core.operation import Request
-from agent.dispatch import router
-from agent.guests.definitions import owner
-from agent.guests.definitions.model import CLAIMS, OwnershipClaim
+from agent.definitions import owner
+from agent.definitions.keys import CLAIMS, OwnershipClaim
 from agent.guests.numbers import holding, local, table
 from agent.guests.numbers.operations import list_guest_numbers
+from agent.runtime.dispatch import router
 from tests.unit.agent.cluster.shared import Memory
 
 NODES = ("node1", "node2", "node3")

@@ -12,8 +12,8 @@ from agent.guests.templates.catalogue import TemplateError, find_template
 from agent.guests.templates.download import HttpClient
 from agent.guests.templates.fetch import TemplateFetcher
 from agent.guests.templates.store import STORE_DIR
+from tests.unit.agent.guests.templates.catalogues import images, streams
 from tests.unit.agent.guests.templates.conftest import QUICK
-from tests.unit.agent.guests.templates.test_sources import images, streams
 
 __all__ = ["streams"]
 

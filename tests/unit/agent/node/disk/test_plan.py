@@ -25,11 +25,8 @@ from agent.node.disk.plan import (
     plan_replace,
     select_partition_source_disk,
 )
+from tests.unit.agent.node.disk.samples import GONE, ROOT, A, B
 
-A = ArrayMember("11", "/dev/disk/by-id/ata-A-part3", "/dev/sda", good=True)
-B = ArrayMember("12", "/dev/disk/by-id/ata-B-part3", "/dev/sdb", good=True)
-GONE = ArrayMember("12", "/dev/disk/by-id/ata-B-part3", "", good=False)
-ROOT = DiskArray("zfs", "rpool", (A, B))
 DEGRADED = DiskArray("zfs", "rpool", (A, GONE))
 SLOTS = (
     PartitionEntry(1, 34, 2014, "21686148-6449-6e6f-744e-656564454649", "bios-boot"),

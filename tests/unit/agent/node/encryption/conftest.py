@@ -13,10 +13,10 @@ from pydantic import SecretStr
 
 from agent import __main__
 from agent.core.process import export_variable, run
-from agent.disk_encryption import operations
+from agent.lifecycle import disk_encryption
 from agent.node import config
-from agent.node.encryption import containers, keyring, luks, network, status
-from agent.node.encryption.containers import Container
+from agent.node.encryption import devices, keyring, luks, network, status
+from agent.node.encryption.devices import Container
 from agent.node.encryption.policy import UnlockPolicy
 from tests.unlock_servers import Tang, Tpm
 
@@ -125,9 +125,9 @@ def node(tmp_path, monkeypatch, capsys, caplog):
         monkeypatch.setattr(module, name, tmp_path / path.parent.name / path.name)
     config.PATH.parent.mkdir()
     config.PATH.write_text(NODE_TOML)
-    monkeypatch.setattr(containers, "list_containers", lambda: list(made.present))
+    monkeypatch.setattr(devices, "list_containers", lambda: list(made.present))
     monkeypatch.setattr(network, "read_own_addresses", lambda: ({MAC}, {"127.0.0.9"}))
-    monkeypatch.setattr(operations, "sync_esps", lambda _request: None)
-    monkeypatch.setattr(operations, "read_corosync_conf", lambda: None)
+    monkeypatch.setattr(disk_encryption, "sync_esps", lambda _request: None)
+    monkeypatch.setattr(disk_encryption, "read_corosync_conf", lambda: None)
     monkeypatch.setattr(luks, "CHOSEN_KEY_OPTIONS", CHEAP_ARGON2)
     return made

@@ -10,14 +10,14 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.disk_encryption import operations
-from agent.health import encryption as health
-from agent.health.model import DAY, HealthReport
+from agent.lifecycle import disk_encryption
+from agent.lifecycle.upgrade.checks import check_unlocking
+from agent.monitoring.health import encryption as health
+from agent.monitoring.health.model import DAY, HealthReport
+from agent.monitoring.overview.problems.health import evaluate_health
 from agent.node import config
 from agent.node.encryption import keyring, luks, status
 from agent.node.encryption.luks import CHOSEN_KEY_OPTIONS
-from agent.overview.problems.health import evaluate_health
-from agent.upgrade.checks import check_unlocking
 from tests.unit.agent.node.encryption.conftest import RECOVERY_KEY, clear, make_policy
 from tests.unlock_servers import Administrator
 
@@ -72,7 +72,7 @@ def test_the_mode_changes_and_tangs_keys_are_rotated(node, tpm, tangs, monkeypat
     both = ("rebind", "--unlock=tpm2-and-tang", *map(format_tang, tangs))
     assert "cluster's own nodes" in node.slipway(*both, exits=1)
     # The test's servers are on the loopback address.
-    monkeypatch.setattr(operations, "check_tang_is_outside", lambda *_: None)
+    monkeypatch.setattr(disk_encryption, "check_tang_is_outside", lambda *_: None)
     settings = config.PATH.read_text()
     elsewhere = settings.replace('"lo"', '"vmbr0"')
     config.PATH.write_text(elsewhere)
@@ -151,17 +151,17 @@ def test_an_interrupted_rotation_locks_nobody_out(node, tpm, monkeypatch):
             raise SlipwayError("interrupted")
         return run(argv, **options)
 
-    request = operations.RotateRequest(recovery_key="the next recovery key")
+    request = disk_encryption.RotateRequest(recovery_key="the next recovery key")
     for writes in range(10):
         for path, content in original.items():
             path.write_bytes(content)
         left[:] = [False, *[True] * writes]
         with monkeypatch.context() as patched, pytest.raises(SlipwayError, match="interrupted"):
             patched.setattr(luks, "run", run_until_interrupted)
-            operations.rotate(request)
+            disk_encryption.rotate(request)
         assert node.unlocks() == BOTH and status.check_encryption().problems
         assert BOTH in (node.accepts(RECOVERY_KEY), node.accepts("the next recovery key"))
-    assert operations.rotate(request).problems == ()
+    assert disk_encryption.rotate(request).problems == ()
     assert node.accepts(RECOVERY_KEY) == NEITHER
 
 

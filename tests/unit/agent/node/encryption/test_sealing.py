@@ -7,7 +7,7 @@ import socket
 import pytest
 
 from agent.core.errors import SlipwayError
-from agent.disk_encryption.operations import RotateRequest
+from agent.lifecycle.disk_encryption import RotateRequest
 from agent.node.encryption import clevis
 from agent.node.encryption.policy import TPM, UnlockPolicy
 from agent.node.encryption.recovery import encrypt_recovery_key

@@ -10,12 +10,12 @@ from agent.node.boot.fallback_menu import render_fallback_menu
 from agent.node.disk.model import EncryptPartition, EraseContainer, ReplaceMember
 from agent.node.disk.plan import encrypt_replacement
 from agent.node.disk.query import parse_disk
-from agent.node.encryption.containers import Container, parse_containers
+from agent.node.encryption.devices import Container, parse_containers
 from agent.node.encryption.model import ContainerStatus, EncryptionStatus
 from agent.node.encryption.network import find_stale_network
 from agent.node.encryption.policy import TPM, UnlockPolicy
 from agent.node.encryption.status import evaluate_status
-from tests.unit.agent.node.disk.test_plan import GONE, ROOT, A
+from tests.unit.agent.node.disk.samples import GONE, ROOT, A
 
 TANG = {"url": "http://192.0.2.5", "thumbprint": "t" * 43}
 

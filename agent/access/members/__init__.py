@@ -1,1 +1,0 @@
-"""The operation with which a member tells the others that the permissions have changed."""

@@ -1,0 +1,1 @@
+"""Backup, restore, schedules, repositories and disaster recovery."""

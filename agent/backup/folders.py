@@ -1,0 +1,59 @@
+"""Finds the directory of a backup target that is a path or a storage."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from agent.backup import files
+from agent.core.errors import ErrorCode, SlipwayError, TransientError
+from agent.node import hypervisor
+from agent.storage import registry
+
+# The backup directory on a storage, beside the disks.
+BACKUP_DIR_NAME = "backup"
+
+
+def resolve_backup_target(word: str) -> Path:
+    """Return the directory of a backup target: a path or a storage name. Raises SlipwayError."""
+    if word.startswith("/"):
+        if not Path(word).is_dir():
+            raise SlipwayError(
+                "the backup directory does not exist", where=word, code=ErrorCode.NOT_FOUND
+            )
+        return Path(word)
+    storage = registry.load().get(word)
+    root = storage.folder(word) if storage else _find_pool_folder(word)
+    if root is None:
+        raise SlipwayError(
+            "this storage cannot hold backup files", where=f"storage {word}", code=ErrorCode.INVALID
+        )
+    if storage and storage.MOUNTED and not root.is_mount():
+        raise SlipwayError(
+            "the storage is not mounted", where=f"storage {word}", code=ErrorCode.UNAVAILABLE
+        )
+    files.check_inside_target(root / BACKUP_DIR_NAME, root)
+    return root / BACKUP_DIR_NAME
+
+
+def _find_pool_folder(name: str) -> Path | None:
+    """Return the directory of a pool that was not added as a storage, such as `local`."""
+    try:
+        pool = next((each for each in hypervisor.list_pools() if each.name == name), None)
+    except TransientError as error:
+        raise make_unknown_storage_error(name) from error
+    if pool is None:
+        raise make_unknown_storage_error(name)
+    if not pool.active:
+        raise SlipwayError(
+            "the storage is not active", where=f"storage {name}", code=ErrorCode.UNAVAILABLE
+        )
+    return Path(pool.path) if pool.path else None
+
+
+def make_unknown_storage_error(name: str) -> SlipwayError:
+    """Return the error for a name that is neither a storage nor a pool."""
+    return SlipwayError(
+        f"there is no storage {name}",
+        hint=f"see: slipway storage list; {registry.OTHER_NODE_HINT}",
+        code=ErrorCode.NOT_FOUND,
+    )

@@ -1,0 +1,427 @@
+"""The operations of `slipway backup`."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Annotated
+
+from pydantic import Field, PositiveInt
+
+from agent.access.model import PoolName
+from agent.access.scopes import SHARED, GuestsScope, ListScope, Visibility
+from agent.backup import disaster_recovery, executor, failures, schedule, status
+from agent.backup.folders import resolve_backup_target
+from agent.backup.job_references import check_schedule_references
+from agent.backup.lookup import find_own_backup
+from agent.backup.model import DEFAULT_RETENTION, KEEP_ALL, KINDS, BackupKind, list_all_backups
+from agent.backup.permissions import RestoreScope
+from agent.backup.plan import plan_delete_backup
+from agent.backup.repository import access, editing, settings_backup, snapshots
+from agent.backup.section import SECTION, BackupJob
+from agent.backup.transfer import executor as transfer
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.configuration import read_section
+from agent.core.caller import Role, current_caller
+from agent.core.cancellation import uninterruptible
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.obstacle import describe_error_with_remedy
+from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
+from agent.core.progress import report_output, warn
+from agent.definitions.identity import GuestId, identify
+from agent.definitions.keys import make_guest_key
+from agent.definitions.lxc.model import MIN_DISK_BYTES
+from agent.definitions.owner import locate_guest
+from agent.guests.numbers.model import GuestNumber
+from agent.runtime.dispatch import router
+
+# A listing spends this long on checking backups. The next one continues the work.
+COUNTING_SECONDS = 20
+
+
+class BackupRequest(ChangeRequest):
+    """What to back up.
+
+    Attributes:
+        target: A directory or a storage, on the node of each guest.
+        all: Back up every guest of this node.
+        cluster: Also back up the settings of this node and its cluster.
+        here: Skip the guests of other nodes.
+        forward: If false, a guest of another node fails instead of being backed up there.
+        notes: The notes for a guest's backup, by its name.
+    """
+
+    target: str
+    guests: tuple[str, ...] = ()
+    keep: PositiveInt = DEFAULT_RETENTION
+    all: bool = False
+    cluster: bool = False
+    here: bool = False
+    forward: bool = True
+    notes: dict[str, Annotated[str, Field(max_length=1024)]] = {}
+
+
+class RestoreRequest(ChangeRequest):
+    """A backup to restore. The defaults are the newest one, its name, and the node's storage.
+
+    Attributes:
+        disk_storages: Other storages for single disks of a VM, by their targets.
+        size_bytes: The size of a container's root disk.
+    """
+
+    guest: str
+    target: str
+    time: str | None = None
+    name: str | None = None
+    storage: str | None = None
+    number: GuestNumber | None = None
+    pool: PoolName | None = None
+    disk_storages: dict[str, str] = {}
+    size_bytes: Annotated[int, Field(ge=MIN_DISK_BYTES, lt=1 << 60, multiple_of=512)] | None = None
+
+
+class DeleteRequest(ChangeRequest):
+    """One backup. `kind` is needed only if a VM and a container have the name."""
+
+    guest: str
+    target: str
+    time: str
+    kind: BackupKind | None = None
+
+
+class TargetRequest(Request):
+    """A backup target: a directory or a storage."""
+
+    target: str
+
+
+class RecoveryRequest(TargetRequest):
+    """`folder` has the decrypted settings."""
+
+    folder: Path
+
+
+class ExtractionRequest(RecoveryRequest):
+    """`key` is the certificate's private key. The default `time` is that of the newest settings."""
+
+    key: Secret
+    time: str | None = None
+
+
+class CertificateRequest(Request):
+    """A certificate in PEM format. It is not logged, because the file may include its key."""
+
+    certificate: Secret
+
+
+class ScheduleRequest(ChangeRequest):
+    """A schedule. Without `guests`, it covers all."""
+
+    name: str
+    calendar: str = ""
+    target: str = ""
+    guests: tuple[str, ...] = ()
+    keep: PositiveInt = DEFAULT_RETENTION
+
+
+class RemoveScheduleRequest(ChangeRequest):
+    """The schedule to remove."""
+
+    name: str
+
+
+@dataclass(frozen=True)
+class ListedBackup:
+    """A row of `slipway backup list`. Only a repository reports more than the first three fields.
+
+    Attributes:
+        unchecked: restic has saved it again, and the listing had no time to count its contents.
+    """
+
+    kind: BackupKind
+    time: str
+    guest: str
+    notes: str = ""
+    protected: bool = False
+    damaged: bool = False
+    unchecked: bool = False
+
+
+@dataclass(frozen=True)
+class ListedSchedule:
+    """A schedule, and the time of its next run; 0 if it will not run again."""
+
+    name: str
+    job: BackupJob
+    next_run: int
+
+
+def _group_by_node(request: BackupRequest) -> dict[str, list[str]]:
+    """Return the named guests by the member that backs them up; "" is this node."""
+    caller = current_caller()
+    # A schedule's unit has no caller, and never forwards.
+    forward = request.forward and not request.here and bool(caller.name or caller.origin)
+    groups = defaultdict(list)
+    for name in request.guests:
+        node = ""
+        # A guest that cannot be located fails here, without stopping the others.
+        with suppress(SlipwayError):
+            node = locate_guest(name) if forward else ""
+        groups["" if node == local_node_name() else node].append(name)
+    return dict(groups)
+
+
+def _locate_backup(request: BackupRequest) -> str:
+    nodes = [] if request.all or request.cluster else list(_group_by_node(request))
+    return nodes[0] if len(nodes) == 1 else ""
+
+
+@operation(
+    "backup.run",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    task=True,
+    locate=_locate_backup,
+    scope=GuestsScope(),
+)
+def create_backups(request: BackupRequest) -> Plan:
+    """Back up each guest on its node. Raises SlipwayError at the end if any backup failed."""
+    if bool(request.guests) is request.all and (request.guests or not request.cluster):
+        raise SlipwayError("name the guests, or give --all", code=ErrorCode.INVALID)
+    # `slipway config apply` can give a schedule a retention, which must not prevent its backups.
+    if _has_unused_retention(request.target, request.keep):
+        warn(f"the repository {request.target} has its own retention, so --keep has no effect")
+    groups = _group_by_node(request)
+    if not any(groups):
+        return _back_up_here(request)
+    if request.cluster:
+        groups.setdefault("", [])
+    plan, errors = Plan(), []
+    for node, names in sorted(groups.items()):
+        update = {"guests": tuple(names), "forward": False, "cluster": request.cluster and not node}
+        part = request.model_copy(update=update)
+        try:
+            plan += router.call(create_backups, part, node) if node else _back_up_here(part)
+        except (SlipwayError, OSError) as error:
+            errors.append(f"on {node or local_node_name()} ({', '.join(names)}): {error}")
+    return _return_unless_failed(plan, errors)
+
+
+def _has_unused_retention(target: str, keep: int) -> bool:
+    """A schedule's units always give `--keep`, so its default does not count."""
+    return keep not in (DEFAULT_RETENTION, KEEP_ALL) and access.is_repository(target)
+
+
+def _back_up_here(request: BackupRequest) -> Plan:
+    settings = request.cluster or (request.all and disaster_recovery.CERTIFICATE.exists())
+    own = executor.list_guests_to_back_up() if request.all or request.here else {}
+    names = [name for name in request.guests if name in own or not request.here]
+    names = sorted(own) if request.all else names
+    if request.here and not names and not settings:
+        return Plan()
+    if access.is_repository(request.target):
+        return _back_up_to_repository(request, names, settings=settings)
+    if request.dry_run:
+        place = resolve_backup_target(request.target)
+        return _return_unless_failed(*executor.plan_backups(names, place, request.keep))
+    with _recording_failure(request.target, names):
+        place = resolve_backup_target(request.target)
+        failed = executor.back_up_guests(names, place, request.keep, notes=request.notes)
+    _record_result(request.target, names, dict(line.split(": ", 1) for line in failed))
+    if settings:
+        with uninterruptible():
+            disaster_recovery.back_up_configuration(place, request.keep)
+    return _return_unless_failed(Plan(), failed)
+
+
+def _back_up_to_repository(request: BackupRequest, names: list[str], *, settings: bool) -> Plan:
+    if request.dry_run:
+        restic = access.open_repository(request.target)
+        return _return_unless_failed(*transfer.plan_backups(names, restic))
+    with _recording_failure(request.target, names):
+        restic = access.open_repository(request.target)
+        failed = transfer.back_up_guests(names, restic, request.notes)
+    _record_result(request.target, names, dict(line.split(": ", 1) for line in failed))
+    if settings:
+        settings_backup.back_up_settings(restic)
+    return _return_unless_failed(Plan(), failed)
+
+
+@contextmanager
+def _recording_failure(target: str, names: Sequence[str]) -> Iterator[None]:
+    """Record an error of the target as the failure of each guest's backup."""
+    try:
+        yield
+    except (SlipwayError, OSError) as error:
+        _record_result(target, names, dict.fromkeys(names, describe_error_with_remedy(error).what))
+        raise
+
+
+def _return_unless_failed(plan: Plan, failed: Sequence[str]) -> Plan:
+    """Return the plan, or else report the part that could be planned and raise the failures."""
+    if not failed:
+        return plan
+    for line in plan.commands:
+        report_output(line)
+    unknown = all(executor.UNKNOWN_GUEST in line for line in failed)
+    raise SlipwayError("\n".join(failed), code=ErrorCode.NOT_FOUND if unknown else None)
+
+
+def _record_result(target: str, tried: Sequence[str], failed: Mapping[str, str]) -> None:
+    """Record the result for `slipway problems`, if a schedule uses this backup target."""
+    if target in {each.place for each in schedule.list_local_schedules().values()}:
+        failures.record_results(target, tried, failed)
+
+
+@operation(
+    "backup.restore", role=Role.ADMINISTRATOR, changes=True, task=True, scope=RestoreScope("vm")
+)
+def restore_backup(request: RestoreRequest) -> Plan:
+    """Restore a guest; it is not started."""
+    if request.name and request.name != request.guest:
+        guests = (identify(make_guest_key(kind, request.guest)) for kind in KINDS)
+        guest = next((each for each in guests if each.identity), None)
+        own = guest and find_own_backup(request.target, guest, request.time)
+        # An existing guest may have had another name at that time.
+        if own and own.guest != request.guest:
+            request = request.model_copy(update={"guest": own.guest, "time": own.time})
+    return restore_guest(request)
+
+
+def restore_guest(request: RestoreRequest, replaces: GuestId | None = None) -> Plan:
+    """Restore a backup, in the place of a guest that has been deleted for it, if one is given."""
+    name = request.name or request.guest
+    changes = executor.RestoreChanges(request.disk_storages, request.size_bytes, replaces=replaces)
+    if access.is_repository(request.target):
+        restic = access.open_repository(request.target)
+        return transfer.restore_guest(
+            restic,
+            editing.find_readable_backup(restic, request.guest, request.time),
+            name,
+            request.storage,
+            dry_run=request.dry_run,
+            number=request.number,
+            pool=request.pool,
+            changes=changes,
+        )
+    return executor.restore_guest(
+        request.guest,
+        resolve_backup_target(request.target),
+        request.time,
+        name,
+        request.storage,
+        dry_run=request.dry_run,
+        number=request.number,
+        pool=request.pool,
+        changes=changes,
+    )
+
+
+# The executor finds only the caller's own backups.
+@operation("backup.delete", role=Role.ADMINISTRATOR, changes=True, scope=SHARED)
+def delete_backup(request: DeleteRequest) -> Plan:
+    """Delete one backup."""
+    if access.is_repository(request.target):
+        restic = access.open_repository(request.target)
+        found = editing.find_backup(restic, request.guest, request.time, request.kind)
+        return editing.delete_backup(restic, found, dry_run=request.dry_run)
+    place = resolve_backup_target(request.target)
+    backup = executor.find_backup(request.guest, place, request.time, request.kind)
+    with uninterruptible():
+        return apply_plan(plan_delete_backup(backup), dry_run=request.dry_run)
+
+
+@operation("backup.list", role=Role.ADMINISTRATOR, changes=False)
+def list_target_backups(request: TargetRequest) -> tuple[ListedBackup, ...]:
+    """Return the backups in a target, without the remains of failed ones."""
+    if access.is_repository(request.target):
+        restic = access.open_repository(request.target)
+        saved = snapshots.list_counted_snapshots(restic, seconds=COUNTING_SECONDS)
+        return tuple(
+            ListedBackup(
+                x.kind, x.time, x.guest, x.label.notes, x.protected, x.is_damaged, x.needs_count
+            )
+            for x in snapshots.select_backups(saved, with_damaged=True)
+        )
+    found = list_all_backups(resolve_backup_target(request.target))
+    return tuple(ListedBackup(each.kind, each.time, each.guest) for each in found)
+
+
+def _keep_status(found: status.BackupStatus, visible: Visibility) -> object:
+    own = (each for each in found.guests if visible.has_guest(each.guest, each.kind))
+    return status.BackupStatus(guests=tuple(own))
+
+
+@operation("backup.status", role=Role.ANYONE, changes=False, scope=ListScope(_keep_status))
+def read_status(_request: Request) -> status.BackupStatus:
+    """Return the backup status of each guest of this node."""
+    return status.read_backup_status()
+
+
+@operation("backup.key", role=Role.ADMINISTRATOR, changes=True)
+def store_certificate(request: CertificateRequest) -> None:
+    """Store the certificate that encrypts backups of settings."""
+    disaster_recovery.set_backup_encryption_cert(request.certificate.get_secret_value())
+
+
+@operation("backup.recover.extract", role=Role.ADMINISTRATOR, changes=True)
+def extract_settings(request: ExtractionRequest) -> None:
+    """Decrypt the settings in a repository to a new directory."""
+    restic, key = access.open_repository(request.target), request.key.get_secret_value()
+    settings_backup.extract_settings(restic, key, request.time, request.folder)
+
+
+@operation("backup.recover", role=Role.ADMINISTRATOR, changes=False)
+def list_recovery_commands(request: RecoveryRequest) -> tuple[str, ...]:
+    """Return the commands for disaster recovery."""
+    if not request.folder.is_dir():
+        raise SlipwayError(
+            "the directory does not exist", where=str(request.folder), code=ErrorCode.NOT_FOUND
+        )
+    return disaster_recovery.build_recovery_commands(request.folder, request.target)
+
+
+@operation("backup.schedule.list", role=Role.VIEWER, changes=False)
+def list_schedules(_request: Request) -> tuple[ListedSchedule, ...]:
+    """List the schedules."""
+    jobs = read_section(SECTION).items()
+    return tuple(ListedSchedule(name, job, schedule.find_next_run(job.on)) for name, job in jobs)
+
+
+@operation("backup.schedule", role=Role.ADMINISTRATOR, changes=True)
+def save_schedule(request: ScheduleRequest) -> Plan:
+    """Create or replace a schedule; in a cluster, for every member."""
+    if not request.calendar or not request.target:
+        raise SlipwayError("a schedule needs --on and --to", code=ErrorCode.INVALID)
+    schedule.check_calendar(request.calendar)
+    if not access.is_repository(request.target):
+        resolve_backup_target(request.target)
+    if _has_unused_retention(request.target, request.keep):
+        raise SlipwayError(
+            f"the repository {request.target} has its own retention, so --keep does not apply",
+            hint=f"See: slipway backup repository set {request.target} --help",
+            code=ErrorCode.INVALID,
+        )
+    new = schedule.BackupSchedule(request.keep, request.target, request.guests, request.calendar)
+    check_schedule_references(request.name, new, read_section)
+    shared = local_daemons.is_cluster_configured()
+    commands = schedule.plan_install_units(request.name, new, shared=shared)
+    if shared:
+        schedule.publish_schedule(request.name, new, show=request.dry_run)
+    return apply_plan(commands, dry_run=request.dry_run, undo=True)
+
+
+@operation("backup.schedule.remove", role=Role.ADMINISTRATOR, changes=True)
+def remove_schedule(request: RemoveScheduleRequest) -> Plan:
+    """Remove a schedule, and keep its backups."""
+    name = request.name
+    # An invalid record has no units.
+    only_record = not schedule.has_units(name) and schedule.is_cluster_schedule(name)
+    commands = () if only_record else schedule.plan_remove_schedule(name)
+    plan = apply_plan(commands, dry_run=request.dry_run, undo=True)
+    schedule.delete_cluster_schedule(name, show=request.dry_run)
+    return plan

@@ -1,0 +1,50 @@
+"""Plans the restore of a VM from a mounted backup, to volumes on any storage."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import partial
+
+from agent.backup import definition, files, vms
+from agent.backup.model import Backup
+from agent.backup.transfer.disks import SavedDisk, read_saved_disks
+from agent.core.command_plan import Command
+from agent.core.errors import SlipwayError
+from agent.definitions.guest_model.vm import Vm
+from agent.storage.volumes.model import Volume
+
+
+def plan_vm_restore(
+    backup: Backup,
+    name: str,
+    storage: str | None,
+    *,
+    dry_run: bool,
+    edit: Callable[[Vm], Vm] = lambda vm: vm,
+    disk_storages: Mapping[str, str] | None = None,
+) -> tuple[Command, ...]:
+    """Plan a restore; see `agent.backup.vms.plan_restore_to_storages`."""
+    return vms.plan_restore_to_storages(
+        backup,
+        name,
+        storage,
+        dry_run=dry_run,
+        read_disks=_read_disks,
+        disk_storages=disk_storages,
+        edit=edit,
+    )
+
+
+def _read_disks(backup: Backup, _name: str) -> dict[str, vms.Fill]:
+    saved = read_saved_disks(backup.path)
+    targets = definition.list_saved_disks(*files.read_definitions(backup.path))
+    if missing := [target for target in targets if target not in saved]:
+        raise SlipwayError(f"the backup lacks the disk {missing[0]}")
+    return {x: partial(_plan_fill, backup.guest, x, saved[x]) for x in targets}
+
+
+def _plan_fill(guest: str, target: str, saved: SavedDisk, volume: Volume) -> tuple[Command, ...]:
+    copy = partial(saved.copy_to, volume.image, f"restoring {guest}: {target}")
+    step = Command((":", "restore", target, "to", str(volume)), call=copy)
+    guarded = volume.destination.guard(step, saved.layout.data_bytes, saved.estimate_data)
+    return *volume.plan_allocate(saved.layout.size), guarded

@@ -1,0 +1,31 @@
+"""The definition of a guest that runs beside its original, and reaches nothing. Pure."""
+
+from __future__ import annotations
+
+from agent.definitions.guest_model.container import ContainerConfig
+from agent.definitions.guest_model.document import remove_children, serialize
+from agent.definitions.guest_model.metadata import GuestMetadata, with_metadata
+from agent.definitions.guest_model.vm import Vm
+
+DESCRIPTION = "A temporary copy of `slipway backup test`. The next test deletes it."
+
+
+def isolate(vm: Vm) -> Vm:
+    """Remove the VM's connections, and what would keep it from starting or from being deleted."""
+    root = vm.copy_root()
+    for tag in ("interface", "vsock"):
+        remove_children(root, "devices", tag)
+    remove_children(root, "devices/graphics", "listen")
+    for graphics in root.findall("devices/graphics[@port]") + root.findall(
+        "devices/graphics[@listen]"
+    ):
+        for name in ("port", "tlsPort", "websocket", "listen"):
+            graphics.attrib.pop(name, None)
+        graphics.set("autoport", "yes")
+    return with_metadata(Vm(serialize(root)), GuestMetadata(description=DESCRIPTION))
+
+
+def isolate_container(config: ContainerConfig) -> ContainerConfig:
+    """Remove the container's NICs, and what would keep it from starting or from being deleted."""
+    bare = config.without_lines(x.number for x in config.lines if x.key.startswith("lxc.net."))
+    return with_metadata(bare, GuestMetadata(description=DESCRIPTION))

@@ -1,0 +1,68 @@
+"""Reads containers whose configuration is this node's copy, because Pacemaker starts them."""
+
+from __future__ import annotations
+
+from agent.core.process import run
+from agent.definitions.keys import definition_copy_path, make_guest_key, parse_guest_key
+from agent.definitions.lxc import query as containers
+from agent.definitions.lxc.model import (
+    CONFIG_FILE,
+    METADATA_FILE,
+    RUNTIME_DIR,
+    ContainerMetadata,
+    container_dir,
+)
+from agent.definitions.lxc.state import INCOMPLETE, STOPPED, ContainerState
+from agent.definitions.lxc.volumes import ContainerVolumes
+from agent.definitions.query import list_ha_markers
+from agent.node import config
+from agent.node.storage import Zfs
+
+
+def read_owned_container(name: str, *, managed: bool | None = None) -> ContainerState:
+    """Read a container of this node, even if another node created it. Raises ContainerError.
+
+    `managed` says whether it is HA-managed; by default, this node's files decide.
+    """
+    key, folder = make_guest_key("container", name), container_dir(name)
+    copy, is_defined = definition_copy_path(key), (folder / CONFIG_FILE).exists()
+    has_metadata = (folder / METADATA_FILE).exists()
+    if managed is None:
+        managed = key in list_ha_markers() or not (is_defined or has_metadata)
+    if not copy.exists() or not (managed or is_defined):
+        return containers.read_container(name)
+    is_known = has_metadata or containers.has_record(copy if managed else folder / CONFIG_FILE)
+    record = None if is_known else _describe_replica(name)
+    return containers.read_container(name, copy if managed else None, record)
+
+
+def _describe_replica(name: str) -> ContainerMetadata | None:
+    """A container with one disk on the node's own ZFS has left its metadata on its first node."""
+    storage = config.load().storage
+    if not isinstance(storage, Zfs):
+        return None
+    dataset = ContainerVolumes(storage)[name].location
+    quota = run(["zfs", "get", "-H", "-p", "-o", "value", "refquota", dataset], check=False)
+    if quota.status != 0:
+        return None
+    return ContainerMetadata(storage=storage, disk_bytes=int(quota.stdout), template="")
+
+
+def list_containers_with_state() -> list[tuple[str, str, str, tuple[str, ...]]]:
+    """Return the name, configuration, LXC state and addresses of this node's containers, by name.
+
+    LXC is queried at most once. It knows an HA-managed container on shared storage only while that
+    runs.
+    """
+    found = {name: containers.read_configuration(name) for name in containers.list_containers()}
+    mounted = {path.stem for path in RUNTIME_DIR.glob("*.disks")} - found.keys()
+    marked = {parse_guest_key(x)[1] for x in list_ha_markers() if x.startswith("container-")}
+    for name in marked | mounted:
+        copy = definition_copy_path(make_guest_key("container", name))
+        if containers.has_record(copy) or (name in found and copy.exists()):
+            found[name] = copy.read_text()
+    states = containers.list_states_and_addresses() if found else {}
+    return [
+        (name, text, *states.get(name, (STOPPED if text else INCOMPLETE, ())))
+        for name, text in sorted(found.items())
+    ]

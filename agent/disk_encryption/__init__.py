@@ -1,1 +1,0 @@
-"""Check the disk encryption of this node, and change its keys."""

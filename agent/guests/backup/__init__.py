@@ -1,1 +1,0 @@
-"""Backups of VMs (virtnbdbackup) and containers (tar), stored in a directory."""

@@ -1,0 +1,81 @@
+"""Describes a container for `slipway container show`."""
+
+from __future__ import annotations
+
+from agent.cluster.names import local_node_name
+from agent.definitions.guest_model.container import ContainerConfig
+from agent.definitions.guest_model.metadata import read_metadata
+from agent.definitions.guest_model.spellings import read_spellings
+from agent.definitions.lxc import config as lxc
+from agent.definitions.lxc import nics, query, running
+from agent.definitions.lxc.model import ContainerNetwork
+from agent.definitions.lxc.state import DiskState
+from agent.guests.container.definition import Container
+from agent.guests.container.dns import read_dns
+from agent.guests.container.interfaces import list_interfaces
+from agent.guests.container.model import ContainerDetails, DiskDetails, NicDetails, RunningSettings
+from agent.node import config as node_config
+
+
+def describe_container(container: Container) -> ContainerDetails:
+    """Return the container's stored settings, and compare them with those in effect."""
+    seen, config = container.seen, container.config
+    current = running.read_running_config(seen)
+    return ContainerDetails(
+        **dict(_describe_settings(config)),
+        name=seen.name,
+        node=local_node_name(),
+        state=seen.state,
+        revision=container.revision,
+        ha=bool(container.resource),
+        start_at_boot=lxc.parse_settings(config.values).start_at_boot,
+        template=seen.record.template,
+        metadata=read_metadata(config),
+        disks=tuple(map(_describe_disk, container.disks)),
+        spellings=read_spellings(config),
+        dns=read_dns(config),
+        snapshots=seen.snapshots,
+        pending=running.list_pending(current, config),
+        current=_describe_settings(current),
+        interfaces=list_interfaces(seen.name) if seen.is_active else (),
+    )
+
+
+def _describe_settings(config: ContainerConfig) -> RunningSettings:
+    settings = lxc.parse_settings(config.values)
+    return RunningSettings(
+        memory_bytes=settings.memory_bytes,
+        swap_bytes=settings.swap_bytes,
+        cores=settings.cores,
+        cpu_weight=settings.cpu_weight,
+        nics=tuple(map(_describe_nic, nics.parse_nics(config).values())),
+    )
+
+
+def _describe_disk(state: DiskState) -> DiskDetails:
+    return DiskDetails(
+        id=str(state.disk),
+        path=state.disk.path,
+        storage=str(state.disk.storage),
+        storage_name=query.find_storage_name(node_config.load(), state.disk.storage),
+        volume=state.name,
+        location=state.volume.location,
+        size_bytes=state.disk.size_bytes,
+        shared=state.disk.is_shared,
+        can_link=state.volume.can_link,
+        backup=state.disk.backup,
+    )
+
+
+def _describe_nic(nic: ContainerNetwork) -> NicDetails:
+    return NicDetails(
+        id=f"net{nic.index}",
+        name=nic.name,
+        bridge=nic.bridge,
+        mac=nic.mac,
+        vlan=nic.vlan,
+        rate=nic.rate,
+        addresses=tuple(map(str, nic.addresses)),
+        gateways=nic.gateways,
+        mtu=nic.mtu,
+    )

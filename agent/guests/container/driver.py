@@ -1,0 +1,127 @@
+"""The driver of containers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import replace
+from functools import partial
+
+from agent.cluster import local_daemons
+from agent.core.command_plan import Command, plan_call, run_plan
+from agent.core.errors import CommandFailed, ContainerError, ErrorCode
+from agent.definitions.keys import definition_copy_path, make_guest_key
+from agent.definitions.lxc import config, query
+from agent.definitions.lxc.model import CONFIG_FILE, container_dir
+from agent.definitions.lxc.state import FROZEN, RUNNING
+from agent.definitions.start_guard import authorize_start
+from agent.guests.container import plan, renaming
+from agent.guests.container.definition import (
+    Container,
+    lock_container,
+    prepare_offline_change,
+    read_container,
+)
+from agent.guests.container.power import HA_SECONDS, check_state
+from agent.guests.driver import Driver, Shutdown
+from agent.guests.metadata import check_unprotected
+from agent.guests.model import GuestPowerState
+from agent.guests.query import CONTAINER_STATES
+from agent.guests.registration import find_registration
+from agent.guests.vm.definition import plan_publish
+
+
+class _ContainerDriver(Driver):
+    noun, ha_seconds = "container", HA_SECONDS
+
+    def read_state(self, name: str) -> GuestPowerState:
+        copy = definition_copy_path(make_guest_key("container", name))
+        if query.read_configuration(name):
+            return CONTAINER_STATES.get(query.read_state(name), "other")
+        found = query.read_state(name, copy) if copy.exists() else "STOPPED"
+        return CONTAINER_STATES.get(found, "other")
+
+    def lock(self, name: str, verb: str, *, skip: bool) -> AbstractContextManager[object]:
+        return lock_container(name, verb, skip=skip)
+
+    def plan_repair(self, name: str) -> Sequence[Command]:
+        renaming.check_not_renaming(name)
+        try:
+            container = read_container(name)
+        except ContainerError as error:
+            if error.message.endswith(query.FOREIGN):
+                return ()
+            raise
+        return plan.plan_undo_interrupted_rollback(container.seen, container.volumes)
+
+    def plan_start(self, name: str) -> Sequence[Command]:
+        # The check of the start hook runs first, because LXC would not show its error message.
+        source = container_dir(name) / CONFIG_FILE
+        words = ("guest", "may-start", "container", name, "--from", str(source))
+        check = plan_call(partial(authorize_start, "container", name, source), *words)
+        return check, config.plan_lxc_start(name)
+
+    def plan_power_off(self, name: str) -> Command:
+        return config.plan_lxc_stop(name, force=True)
+
+    def plan_shutdown(self, name: str, how: Shutdown, *, is_paused: bool) -> Sequence[Command]:
+        seconds = how.timeout or config.STOP_TIMEOUT_SECONDS
+        stop = config.plan_lxc_shutdown(name, seconds, kill=how.kill)
+        stop = stop if how.kill else replace(stop, guard=partial(_explain_timeout, name, seconds))
+        # A frozen container would ignore the request until the timeout.
+        return *([config.plan_lxc_unfreeze(name)] if is_paused else []), stop
+
+    def plan_suspension(self, name: str, *, suspended: bool) -> Command:
+        check_state(read_container(name), RUNNING if suspended else FROZEN)
+        return (config.plan_lxc_freeze if suspended else config.plan_lxc_unfreeze)(name)
+
+    def is_renaming(self, name: str, new: str) -> bool:
+        renaming.check_not_renaming(name, new)
+        return bool(renaming.read_unfinished_rename(name))
+
+    def plan_rename(self, name: str, new: str, *, dry_run: bool) -> Sequence[Command]:
+        if find_registration(make_guest_key("container", name)).job:
+            raise ContainerError(
+                f"the container {name} is replicated, and its replicas have its name",
+                hint=f"run: slipway replicate remove {name}",
+                code=ErrorCode.CONFLICT,
+            )
+        return _plan_outside_ha(name, lambda each: renaming.plan_rename(each, new), dry_run=dry_run)
+
+    def plan_deletion(self, name: str, *, dry_run: bool) -> Sequence[Command]:
+        def plan_steps(container: Container) -> Sequence[Command]:
+            check_unprotected(name, container.config)
+            # A claim that lingers would keep the name in use on the other members.
+            publish = [plan_publish()] if local_daemons.is_cluster_configured() else []
+            return *plan.plan_delete(container.seen, container.volumes), *publish
+
+        renaming.check_not_renaming(name)
+        return _plan_outside_ha(name, plan_steps, dry_run=dry_run)
+
+
+def _plan_outside_ha(
+    name: str, planner: Callable[[Container], Sequence[Command]], *, dry_run: bool
+) -> Sequence[Command]:
+    """A container that leaves HA gets its own configuration back, so it is then planned again."""
+    container = prepare_offline_change(read_container(name), dry_run=dry_run)
+    commands = planner(container)
+    if dry_run or not container.resource:
+        return commands
+    return (plan_call(lambda: run_plan(planner(read_container(name)))),)
+
+
+def _explain_timeout(name: str, seconds: int, stop: Callable[[], object]) -> None:
+    """lxc-stop fails without a message."""
+    try:
+        stop()
+    except CommandFailed as error:
+        if query.read_state(name) != RUNNING:
+            raise
+        raise ContainerError(
+            f"the container {name} has not shut down within {seconds} seconds, and keeps running",
+            hint=f"To kill it, run: slipway container stop {name} --force",
+            code=ErrorCode.FAILED,
+        ) from error
+
+
+DRIVER = _ContainerDriver()

@@ -1,0 +1,93 @@
+"""Turns the requested network settings into NICs, and into the files inside a container."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import replace
+
+from agent.core.command_plan import Command
+from agent.core.errors import ContainerError
+from agent.definitions.guest_model.container import ContainerConfig
+from agent.definitions.lxc import model, nics, query
+from agent.definitions.lxc.model import MAX_NICS, ContainerNetwork
+from agent.guests import networking
+from agent.guests.container import rootfs
+from agent.guests.container.definition import Container, plan_change, prepare_offline_change
+from agent.guests.container.dns import DnsSettings, read_dns
+from agent.guests.container.model import NicSettings
+
+# The lowest bit of the first byte would make it a multicast address.
+MAC_PATTERN = re.compile(r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}")
+
+
+def make_nic(
+    settings: NicSettings, used: Mapping[int, ContainerNetwork], index: int | None = None
+) -> ContainerNetwork:
+    """Return a new NIC beside those in `used`. Raises SlipwayError."""
+    if index is None:
+        names = {nic.name for nic in used.values()}
+        index = next((n for n in range(MAX_NICS) if n not in used and f"eth{n}" not in names), None)
+    if index is None:
+        raise ContainerError(f"a container can have at most {MAX_NICS} NICs")
+    if index in used:
+        raise ContainerError(f"the container already has the NIC net{index}")
+    new = ContainerNetwork("", query.generate_mac(), index=index, name=f"eth{index}")
+    bridge = settings.bridge or networking.DEFAULT_BRIDGE
+    new = change_nic(new, settings.model_copy(update={"bridge": bridge}))
+    check_interface_unused(new, used)
+    return new
+
+
+def renew_nic(nic: ContainerNetwork) -> ContainerNetwork:
+    """Return a clone's NIC: it has a new MAC address, and uses DHCP."""
+    return replace(nic, mac=query.generate_mac(), addresses=(), gateways=())
+
+
+def change_nic(nic: ContainerNetwork, settings: NicSettings) -> ContainerNetwork:
+    """Return the NIC with the settings that are given. Raises SlipwayError."""
+    values = settings.model_dump(include={"bridge", "vlan", "rate", "mtu"}, exclude_none=True)
+    nic = replace(nic, name=settings.interface or nic.name, **values)
+    if settings.bridge is not None:
+        query.check_bridge(nic.bridge)
+    if nic.vlan and values.keys() & {"bridge", "vlan"}:
+        networking.check_bridge(nic.bridge, nic.vlan)
+    if settings.mac is not None:
+        nic = replace(nic, mac=settings.mac.lower())
+        if not MAC_PATTERN.fullmatch(nic.mac) or not nic.mac.strip("0:"):
+            raise ContainerError(
+                f"invalid MAC address: {settings.mac!r}",
+                hint="give a unicast address, such as 02:00:00:12:34:56",
+            )
+    if settings.addresses:
+        nic = replace(nic, addresses=model.parse_addresses(settings.addresses))
+    if settings.addresses or settings.gateways:
+        nic = replace(nic, gateways=model.parse_gateways(settings.gateways, nic.addresses))
+    return nic
+
+
+def with_name_servers(nic: ContainerNetwork, dns: DnsSettings) -> ContainerNetwork:
+    """Give a NIC the container's DNS settings. The node's servers take the place of DHCP's."""
+    servers = dns.nameservers
+    if not servers and (nic.addresses or dns.search_domains):
+        servers = query.list_name_servers()
+    return replace(nic, name_servers=servers, search_domains=dns.search_domains)
+
+
+def check_interface_unused(nic: ContainerNetwork, used: Mapping[int, ContainerNetwork]) -> None:
+    """Raise ContainerError if another interface of the container has the NIC's name."""
+    if nic.name in ("lo", *(x.name for x in used.values() if x.index != nic.index)):
+        raise ContainerError(f"the container already has an interface named {nic.name}")
+
+
+def plan_change_with_network_files(
+    container: Container, config: ContainerConfig, *, dry_run: bool
+) -> list[Command]:
+    """Plan to store a configuration, and to write its network settings into the container."""
+    if not container.seen.is_active:
+        container = prepare_offline_change(container, dry_run=dry_run)
+    dns, root = read_dns(config), container.disks[0]
+    bridged = [with_name_servers(x, dns) for x in nics.parse_nics(config).values() if x.bridge]
+    write = rootfs.plan_write_files(rootfs.render_network_files(bridged), root.path)
+    *change, announce = plan_change(container, config)
+    return [*change, *root.plan_open(), write, *root.plan_close(), announce]

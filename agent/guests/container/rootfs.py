@@ -1,0 +1,211 @@
+"""Writes a container's root file system: templates, backups, host name and network settings.
+
+The container controls its files, including symbolic links that point outside. Files are therefore
+written by a user of the container's id range, who cannot change the node's files.
+"""
+
+from __future__ import annotations
+
+import io
+import json
+import tarfile
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from agent.core.command_plan import EVERY_LINE, Command, command
+from agent.core.template import render
+from agent.definitions.lxc.model import FIRST_ID, ID_COUNT, ContainerNetwork, ContainerSpec
+from agent.storage.volumes.meters import make_archive_meter
+
+# Runs a program as the container's root. lxc-usernsexec would exit with 0 after a fatal signal.
+AS_CONTAINER_ROOT = (
+    "unshare",
+    f"--map-users=0:{FIRST_ID}:{ID_COUNT}",
+    f"--map-groups=0:{FIRST_ID}:{ID_COUNT}",
+    *("--setuid=0", "--setgid=0", "--"),
+)
+# `AS_ROOT_WITH_HOST_IDS` maps the same range with the node's ids, as backups store them. Root is
+# mapped to the id after the range, which no account has.
+SPARE_ID = FIRST_ID + ID_COUNT
+AS_ROOT_WITH_HOST_IDS = (
+    "unshare",
+    *(
+        f"--map-{kind}={first}:{outside}:{count}"
+        for kind in ("users", "groups")
+        for first, outside, count in ((FIRST_ID, FIRST_ID, ID_COUNT), (0, SPARE_ID, 1))
+    ),
+    *("--setuid=0", "--setgid=0", "--"),
+)
+# An unprivileged container cannot have device nodes, and tar cannot exclude members by type. So
+# this script reports tar's errors about them, and fails after any other error. If a signal kills
+# tar, the script ends with the same signal.
+SKIP_DEVICES_SCRIPT = """said=$("$@" 2>&1); status=$?
+printf '%s\\n' "$said" | grep -av '^tar: Exiting with failure status' >&2
+[ $status -le 128 ] || kill -$((status - 128)) $$
+[ $status = 2 ] || exit $status
+! printf '%s\\n' "$said" | grep -qv -e ': Cannot mknod: Operation not permitted$' \\
+-e '^tar: Exiting with failure status'"""
+EXTRACT_COMMAND = (
+    *("sh", "-c", SKIP_DEVICES_SCRIPT, "sh"),
+    *("tar", "--extract", "--numeric-owner", "--acls", "--xattrs"),
+    *("--xattrs-include=security.capability", "--xattrs-include=user.*"),
+    # Files must not inherit the default ACL of a directory that the archive returns to.
+    "--delay-directory-restore",
+    "--warning=no-timestamp",
+)
+# Runs a program in a directory, with an archive as its input, before the privileges are dropped.
+OPEN_ARCHIVE_SCRIPT = 'archive=$1 && cd "$2" && shift 2 && exec "$@" <"$archive"'
+# LXC provides /dev. Without --anchored, tar would exclude every directory of that name.
+EXCLUDE_DEV_OPTIONS = ("--anchored", "--exclude=./dev/*", "--exclude=dev/*")
+# Extracts the archive on standard input into the directory in its argument. All containers share
+# one id range, so only a chroot keeps symbolic links from leading into another container. After
+# the chroot nothing may load a module or a library, which would be the container's.
+WRITE_FILES_SCRIPT = """import os, sys, tarfile
+with tarfile.open(fileobj=sys.stdin.buffer, mode="r|") as archive:
+    files = {"/" + member.name: archive.extractfile(member).read() for member in archive}
+os.umask(0o022)
+try:
+    os.chroot(sys.argv[1])
+    os.chdir("/")
+    for path, content in files.items():
+        os.makedirs(os.path.realpath(os.path.dirname(path)), exist_ok=True)
+        if os.path.lexists(path):
+            os.unlink(path)
+        with open(path, "xb") as file:
+            file.write(content)
+except OSError as error:
+    sys.exit(f"cannot write the host name and network settings into the container: {error}")"""
+# Sets root's password hash and adds SSH keys, which are JSON on standard input. See above.
+SET_LOGIN_SCRIPT = """import json, os, sys
+password, keys = json.load(sys.stdin)
+os.umask(0o077)
+try:
+    os.chroot(sys.argv[1])
+    os.chdir("/")
+    if password:
+        with open("/etc/shadow", "r+b") as file:
+            rows = [line.split(b":") for line in file.read(1 << 24).splitlines()]
+            next(row for row in rows if row[0] == b"root")[1:2] = [password.encode()]
+            file.seek(0)
+            file.write(b"".join(b":".join(row) + b"\\n" for row in rows))
+            file.truncate()
+    if keys:
+        os.makedirs("/root/.ssh", exist_ok=True)
+        with open("/root/.ssh/authorized_keys", "ab") as file:
+            file.write(("\\n" * bool(file.tell()) + "\\n".join(keys) + "\\n").encode())
+except (OSError, StopIteration) as error:
+    sys.exit(f"cannot set root's login in the container: {str(error) or 'it has no root'}")"""
+NETWORK_FILE = "etc/systemd/network/05-slipway.network"
+
+
+def plan_bind(volume: Path, root: Path, place: Path) -> tuple[Command, ...]:
+    """Plan to mount a new volume in a root file system that is still empty."""
+    return (
+        command("mkdir", "--parents", place),
+        command("mount", "--bind", volume, place, undo=("umount", place)),
+        plan_give_to_container(root),
+    )
+
+
+def plan_give_to_container(new: Path) -> Command:
+    """Plan to make the container's root the owner of a new disk's directories."""
+    return command("chown", "--recursive", "--no-dereference", f"{FIRST_ID}:{FIRST_ID}", new)
+
+
+def plan_set_login(root: Path, password_hash: str, keys: Sequence[str]) -> Command:
+    """Plan to set root's password, unless the hash is empty, and to add SSH keys for root."""
+    inside = ("python3", "-I", "-S", "-c", SET_LOGIN_SCRIPT, str(root))
+    values = json.dumps([password_hash, keys]).encode()
+    return Command((*AS_CONTAINER_ROOT, *inside), input=values, about_input="root's login")
+
+
+def plan_extract_template(template: Path, root: Path) -> tuple[Command, ...]:
+    """Plan to extract a template into the root file system."""
+    inside = (*EXTRACT_COMMAND, *EXCLUDE_DEV_OPTIONS, "--directory", root, "--file", template)
+    return (
+        command("chown", f"{FIRST_ID}:{FIRST_ID}", root),
+        replace(
+            command(*AS_CONTAINER_ROOT, *inside),
+            warnings=EVERY_LINE,
+            meter=make_archive_meter(template),
+        ),
+    )
+
+
+def plan_extract_foreign(
+    archive: Path, root: Path, decompressor: str, excluded: str
+) -> tuple[Command, ...]:
+    """Plan to extract an archive with the container's own ids, which only root may be able to read.
+
+    `decompressor` is a program or "", and `excluded` a directory that is left out.
+    """
+    options = [*EXCLUDE_DEV_OPTIONS, f"--exclude=./{excluded}", f"--exclude={excluded}"]
+    options += [f"--use-compress-program={decompressor}"] if decompressor else []
+    inside = (*AS_CONTAINER_ROOT, *EXTRACT_COMMAND, *options, "--file", "-")
+    extract = command("sh", "-c", OPEN_ARCHIVE_SCRIPT, "sh", archive, root, *inside)
+    return (
+        command("chown", "--recursive", "--no-dereference", f"{FIRST_ID}:{FIRST_ID}", root),
+        replace(extract, warnings=EVERY_LINE, meter=make_archive_meter(archive)),
+    )
+
+
+def plan_extract_backup(archive: Path, root: Path) -> tuple[Command, ...]:
+    """Plan to extract a backup's archive, which only root can read, into the root file system.
+
+    All files get owners in the container's id range. Files of the node's root get its last id.
+    """
+    compression = () if archive.suffix == ".tar" else ("--zstd",)
+    whole = (*AS_ROOT_WITH_HOST_IDS, *EXTRACT_COMMAND, *compression, "--file", "-")
+    adopt = ("chown", "--recursive", "--no-dereference")
+    return (
+        # A new ext4 has lost+found, and so has the archive.
+        command(*adopt, f"{FIRST_ID}:{FIRST_ID}", root),
+        replace(
+            command("sh", "-c", OPEN_ARCHIVE_SCRIPT, "sh", archive, root, *whole),
+            warnings=EVERY_LINE,
+        ),
+        command(*adopt, f"--from={SPARE_ID}", str(SPARE_ID - 1), root),
+        command(*adopt, f"--from=:{SPARE_ID}", f":{SPARE_ID - 1}", root),
+    )
+
+
+def plan_write_host_settings(container: ContainerSpec, root: Path) -> Command:
+    """Plan to write the container's host name, machine id and network settings."""
+    return plan_write_files(render_identity_files(container), root)
+
+
+def plan_write_files(files: Mapping[str, str], root: Path) -> Command:
+    """Plan to replace files in a root file system. `files` has their contents by relative path."""
+    about = "\n".join(line for name in files for line in (f"{name}:", *files[name].splitlines()))
+    inside = ("python3", "-I", "-S", "-c", WRITE_FILES_SCRIPT, str(root))
+    return Command((*AS_CONTAINER_ROOT, *inside), input=_archive(files), about_input=about)
+
+
+def render_identity_files(container: ContainerSpec) -> Mapping[str, str]:
+    """Return file contents by path, for systemd-networkd and for Debian's and Alpine's ifupdown."""
+    paths = ("etc/hostname", "etc/hosts", "etc/machine-id")
+    files = {path: render(f"agent/container/{path}", name=container.name) for path in paths}
+    return files | render_network_files(container.networks)
+
+
+def render_network_files(networks: Sequence[ContainerNetwork]) -> dict[str, str]:
+    """Return the contents of the files that configure these NICs, by path."""
+    path = "etc/network/interfaces"
+    files = {path: render(f"agent/container/{path}", networks=networks)}
+    for nic in networks:
+        own = NETWORK_FILE.replace(".", f"-net{nic.index}.") if nic.index else NETWORK_FILE
+        files[own] = render(f"agent/container/{NETWORK_FILE}", network=nic)
+        if nic.name_servers or nic.search_domains:
+            files["etc/resolv.conf"] = render("agent/container/etc/resolv.conf", network=nic)
+    return files
+
+
+def _archive(files: Mapping[str, str]) -> bytes:
+    stream = io.BytesIO()
+    with tarfile.open(fileobj=stream, mode="w") as archive:
+        for name, text in files.items():
+            member = tarfile.TarInfo(name)
+            member.size, member.mode = len(text.encode()), 0o644
+            archive.addfile(member, io.BytesIO(text.encode()))
+    return stream.getvalue()

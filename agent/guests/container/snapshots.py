@@ -1,0 +1,46 @@
+"""Records when a container's snapshots were taken, and their descriptions.
+
+The storage decides which snapshots exist. The record, which is in the container's configuration,
+only describes them, so a snapshot is usable without it.
+"""
+
+from __future__ import annotations
+
+import time
+
+from agent.core.command_plan import run_plan
+from agent.core.errors import SlipwayError
+from agent.core.model import LenientModel
+from agent.core.progress import warn
+from agent.definitions.guest_model.metadata import read_record, with_record
+from agent.guests.container.definition import Container, lock_container, plan_announce, plan_store
+from agent.guests.container.model import CreateSnapshotRequest, SnapshotDetails
+from agent.guests.vm.snapshots.model import MAX_SNAPSHOTS
+
+RECORD = "snapshots"
+
+
+class _Record(LenientModel):
+    snapshots: tuple[SnapshotDetails, ...] = ()
+
+
+def describe_snapshots(container: Container) -> tuple[SnapshotDetails, ...]:
+    """Return a container's snapshots, oldest first. Raises SlipwayError."""
+    record = read_record(container.config, RECORD, _Record) or _Record()
+    known = {each.name: each for each in record.snapshots}
+    return tuple(known.get(name) or SnapshotDetails(name=name) for name in container.seen.snapshots)
+
+
+def record_snapshot(request: CreateSnapshotRequest) -> None:
+    """Record a snapshot that was just taken, and forget deleted ones. A failure is a warning."""
+    new = SnapshotDetails(
+        name=request.snapshot, created=int(time.time()), description=request.description
+    )
+    try:
+        with lock_container(request.name, "snapshot") as container:
+            older = (x for x in describe_snapshots(container) if x.created and x.name != new.name)
+            record = _Record(snapshots=(*older, new)[-MAX_SNAPSHOTS:])
+            config = with_record(container.config, RECORD, record)
+            run_plan((*plan_store(container, config), plan_announce(container)))
+    except (SlipwayError, OSError) as error:
+        warn(f"the snapshot exists, but its time and description may not be recorded: {error}")

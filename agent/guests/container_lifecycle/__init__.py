@@ -1,1 +1,0 @@
-"""The operations on containers, which also involve templates and the cluster."""

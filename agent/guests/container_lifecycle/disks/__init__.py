@@ -1,1 +1,0 @@
-"""The root disks and volumes of containers."""

@@ -1,1 +1,0 @@
-"""The target's part of a migration."""

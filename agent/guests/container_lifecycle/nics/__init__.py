@@ -1,1 +1,0 @@
-"""The NICs of containers."""

@@ -1,1 +1,0 @@
-"""The consoles of containers, and commands that run in them."""

@@ -1,0 +1,121 @@
+"""Receives an image or template in a hidden file, which gets its name once it has been verified.
+
+The hidden file is on the destination's file system, so the data is written only once.
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.files import temporary_path
+from agent.core.process import run
+from agent.definitions.disk_dependencies import check_unused_by_guests
+from agent.guests.images import store, transfer
+from agent.guests.images.formats import ImageError
+from agent.guests.images.model import Checksum, Destination
+from agent.guests.templates.catalogue import check_name, find_archive_suffix
+from agent.guests.templates.free_space import reserve_space
+from agent.guests.templates.store import PARTIAL_DIR_NAME, TemplateStore
+
+# The magic number of each kind of archive, and its offset.
+ARCHIVE_MAGIC_NUMBERS = {
+    ".tar.xz": (0, b"\xfd7zXZ\x00"),
+    ".tar.zst": (0, b"\x28\xb5\x2f\xfd"),
+    ".tar.gz": (0, b"\x1f\x8b"),
+    ".tar": (257, b"ustar"),
+}
+
+
+def check_destination(destination: Destination, *, replace: bool) -> Path:
+    """Return the path of the new file. Raises SlipwayError if it cannot be stored there.
+
+    With `replace`, a file of that name may exist, unless a guest uses it.
+    """
+    if destination.kind == "template":
+        return _check_template(destination, replace)
+    path = store.locate_image(destination.storage, destination.name)
+    if not replace:
+        store.require_unused_name(path)
+    elif path.exists():
+        check_unused_by_guests(path)
+    return path
+
+
+def _check_template(destination: Destination, replace: bool) -> Path:
+    name, suffix = _split_template_name(destination.name)
+    if destination.storage != store.DEFAULT_STORAGE or not suffix:
+        raise ImageError(f"a template is a tar archive in the storage {store.DEFAULT_STORAGE}")
+    check_name(name)
+    templates = TemplateStore()
+    path = templates.folder / destination.name
+    if any(x.name == name and not (replace and x.path == path) for x in templates.entries()):
+        raise SlipwayError(
+            f"the template {name} already exists",
+            hint=f"To delete it, run: slipway template remove {name}",
+            code=ErrorCode.CONFLICT,
+        )
+    return path
+
+
+def _split_template_name(name: str) -> tuple[str, str]:
+    suffix = find_archive_suffix(name)
+    return name.removesuffix(suffix), suffix
+
+
+def create_partial_file(destination: Destination, path: Path, size: int | None) -> Path:
+    """Create the hidden file for `path`, with space for `size` bytes. Raises SlipwayError."""
+    is_template = destination.kind == "template"
+    folder = TemplateStore().folder / PARTIAL_DIR_NAME if is_template else path.parent
+    folder.mkdir(mode=0o755, parents=is_template, exist_ok=True)
+    store.delete_abandoned_files(folder)
+    partial = temporary_path(folder / "image")
+    partial.touch(mode=0o600, exist_ok=False)
+    try:
+        reserve_space(partial, 0, size)
+    except BaseException:
+        partial.unlink()
+        raise
+    return partial
+
+
+def append_data(partial: Path, offset: int, data: bytes) -> None:
+    """Add data to a hidden file that has `offset` bytes. Raises SlipwayError or OSError."""
+    reserve_space(partial, offset, None)
+    with open(os.open(partial, os.O_WRONLY | os.O_APPEND | os.O_NOFOLLOW), "ab") as file:
+        if file.tell() != offset:
+            raise SlipwayError("a part of the upload is missing", code=ErrorCode.CONFLICT)
+        file.write(data)
+
+
+def verify_format(destination: Destination, partial: Path) -> None:
+    """Raise ImageError unless the file is what its name says, and names no other file."""
+    if destination.kind == "image":
+        store.verify_new_image(partial, destination.name, destination.name)
+        return
+    suffix = find_archive_suffix(destination.name)
+    offset, magic = ARCHIVE_MAGIC_NUMBERS[suffix]
+    with partial.open("rb") as file:
+        if not file.read(offset + len(magic)).startswith(magic, offset):
+            raise ImageError(f"the file is not a {suffix} archive", where=destination.name)
+
+
+def keep_file(
+    destination: Destination, partial: Path, checksum: Checksum | None, *, replace: bool
+) -> None:
+    """Verify a complete file, and give it its name. Raises SlipwayError or OSError."""
+    digests = ((checksum.algorithm, checksum.digest),) if checksum else ()
+    transfer.verify_checksums(partial, transfer.Origin(destination.name, digests))
+    verify_format(destination, partial)
+    with partial.open("rb") as file:
+        os.fchmod(file.fileno(), 0o644)
+        os.fsync(file.fileno())
+    path = check_destination(destination, replace=replace)
+    if destination.kind == "template":
+        TemplateStore().keep(*_split_template_name(destination.name), partial)
+        return
+    update = "--update=all" if replace else "--update=none-fail"
+    run(["mv", update, "--no-target-directory", partial, path])
+    run(["sync", path.parent])
+    run(store.plan_refresh(destination.storage).argv, check=False)

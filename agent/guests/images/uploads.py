@@ -1,0 +1,160 @@
+"""The operations that add an image or template from outside the node to a storage.
+
+A call holds at most 1 MiB, so an upload arrives in parts, also when another member has received it.
+"""
+
+from __future__ import annotations
+
+import base64
+from pathlib import Path
+from typing import Annotated
+from urllib.parse import unquote, urlsplit
+
+from pydantic import AfterValidator, NonNegativeInt, SecretStr
+
+from agent.core.caller import Role
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import ChangeRequest, Request, Secret, operation
+from agent.core.progress import report_output
+from agent.guests.images import staging
+from agent.guests.images.model import Checksum, Destination, PartialFile, RemoteFile
+from agent.guests.templates.download import HttpClient
+from agent.guests.templates.node_fetcher import DownloadReporter
+from agent.node import config
+
+ADMINISTRATOR = Role.ADMINISTRATOR
+
+
+def check_url(url: str) -> str:
+    """Return the URL. Raises ValueError, which does not quote it, unless it is for a web server."""
+    try:
+        parts = urlsplit(url)
+        if parts.scheme in ("http", "https") and parts.hostname and url.isprintable():
+            return url
+    except ValueError:
+        pass
+    raise ValueError("only http and https URLs are supported")
+
+
+def _check_secret_url(url: SecretStr) -> SecretStr:
+    check_url(url.get_secret_value())
+    return url
+
+
+Url = Annotated[Secret, AfterValidator(_check_secret_url)]
+
+
+class BeginRequest(Request):
+    """A new upload, and an upper bound of its size if one is known."""
+
+    destination: Destination
+    size_bytes: NonNegativeInt | None = None
+
+
+class PartialRequest(Request):
+    """An unfinished upload."""
+
+    partial: PartialFile
+
+
+class WriteRequest(PartialRequest):
+    """The next part of an upload, in Base64."""
+
+    offset: NonNegativeInt
+    data: Secret
+
+
+class FinishRequest(ChangeRequest):
+    """A complete upload. It replaces a file of the same name, unless a guest uses that."""
+
+    destination: Destination
+    partial: PartialFile
+    checksum: Checksum | None = None
+
+
+class UrlRequest(Request):
+    """A URL, which may contain a password."""
+
+    url: Url
+
+
+class DownloadRequest(ChangeRequest):
+    """A file to download. Its name must be unused."""
+
+    destination: Destination
+    url: Url
+    checksum: Checksum | None = None
+
+
+@operation("storage.upload.begin", role=ADMINISTRATOR, changes=True)
+def begin_upload(request: BeginRequest) -> Path:
+    """Check the destination, and return the hidden file that receives the upload."""
+    path = staging.check_destination(request.destination, replace=True)
+    return staging.create_partial_file(request.destination, path, request.size_bytes)
+
+
+# The upload's beginning and end are audited. Its parts would fill the audit log.
+@operation("storage.upload.write", role=ADMINISTRATOR, changes=False)
+def write_upload(request: WriteRequest) -> None:
+    """Append a part to the hidden file."""
+    try:
+        data = base64.b64decode(request.data.get_secret_value(), validate=True)
+    except ValueError:
+        raise SlipwayError("the data is not Base64", code=ErrorCode.INVALID) from None
+    staging.append_data(request.partial, request.offset, data)
+
+
+@operation("storage.upload.cancel", role=ADMINISTRATOR, changes=True)
+def delete_upload(request: PartialRequest) -> None:
+    """Delete the hidden file."""
+    request.partial.unlink(missing_ok=True)
+
+
+@operation("storage.upload.finish", role=ADMINISTRATOR, changes=True, task=True)
+def finish_upload(request: FinishRequest) -> None:
+    """Verify an upload, and give it its name. A dry run verifies all but the checksum."""
+    destination = request.destination
+    try:
+        staging.check_destination(destination, replace=True)
+        if request.dry_run:
+            staging.verify_format(destination, request.partial)
+            return
+        staging.keep_file(destination, request.partial, request.checksum, replace=True)
+    finally:
+        if not request.dry_run:
+            request.partial.unlink(missing_ok=True)
+    report_output(f"Stored {destination.name} in {destination.storage}.")
+
+
+@operation("storage.download", role=ADMINISTRATOR, changes=True, task=True)
+def download_file(request: DownloadRequest) -> None:
+    """Download an image or template from a web server."""
+    destination, reporter = request.destination, DownloadReporter()
+    path = staging.check_destination(destination, replace=False)
+    if request.dry_run:
+        return
+    partial = staging.create_partial_file(destination, path, None)
+    try:
+        _make_client().download(
+            request.url.get_secret_value(),
+            partial,
+            None,
+            lambda done, size: reporter.show(destination.name, done, size),
+        )
+        staging.keep_file(destination, partial, request.checksum, replace=False)
+    finally:
+        partial.unlink(missing_ok=True)
+    report_output(f"Stored {destination.name} in {destination.storage}.")
+
+
+@operation("storage.inspect-url", role=ADMINISTRATOR, changes=False)
+def inspect_url(request: UrlRequest) -> RemoteFile:
+    """Ask a web server for a file's size and type."""
+    url = request.url.get_secret_value()
+    media_type, size = _make_client().describe(url)
+    name = unquote(urlsplit(url).path).rpartition("/")[2]
+    return RemoteFile(name=name, media_type=media_type, size_bytes=size)
+
+
+def _make_client() -> HttpClient:
+    return HttpClient(proxy=config.load().templates.proxy)

@@ -1,1 +1,0 @@
-"""What members ask each other before they change the table of numbers."""

@@ -1,1 +1,0 @@
-"""Tells what a node offers a new or changed guest."""

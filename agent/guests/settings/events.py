@@ -1,0 +1,136 @@
+"""What happens to a guest's settings in each event of its life. The caller holds its locks.
+
+Settings that cannot be attached stay in the guest's record. The reconciler `identities` then keeps
+trying, which is an alert.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+
+from agent.access.rights import pool_of
+from agent.core.caller import current_caller
+from agent.core.cancellation import uninterruptible
+from agent.core.errors import SlipwayError
+from agent.core.progress import listening, warn
+from agent.definitions.identity import GuestId, identify
+from agent.definitions.keys import GuestKind, make_guest_key
+from agent.definitions.names import is_on_this_node
+from agent.guests.settings import attachment, kept, known
+
+RETRYING = "The node keeps trying. See: slipway reconcile status"
+
+
+@contextmanager
+def creating(
+    kind: GuestKind,
+    name: str,
+    pool: str | None,
+    *,
+    dry_run: bool = False,
+    former: GuestId | None = None,
+) -> Iterator[None]:
+    """Give the guest that the block creates the settings of a new one. Raises SlipwayError.
+
+    former: the deleted guest that the block restores or replaces. The new one gets its settings.
+    """
+    new, record = GuestId(make_guest_key(kind, name)), former and kept.read_kept(former)
+    defaults, own = attachment.list_pool_settings(pool), record.settings if record else {}
+    if current_caller().is_delegated:
+        attachment.check_new_name(new, own)
+    attachment.warn_of_replaced(new, own)
+    if dry_run:
+        yield
+        return
+    attachment.clear_name(new)
+    known.forget(new.key)
+    yield
+    guest = identify(new.key)
+    with uninterruptible():
+        try:
+            attachment.settle(guest, kept.make_record(guest, defaults | own))
+            # The guest may be restored into another pool.
+            attachment.attach(guest, defaults if own else {})
+        except SlipwayError as error:
+            raise SlipwayError(f"{name} was created, but {error.message}", hint=RETRYING) from error
+        finally:
+            if former and former.identity != guest.identity:
+                kept.forget(former)
+
+
+@contextmanager
+def renaming(guest: GuestId, name: str, *, dry_run: bool = False) -> Iterator[None]:
+    """Let a guest keep its settings while the block renames it. Raises SlipwayError."""
+    new = GuestId(make_guest_key(guest.kind, name), guest.identity)
+    own = attachment.read_own_settings(guest)
+    is_prepared = attachment.check_new_name(new, own)
+    if dry_run:
+        yield
+        return
+    attachment.clear_name(GuestId(new.key))
+    record = kept.keep(guest, own, guest.key, *([] if is_prepared else [new.key]))
+    known.forget(guest.key, new.key)
+    try:
+        # The guest is protected under both names, whichever it has after an interruption.
+        attachment.attach(new, attachment.select_protections(own))
+        yield
+    except BaseException:
+        _settle_after_failure(guest if is_on_this_node(guest.kind, guest.name) else new, record)
+        raise
+    try:
+        with uninterruptible():
+            attachment.settle(new, record)
+    except SlipwayError as error:
+        raise SlipwayError(f"{guest.name} was renamed, but {error}", hint=RETRYING) from error
+
+
+@contextmanager
+def deleting(guest: GuestId, *, dry_run: bool = False, successor: str = "") -> Iterator[None]:
+    """Remove the settings of the guest that the block deletes. Its protections are kept.
+
+    successor: the key of the guest that replaces it, for which all settings are kept.
+    """
+    if dry_run:
+        yield
+        return
+    own, pool = attachment.read_own_settings(guest), pool_of(guest.key)
+    record = kept.keep(guest, own, successor or guest.key)
+    try:
+        yield
+    except BaseException:
+        if is_on_this_node(guest.kind, guest.name):
+            _settle_after_failure(guest, record.model_copy(update={"keys": ()}))
+        else:
+            _retire(guest, own, pool, successor)
+        raise
+    _retire(guest, own, pool, successor)
+
+
+def _retire(guest: GuestId, own: attachment.Settings, pool: str, successor: str) -> None:
+    try:
+        with uninterruptible():
+            with listening(lambda _message: None) if successor else nullcontext():
+                attachment.detach(guest)
+            if successor or not own:
+                return
+            record = kept.make_record(
+                guest, attachment.select_protections(own) if guest.identity else {}
+            )
+            # These are deleted first, so a pool's users cannot displace the records of others.
+            if record.settings == attachment.select_protections(
+                attachment.list_pool_settings(pool)
+            ):
+                record = record.model_copy(update={"time": 0})
+            kept.save(guest, record)
+            kept.delete_oldest()
+    except (SlipwayError, OSError) as error:
+        warn(f"some settings still name the deleted guest {guest.name}: {error}")
+
+
+def _settle_after_failure(guest: GuestId, record: kept.Kept) -> None:
+    try:
+        with uninterruptible():
+            attachment.settle(guest, record)
+    except (SlipwayError, OSError) as error:
+        warn(f"{error}. {RETRYING}")

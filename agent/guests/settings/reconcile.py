@@ -1,0 +1,75 @@
+"""Moves the settings of guests that another tool has renamed, and attaches those that are owed."""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import ExitStack
+
+from agent.core.errors import CommandFailed, SlipwayError
+from agent.definitions.identity import GuestId, identify, parse_identity, read_own_definitions
+from agent.definitions.keys import hash_definition
+from agent.definitions.names import is_on_this_node
+from agent.guests.settings import attachment, kept, known
+from agent.node.guest_lock import GuestBusy, lock_guest
+
+MAX_RETRY_SECONDS = 7 * 86400
+
+log = logging.getLogger(__name__)
+
+
+def reconcile_identities() -> list[str]:
+    """Return what it waits for. Raises SlipwayError if a guest lacks one of its settings."""
+    before, now, keys = known.read_known(), known.Known(), defaultdict(list)
+    for key, text in read_own_definitions().items():
+        digest, seen = hash_definition(text), before.get(key, ("", ""))
+        now[key] = seen if seen[0] == digest else (digest, parse_identity(key, text))
+        keys[now[key][1]].append(key)
+    guests = {x: GuestId(found[0], x) for x, found in keys.items() if x and len(found) == 1}
+    renamed = {
+        GuestId(key, identity): guests[identity]
+        for key, (_, identity) in before.items()
+        if identity in guests and guests[identity].key != key
+    }
+    try:
+        for old, new in renamed.items():
+            # The name's settings are another guest's, so these stay until the clash has ended.
+            if old.key not in now and attachment.has_twin(new):
+                now[old.key] = now.pop(new.key)
+            else:
+                _keep_settings(old, new)
+        known.update_known(lambda _old: now)
+        owed = [guests[x.identity] for x in kept.list_kept() if x.identity in guests]
+    except CommandFailed:
+        return ["Pacemaker to run"]
+    except GuestBusy as busy:
+        return [busy.message]
+    if errors := [error for guest in owed for error in _settle(guest)]:
+        raise SlipwayError("; ".join(errors))
+    return []
+
+
+def _keep_settings(old: GuestId, new: GuestId) -> None:
+    with ExitStack() as locks:
+        for name in sorted((old.name, new.name)):
+            locks.enter_context(lock_guest(name, "reconcile", timeout=0))
+        if old.key in known.read_known() and not kept.read_kept(new):
+            log.info("%s was renamed to %s", old.name, new.name)
+            kept.keep(new, attachment.read_settings(old), old.key)
+
+
+def _settle(guest: GuestId) -> Iterator[str]:
+    record = None
+    try:
+        with lock_guest(guest.name, "reconcile", timeout=0):
+            is_same = is_on_this_node(guest.kind, guest.name) and identify(guest.key) == guest
+            if is_same and (record := kept.read_kept(guest)):
+                attachment.settle(guest, record)
+    except GuestBusy:
+        return
+    except SlipwayError as error:
+        if record and time.time() - record.time > MAX_RETRY_SECONDS:
+            kept.forget(guest)
+        yield error.message

@@ -1,0 +1,202 @@
+"""Creates a VM from a cloud image, for an installation from an ISO, or with empty disks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, cast
+from uuid import uuid4
+
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.core.command_plan import Command
+from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
+from agent.core.operation import Plan, apply_plan
+from agent.core.progress import warn
+from agent.definitions.guest_model.device_change import with_devices
+from agent.definitions.guest_model.disks import Bus, find_free_target, with_new_disk
+from agent.definitions.guest_model.drives import choose_place, split_slot
+from agent.definitions.guest_model.hardware import read_hardware
+from agent.definitions.guest_model.new_vm import (
+    get_recommended_bus,
+    make_bare_vm,
+    make_diskless_vm,
+    recommends_uefi,
+)
+from agent.definitions.guest_model.nics import with_ovs_ports
+from agent.definitions.guest_model.vm import Vm
+from agent.definitions.names import check_name_free
+from agent.guests.driver import load_driver
+from agent.guests.images import store
+from agent.guests.images.formats import DiskImage, needs_uefi
+from agent.guests.images.lookup import find_iso, obtain_cloud_image
+from agent.guests.networking import DEFAULT_BRIDGE, check_bridge
+from agent.guests.placement.choice import choose_node
+from agent.guests.placement.operations import GuestNeeds
+from agent.guests.settings.events import creating
+from agent.guests.vm import capabilities, osinfo
+from agent.guests.vm.definition import plan_new_definition
+from agent.guests.vm.disks.allocation import plan_allocation
+from agent.guests.vm.disks.attachment import NewDrive
+from agent.guests.vm.disks.ownership import name_disk
+from agent.guests.vm.model import CreateRequest
+from agent.guests.vm.settings import plan_autostart, prepare_edit
+from agent.ha.query import require_quorate_cluster
+from agent.node.ovs import query as ovs
+from agent.storage.volumes.model import Image, Volume
+from agent.storage.volumes.query import read_storages
+
+GIB = 1 << 30
+DEFAULT_CORES = 2
+# The RAM, and the size of the first disk.
+LINUX_SIZES, WINDOWS_SIZES = (2 * GIB, 20 * GIB), (4 * GIB, 64 * GIB)
+
+
+def choose_vm_node(request: CreateRequest) -> str:
+    """Return the member for a new VM. A request that names this node's files or devices stays."""
+    hardware = request.hardware
+    names = [*(request.isos or ()), *([request.image.get_secret_value()] if request.image else [])]
+    is_tied = hardware.pci or hardware.usb or hardware.pinning or hardware.numa_nodes
+    if is_tied or hardware.hugepages not in (None, "none") or any(x[:1] == "/" for x in names):
+        return ""
+    files: list[Path] = []
+    with suppress(SlipwayError):
+        files = [found.path for x in names if "/" not in x and (found := store.search_image(x))]
+    bridge = request.nic.bridge or DEFAULT_BRIDGE
+    return choose_node(GuestNeeds(storages=(request.storage,), bridges=(bridge,), files=files))
+
+
+def create_vm(request: CreateRequest) -> Plan:
+    """Create a VM, whose lock the caller holds. A failure leaves only a downloaded image."""
+    if local_daemons.is_cluster_configured():
+        require_quorate_cluster(local_node_name())
+    check_name_free("vm", request.name)
+    plan = _plan_recommended_vm if request.slot_disks is None else _plan_exact_vm
+    commands = plan(request, _choose_kind(request))
+    commands += [plan_autostart(request.name, True)] if request.start_at_boot else []
+    with creating("vm", request.name, request.pool, dry_run=request.dry_run):
+        created = apply_plan(commands, dry_run=request.dry_run, undo=True)
+    return created + _start(request)
+
+
+def _choose_kind(request: CreateRequest) -> str:
+    if request.kvm:
+        capabilities.require_kvm()
+    elif request.kvm is False:
+        return "qemu"
+    elif capabilities.read_capabilities().kind != "kvm":
+        warn("KVM is not available on this node, so the VM's CPU is emulated, which is slow")
+        return "qemu"
+    return "kvm"
+
+
+def _plan_exact_vm(request: CreateRequest, kind: str) -> list[Command]:
+    os = request.os or osinfo.DEFAULT_OS
+    base = make_bare_vm(request.name, str(uuid4()), kind, windows=os.startswith("win"))
+    vm = with_devices(base, request.devices)
+    edit = prepare_edit(_with_defaults(request, os), vm)
+    storages, volumes, commands = read_storages(), list[Volume](), list[Command]()
+    for slot, disk in sorted((request.slot_disks or {}).items(), key=lambda x: split_slot(x[0])):
+        drive = NewDrive(*choose_place(vm, slot), slot, disk.options)
+        storage = disk.storage or request.storage
+        new = plan_allocation(storages, storage, disk, request.name, drive.target, volumes)
+        volumes.append(new.volume)
+        commands += new.commands
+        vm = drive.add_to(vm, new.volume)
+    return [*commands, *plan_new_definition(edit(vm))]
+
+
+def _plan_recommended_vm(request: CreateRequest, kind: str) -> list[Command]:
+    bridge = request.nic.bridge or DEFAULT_BRIDGE
+    _check_request(request, bridge)
+    os = request.os or (osinfo.detect_os(find_iso(request.isos[0])) if request.isos else "")
+    os = os or osinfo.DEFAULT_OS
+    base = osinfo.generate_definition(request.name, os, kind, bridge)
+    base = with_ovs_ports(base, ovs.list_bridges())
+    request = _with_defaults(request, os)
+    edit = prepare_edit(request, base)
+    # This reports contradictory settings before a download.
+    edit(base)
+    image = None
+    if request.image:
+        reference = request.image.get_secret_value()
+        image = obtain_cloud_image(reference, request.checksum, dry_run=request.dry_run)
+    bus = request.bus or cast(Bus, get_recommended_bus(base))
+    vm = _choose_firmware(base, request, os, image)
+    storages, volumes, commands = read_storages(), list[Volume](), list[Command]()
+    for size in _list_disk_sizes(request, os, image):
+        target = find_free_target(vm, bus)
+        volume = name_disk(storages, request.storage, request.name, target, volumes)
+        if image and not volumes:
+            commands += volume.plan_fill(
+                Image(image.source, ""), size, f"Copying {image.path.name}"
+            )
+        else:
+            commands += volume.plan_allocate(size)
+        volumes.append(volume)
+        vm = with_new_disk(vm, volume.source, bus, target, shared=volume.shared)
+    return [*commands, *plan_new_definition(edit(vm))]
+
+
+def _check_request(request: CreateRequest, bridge: str) -> None:
+    check_bridge(bridge, request.nic.vlan or 0)
+    read_storages().name_volume(request.storage, request.name)
+    if request.secure_boot and request.firmware == "bios":
+        raise SlipwayError("Secure Boot needs UEFI", code=ErrorCode.INVALID)
+    if request.checksum and not request.image:
+        raise SlipwayError("a checksum needs an image", code=ErrorCode.INVALID)
+
+
+def _with_defaults(request: CreateRequest, os: str) -> CreateRequest:
+    hardware: dict[str, Any] = {
+        "memory_bytes": (WINDOWS_SIZES if os.startswith("win") else LINUX_SIZES)[0],
+        "cores": min(DEFAULT_CORES, request.hardware.max_cores or DEFAULT_CORES),
+        "sockets": 1,
+        "cpu": capabilities.CLUSTER_CPU,
+        "nested": False,
+        "boot": ("disk", "cdrom", "network"),
+        **request.hardware.model_dump(exclude_none=True),
+    }
+    update: dict[str, Any] = {"hardware": request.hardware.model_copy(update=hardware)}
+    if request.image and request.cloud_init.enabled is None:
+        update["cloud_init"] = request.cloud_init.model_copy(update={"enabled": True})
+    return request.model_copy(update=update)
+
+
+def _choose_firmware(base: Vm, request: CreateRequest, os: str, image: DiskImage | None) -> Vm:
+    is_windows = osinfo.is_modern_windows(os)
+    prefers_uefi = recommends_uefi(base) or is_windows or bool(request.secure_boot)
+    prefers_uefi = prefers_uefi or bool(image and image.size_bytes and needs_uefi(image))
+    return make_diskless_vm(
+        base,
+        uefi=prefers_uefi if request.firmware is None else request.firmware == "uefi",
+        # Not every Linux image has a signed boot loader.
+        secure_boot=is_windows if request.secure_boot is None else request.secure_boot,
+        tpm=(is_windows or read_hardware(base).tpm) if request.tpm is None else request.tpm,
+        nested=bool(request.hardware.nested),
+    )
+
+
+def _list_disk_sizes(request: CreateRequest, os: str, image: DiskImage | None) -> Iterator[int]:
+    smallest = image.size_bytes if image else 0
+    default = (WINDOWS_SIZES if os.startswith("win") else LINUX_SIZES)[1]
+    sizes = (max(default, smallest),) if request.disks is None else request.disks
+    if image and (not sizes or sizes[0] < smallest):
+        raise SlipwayError(
+            f"the first disk must have at least the image's size, {-(-smallest >> 20)} MiB",
+            code=ErrorCode.INVALID,
+        )
+    yield from sizes
+
+
+def _start(request: CreateRequest) -> Plan:
+    if not (bool(request.image or request.isos) if request.start is None else request.start):
+        return Plan()
+    commands = load_driver("vm").plan_start(request.name)
+    try:
+        return apply_plan(commands, dry_run=request.dry_run)
+    except CommandFailed as error:
+        raise SlipwayError(
+            f"the VM {request.name} was created, but it did not start", hint=error.output
+        ) from error

@@ -1,0 +1,224 @@
+"""Reads and changes a VM's definition, whether the VM is running, stopped or HA-managed.
+
+libvirt stores the definition of an ordinary VM. That of an HA-managed VM is its owner's copy, and
+libvirt knows the VM only while it runs. The copy always follows the disks of the running VM
+(agent.definitions.running), so a running HA-managed VM's disks can only change live.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import zlib
+from base64 import b64encode
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.core.command_plan import Command, plan_call
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.lock import file_lock
+from agent.core.preconditions import Precondition, require_output
+from agent.core.process import run
+from agent.core.progress import warn
+from agent.definitions import owner, running
+from agent.definitions.archive import archive_definition
+from agent.definitions.copies import write_copy
+from agent.definitions.guest_model.live import copy_disks_from_running_vm
+from agent.definitions.guest_model.vm import Vm
+from agent.definitions.keys import definition_copy_path, make_guest_key
+from agent.definitions.limits import MAX_DEFINITION_BYTES
+from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.definitions.sync import sync_definitions
+from agent.guests.driver import lock_owned_guest
+from agent.guests.power import VIRSH, find_resource
+from agent.ha.query import require_quorate_cluster
+from agent.node import hypervisor
+
+Edit = Callable[[Vm], Vm]
+
+
+@dataclass(frozen=True)
+class VmState:
+    """A VM of this node.
+
+    Attributes:
+        stored: The definition of its next start, with its secrets.
+        running: Its current definition; None if it is stopped.
+        resource: Its Pacemaker resource; empty unless it is HA-managed.
+    """
+
+    stored: Vm
+    running: Vm | None = None
+    resource: str = ""
+
+    @property
+    def name(self) -> str:
+        """The VM's name."""
+        return self.stored.name
+
+    @property
+    def key(self) -> str:
+        """The VM's key in the cluster."""
+        return make_guest_key("vm", self.name)
+
+    @property
+    def is_run_by_ha(self) -> bool:
+        """Whether Pacemaker runs the VM on this node."""
+        return bool(self.resource and self.running)
+
+    @property
+    def revision(self) -> str:
+        """A value that changes with the definition."""
+        return hashlib.sha256(self.stored.xml.encode()).hexdigest()
+
+
+def read_vm(name: str) -> VmState:
+    """Read a VM of this node. Raises SlipwayError if there is none."""
+    resource, copy = find_resource("vm", name), definition_copy_path(make_guest_key("vm", name))
+    active = hypervisor.read_definition(name) if name in hypervisor.list_active_vms() else None
+    if resource and copy.exists():
+        xml: str | None = copy.read_text()
+    else:
+        xml = hypervisor.read_definition(name, stored=True)
+    if xml is None:
+        raise SlipwayError(
+            f"there is no VM {name}",
+            hint="To list the guests of all nodes, run: slipway guest list --cluster",
+            code=ErrorCode.NOT_FOUND,
+        )
+    stored, now = Vm(xml), Vm(active) if active else None
+    if resource and now:
+        stored = copy_disks_from_running_vm(stored, now)
+    return VmState(stored, now, resource)
+
+
+@contextmanager
+def lock_vm(name: str, operation: str, *, skip: bool = False) -> Iterator[VmState]:
+    """Take the VM's lock, and read it. Raises SlipwayError unless this node may change it.
+
+    skip: take no lock, for a dry run.
+    """
+    with lock_owned_guest("vm", name, operation, _read_with_quorum, skip=skip) as vm:
+        if not vm.resource and vm.running and name not in hypervisor.list_persistent_vms():
+            raise SlipwayError(
+                f"the VM {name} is transient, so it has no definition to change",
+                hint=f"To define it, run: virsh dumpxml {name} | virsh define /dev/stdin",
+                code=ErrorCode.CONFLICT,
+            )
+        yield vm
+
+
+def _read_with_quorum(name: str) -> VmState:
+    vm = read_vm(name)
+    if local_daemons.is_cluster_configured():
+        require_quorate_cluster(local_node_name())
+    return vm
+
+
+def plan_definition_change(vm: VmState, edit: Edit) -> tuple[Command, ...]:
+    """Plan to change the definition of the VM's next start, and to send it to the other members.
+
+    Change the running VM before these steps. If they fail, the plan can be undone; once they have
+    succeeded, no earlier step is undone. `edit` is applied again when the step runs, so that a
+    change in Cockpit meanwhile is kept. It must accept a definition that has its change already.
+    """
+    new = edit(vm.stored)
+    if new == vm.stored:
+        return ()
+    if len(new.xml) > len(vm.stored.xml):
+        _check_size(new)
+    replaced: list[VmState] = []
+
+    def store() -> None:
+        # The VM may have left HA for this change.
+        current = read_vm(vm.name)
+        _store(current, edit(current.stored))
+        replaced.append(current)
+
+    def restore() -> None:
+        try:
+            for before in replaced:
+                _store(before, before.stored)
+        except (SlipwayError, OSError) as error:
+            warn(f"the previous definition of {vm.name} was not restored: {error}")
+
+    copy = ("install", "--mode=0600", "/dev/stdin", str(definition_copy_path(vm.key)))
+    argv = copy if vm.resource else (*VIRSH, "define", "/dev/stdin")
+    step = Command(argv, input=new.without_secrets().xml, call=store, undo_call=restore)
+    return step, plan_publish(required=bool(vm.resource))
+
+
+def _check_size(definition: Vm) -> None:
+    """Other members would get no copy of a larger definition, so the VM could not fail over."""
+    if len(b64encode(zlib.compress(definition.xml.encode()))) > MAX_DEFINITION_BYTES:
+        raise SlipwayError(
+            f"the VM's definition would exceed {MAX_DEFINITION_BYTES // 1024} KiB when compressed",
+            hint="Shorten its description or its cloud-init settings, or delete snapshots.",
+            code=ErrorCode.INVALID,
+        )
+
+
+def _store(vm: VmState, new: Vm) -> None:
+    if not vm.resource:
+        archive_definition(LIBVIRT_DEFINITIONS_DIR / f"{vm.name}.xml")
+        _define(new)
+        return
+    owner.check_owned_locally("vm", vm.name)
+    # libvirt would read the copy only at the next start, which may be a failover. The check needs
+    # more of the node than a definition does, so it counts only if the old definition passes.
+    if (problem := _find_problem(new)) and not _find_problem(vm.stored):
+        raise SlipwayError(f"libvirt rejects the change: {problem}", code=ErrorCode.INVALID)
+    with file_lock(running.WATCH_LIST_DIR / f"{vm.key}.lock"):
+        write_copy(definition_copy_path(vm.key), new.with_persistent_tpm().xml)
+
+
+def _find_problem(definition: Vm) -> str:
+    argv = (*VIRSH, "domxml-to-native", "qemu-argv", "--xml", "/dev/stdin")
+    result = run(argv, input=definition.xml, check=False)
+    return result.stderr.strip() if result.status else ""
+
+
+def _define(definition: Vm) -> None:
+    run((*VIRSH, "define", "/dev/stdin"), input=definition.xml)
+
+
+def plan_new_definition(definition: Vm) -> tuple[Command, ...]:
+    """Plan to define a new VM, and to send it to the other members. These steps end a creation.
+
+    The definition needs a UUID: libvirt then refuses to replace another VM of the same name.
+    """
+    _check_size(definition)
+    step = Command(
+        (*VIRSH, "define", "/dev/stdin"),
+        undo=(*VIRSH, "undefine", definition.uuid, "--keep-nvram", "--keep-tpm"),
+        input=definition.without_secrets().xml,
+        mine=make_identity_check(definition.name, definition.uuid),
+        call=lambda: _define(definition),
+    )
+    return step, plan_publish()
+
+
+def make_identity_check(name: str, uuid: str) -> Precondition:
+    """Verify that the VM of this name has this UUID. libvirt may finish a call that has failed."""
+    return require_output(*VIRSH, "domuuid", "--domain", name, says=uuid.lower())
+
+
+def plan_publish(*, required: bool = False) -> Command:
+    """Plan to send changed definitions to the other members. No earlier step is undone after it.
+
+    required: a failure is an error. Otherwise it is a warning, as the reconciler retries.
+    """
+
+    def publish() -> None:
+        try:
+            if local_daemons.is_cluster_configured():
+                sync_definitions()
+        except (SlipwayError, OSError) as error:
+            message = f"the change is saved, but the other members do not have it yet: {error}"
+            if required:
+                raise SlipwayError(message, code=ErrorCode.UNAVAILABLE) from error
+            warn(message)
+
+    return replace(plan_call(publish, "guest", "sync"), final=True)

@@ -1,0 +1,138 @@
+"""Plans to carry a change of the definition into the running VM, as far as QEMU can.
+
+A step that fails is only a warning: the definition has the change, so it applies at the next start.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from copy import deepcopy
+from dataclasses import replace
+from functools import partial
+from xml.etree.ElementTree import Element
+
+from agent.core.command_plan import Command
+from agent.core.errors import CommandFailed
+from agent.core.progress import warn
+from agent.core.wait import poll_until
+from agent.definitions.guest_model.cd_drives import list_iso_drives
+from agent.definitions.guest_model.document import get_attribute, remove_children, serialize
+from agent.definitions.guest_model.domain import parse_source
+from agent.definitions.guest_model.hardware import list_host_devices, read_hardware
+from agent.definitions.guest_model.metadata import GUEST_RECORD, find_record_element, read_metadata
+from agent.definitions.guest_model.nics import list_interfaces, list_nics
+from agent.definitions.guest_model.vm import Vm
+from agent.guests.power import VIRSH
+from agent.node import hypervisor
+
+# A subcommand of virsh with its arguments, and the device that it reads from standard input.
+_Step = tuple[tuple[str, ...], Element | None]
+# The time that a guest has to release a NIC, before its removal is reported as pending.
+UNPLUG_SECONDS = 1.5
+
+
+def plan_live_changes(running: Vm, old: Vm, new: Vm, *, resize: bool) -> tuple[Command, ...]:
+    """Plan what differs between two definitions. resize: also set the balloon to the new size."""
+    steps = (
+        *_change_size(running, old, new, resize),
+        *_change_metadata(old, new),
+        *_change_nics(running, old, new),
+        *_change_devices(running.copy_root(), old.copy_root(), new.copy_root()),
+    )
+    return *_plan_unplug_nics(running, old, new), *(_plan(running.name, *step) for step in steps)
+
+
+def _plan_unplug_nics(running: Vm, old: Vm, new: Vm) -> Iterator[Command]:
+    """With `detach-device`, libvirt would wait five seconds for a guest that does not respond."""
+    kept, plugged = {nic.name for nic in list_nics(new)}, _list_plugged(running)
+    for nic in list_nics(old):
+        if nic.name not in kept and nic.mac in plugged:
+            alias = get_attribute(plugged[nic.mac], "alias", "name")
+            step = _plan(running.name, ("detach-device-alias", "--alias", alias), None)
+            yield replace(step, guard=partial(_await_release, running.name, nic.mac))
+
+
+def _await_release(name: str, mac: str, step: Callable[[], object]) -> None:
+    def is_released() -> bool:
+        xml = hypervisor.read_definition(name)
+        return xml is None or mac not in _list_plugged(Vm(xml))
+
+    _try(step)
+    poll_until(bool, is_released, UNPLUG_SECONDS)
+
+
+def _list_plugged(running: Vm) -> dict[str, Element]:
+    interfaces = list_interfaces(running.copy_root()).values()
+    return {get_attribute(each, "mac", "address"): each for each in interfaces}
+
+
+def _plan(name: str, words: tuple[str, ...], device: Element | None) -> Command:
+    step = Command((*VIRSH, words[0], "--domain", name, "--live", *words[1:]), guard=_try)
+    if device is None:
+        return step
+    return replace(step, argv=(*step.argv, "--file", "/dev/stdin"), input=serialize(device).strip())
+
+
+def _try(step: Callable[[], object]) -> None:
+    try:
+        step()
+    except CommandFailed as error:
+        warn(f"the running VM did not accept a change: {' '.join(error.output.split())}")
+
+
+def _change_size(running: Vm, old: Vm, new: Vm, resize: bool) -> Iterator[_Step]:
+    now, before, after = map(read_hardware, (running, old, new))
+    if after.cores not in (before.cores, now.cores) and after.cores <= now.max_cores:
+        # Only vCPUs with this mark can be unplugged again.
+        mark = ("--hotpluggable",) if after.cores > now.cores else ()
+        yield ("setvcpus", "--count", str(after.cores), *mark), None
+    if resize and now.balloon_bytes and 0 < after.balloon_bytes <= now.memory_bytes:
+        yield ("setmem", "--size", f"{after.balloon_bytes >> 10}KiB"), None
+
+
+def _change_metadata(old: Vm, new: Vm) -> Iterator[_Step]:
+    """Cockpit shows the running VM's metadata, and backups of an HA-managed VM store it."""
+    before, after = read_metadata(old), read_metadata(new)
+    if before.description != after.description:
+        yield ("desc", "--new-desc", after.description), None
+    if before.model_copy(update={"description": after.description}) != after:
+        uri = ("metadata", "--uri", f"urn:slipway:{GUEST_RECORD}")
+        if (record := find_record_element(new.copy_root(), GUEST_RECORD)) is None:
+            yield (*uri, "--remove"), None
+        else:
+            plain = Element(GUEST_RECORD)
+            plain.text = record.text
+            yield (*uri, "--key", "slipway", "--set", serialize(plain).strip()), None
+
+
+def _change_nics(running: Vm, old: Vm, new: Vm) -> Iterator[_Step]:
+    before, after = ({nic.name: nic for nic in list_nics(each)} for each in (old, new))
+    wanted = list_interfaces(new.copy_root())
+    plugged = _list_plugged(running)
+    for name, nic in after.items():
+        if name not in before:
+            yield ("attach-device",), wanted[name]
+        elif nic != before[name] and nic.mac in plugged:
+            yield ("update-device",), _without_placement(wanted[name])
+
+
+def _change_devices(running: Element, old: Element, new: Element) -> Iterator[_Step]:
+    for kind in ("pci", "usb"):
+        now, before, after = (list_host_devices(each, kind) for each in (running, old, new))
+        for name in sorted((before.keys() - after.keys()) & now.keys()):
+            yield ("detach-device",), now[name]
+        for name in sorted(after.keys() - before.keys() - now.keys()):
+            yield ("attach-device",), after[name]
+    now, before, after = map(list_iso_drives, (running, old, new))
+    for target in sorted(now.keys() & before.keys() & after.keys()):
+        if parse_source(before[target]) != parse_source(after[target]):
+            # Without --force, a guest that has locked the tray keeps its medium.
+            yield ("update-device", "--force"), _without_placement(after[target])
+
+
+def _without_placement(device: Element) -> Element:
+    """libvirt keeps these of a running device, and refuses different ones."""
+    device = deepcopy(device)
+    for child in ("alias", "address"):
+        remove_children(device, ".", child)
+    return device

@@ -1,0 +1,118 @@
+"""Chooses how a live migration travels, and prepares both nodes for it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, replace
+from functools import partial
+
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.pacemaker.cib import Cib
+from agent.core.caller import Role, acting_as, current_caller
+from agent.core.ports import format_host
+from agent.core.progress import warn
+from agent.core.wait import Backoff, retry_with_backoff
+from agent.definitions.mixed_versions import find_old_members
+from agent.guests.vm.migration import certificates
+from agent.guests.vm.migration.target import TrustReply, TrustRequest, exchange_certificates
+from agent.ha.plan import MIGRATION_URI
+from agent.ha.transfers.model import Route
+from agent.ha.transfers.query import find_route
+from agent.runtime.dispatch import router
+from agent.runtime.dispatch.client import ServiceUnreachable
+
+TUNNELLED = "--tunnelled"
+# The target's service may be restarting, or starting after a boot.
+SERVICE_RETRIES = Backoff(first=1, longest=4, total=20)
+
+
+@dataclass(frozen=True)
+class Channel:
+    """A migration's route, and whether QEMU encrypts the data itself."""
+
+    route: Route = Route()
+    uses_tls: bool = False
+
+
+def adapt_options(options: Sequence[str], node: str, channel: Channel) -> tuple[str, ...]:
+    """Add a channel to the options of `virsh migrate`. Those of a site have precedence. Pure."""
+    added: dict[str, str] = {}
+    if channel.uses_tls:
+        options = [option for option in options if option != TUNNELLED]
+        # In QEMU 10.0, the main connection can crash the VM when TLS renews its key after about
+        # 64 GB (QEMU issue 1937). --parallel moves the RAM to connections that are not affected.
+        added |= {"--tls": "", "--tls-destination": node, "--parallel": ""}
+    if address := channel.route.address:
+        added["--migrateuri"] = MIGRATION_URI.format(format_host(address))
+    if limit := channel.route.bandwidth_mib:
+        # libvirt copies all disks at once, and gives the whole limit to each.
+        added["--bandwidth"] = str(max(limit // _count_streams(options), 1))
+    present = {option.partition("=")[0] for option in options}
+    new = (f"{k}={v}" if v else k for k, v in added.items() if k not in present)
+    return (*options, *new)
+
+
+def _count_streams(options: Sequence[str]) -> int:
+    disks = dict(zip(options, options[1:], strict=False)).get("--migrate-disks", "")
+    return disks.count(",") + 1
+
+
+def prepare_channel(node: str, *, tunnelled: bool, dry_run: bool = False) -> Channel:
+    """Prepare a live migration from this node to a member. Raises SlipwayError or OSError.
+
+    `tunnelled`: the VM has no local disks, so libvirt's encrypted connection can carry it. That
+    connection always uses the first cluster link.
+    """
+    route = find_route("migration", node)
+    if tunnelled and not route.address:
+        return Channel(route)
+    obstacle = _exchange_certificates(node, dry_run)
+    if not obstacle:
+        return Channel(route, uses_tls=True)
+    if tunnelled:
+        warn(f"the migration uses the first cluster link to stay encrypted, because {obstacle}")
+        return Channel(replace(route, address=""))
+    warn(f"the migration to {node} is not encrypted, because {obstacle}")
+    return Channel(route)
+
+
+def acting_as_administrator() -> AbstractContextManager[None]:
+    """An operator may migrate a VM, but may not call the target's operations directly."""
+    caller = current_caller()
+    return acting_as(replace(caller, role=max(caller.role, Role.ADMINISTRATOR)))
+
+
+def _exchange_certificates(node: str, dry_run: bool) -> str:
+    """Make QEMU on both nodes trust each other, or return why that is impossible."""
+    own = local_node_name()
+    if certificates.has_site_certificates():
+        return f"{own} has its own TLS settings for QEMU"
+    request = TrustRequest(ca="" if dry_run else certificates.ensure_identity(own), dry_run=dry_run)
+    reply = _call_target(request, node)
+    if reply is None:
+        return f"the service of {node} does not respond, as with Slipway 0.2.0"
+    if not reply.encrypts:
+        return f"{node} has its own TLS settings for QEMU"
+    if not dry_run:
+        cluster = corosync_conf.read_corosync_conf()
+        certificates.trust_member(
+            node, reply.ca, [x.name for x in cluster.nodes] if cluster else ()
+        )
+    return ""
+
+
+def _call_target(request: TrustRequest, node: str) -> TrustReply | None:
+    """Return None for a member that may run 0.2.0.
+
+    The CIB decides that, because an attacker who blocks a port must not disable encryption.
+    """
+    call = partial(router.call, exchange_certificates, request, node)
+    with acting_as_administrator():
+        try:
+            return call()
+        except ServiceUnreachable:
+            if find_old_members(Cib().texts(), (node,)):
+                return None
+        return retry_with_backoff(call, ServiceUnreachable, lambda *_: None, SERVICE_RETRIES)

@@ -1,0 +1,50 @@
+"""The operation that migrates a VM."""
+
+from __future__ import annotations
+
+import re
+
+from pydantic import field_validator
+
+from agent.access.scopes import GuestScope
+from agent.cluster.names import local_node_name
+from agent.core.caller import Role
+from agent.core.operation import ChangeRequest, Plan, operation
+from agent.definitions.keys import make_guest_key
+from agent.definitions.owner import locate_guest
+from agent.guests.vm.migration.executor import migrate_guest
+from agent.ha.query import locate_if_responding, read_placement
+
+
+class MigrateRequest(ChangeRequest):
+    """A guest and its destination."""
+
+    guest: str
+    node: str
+
+    @field_validator("guest", "node")
+    @classmethod
+    def _check_name(cls, name: str) -> str:
+        if not re.fullmatch(r"[^-/][^/]{0,254}", name) or not name.isprintable():
+            raise ValueError('a name has 1 to 255 printable characters, no "/" and no leading "-"')
+        return name
+
+
+def _locate(request: MigrateRequest) -> str:
+    """If an HA-managed VM's node runs 0.2.0, this node asks Pacemaker to move the VM."""
+    node = locate_guest(request.guest)
+    is_managed = bool(node) and read_placement(make_guest_key("vm", request.guest)) is not None
+    return locate_if_responding(request.guest) if is_managed else node
+
+
+@operation(
+    "migrate",
+    role=Role.OPERATOR,
+    changes=True,
+    task=True,
+    locate=_locate,
+    scope=GuestScope(None, "guest"),
+)
+def migrate_vm(request: MigrateRequest) -> Plan:
+    """Migrate a VM to another node."""
+    return migrate_guest(request.guest, request.node, local_node_name(), dry_run=request.dry_run)

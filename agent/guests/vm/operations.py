@@ -1,0 +1,178 @@
+"""The operations that create, show, change, start, stop and delete VMs."""
+
+from __future__ import annotations
+
+from pydantic import JsonValue
+
+from agent.access.scopes import VM, CreationScope, GuestScope
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.cluster.network.libvirt import member_uri
+from agent.core.caller import Role
+from agent.core.model import LenientModel
+from agent.core.operation import Plan, apply_plan, operation
+from agent.definitions.guest_model.document import parsing_definition
+from agent.definitions.guest_model.vm import Vm
+from agent.guests import changes
+from agent.guests.driver import Shutdown
+from agent.guests.numbers.holding import reserving_number
+from agent.guests.power import choose_power_node, start, stop, suspend
+from agent.guests.vm import creation, details, interaction, model, power, removal, settings
+from agent.guests.vm.configuration import VmConfiguration, read_configuration
+from agent.guests.vm.definition import lock_vm, read_vm
+from agent.guests.vm.details import VmDetails
+from agent.guests.vm.model import VmQuery, VmRequest, locate_vm
+from agent.node.guest_lock import lock_guest
+from agent.node.hypervisor import SYSTEM_URI
+
+ADMINISTRATOR = Role.ADMINISTRATOR
+
+
+class VmConsole(LenientModel):
+    """The node of a running VM, and the URI at which other members reach that node's libvirt."""
+
+    node: str
+    uri: str
+
+
+def _locate_power(request: VmRequest) -> str:
+    return choose_power_node(request.name, "vm")
+
+
+@operation(
+    "vm.create",
+    role=ADMINISTRATOR,
+    changes=True,
+    task=True,
+    locate=creation.choose_vm_node,
+    scope=CreationScope("vm"),
+)
+def create_new_vm(request: model.CreateRequest) -> Plan:
+    """Create a VM, and start it if it has something to boot."""
+    with (
+        lock_guest(request.name, "vm create", skip=request.dry_run),
+        reserving_number(request.number, "vm", request.name, dry_run=request.dry_run),
+    ):
+        return creation.create_vm(request)
+
+
+@operation("vm.show", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
+def read_vm_details(request: VmQuery) -> VmDetails:
+    """Return a VM's state, its settings, and the changes that wait for a restart."""
+    return details.describe_vm(read_vm(request.name))
+
+
+@operation("vm.configuration", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
+def read_vm_configuration(request: VmQuery) -> VmConfiguration:
+    """Return all settings of a VM, with its drives by slot."""
+    with parsing_definition(request.name):
+        return read_configuration(read_vm(request.name))
+
+
+@operation("vm.agent", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
+def query_vm_agent(request: model.AgentQuery) -> JsonValue:
+    """Return the answer of a running VM's guest agent to a query."""
+    return interaction.query_agent(read_vm(request.name), request.query)
+
+
+@operation("vm.send-keys", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
+def send_vm_keys(request: model.KeysRequest) -> Plan:
+    """Press keys on a running VM's keyboard."""
+    step = interaction.plan_key_press(read_vm(request.name), request.keys.get_secret_value())
+    return apply_plan([step], dry_run=request.dry_run)
+
+
+@operation("vm.set", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
+def change_vm_settings(request: model.SetRequest) -> Plan:
+    """Change a VM's settings, also in the running VM where that is possible."""
+    with lock_vm(request.name, "vm set", skip=request.dry_run) as vm:
+        return settings.set_vm(vm, request)
+
+
+@operation("vm.nic.add", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
+def add_vm_nic(request: model.AddNicRequest) -> Plan:
+    """Add a NIC to a VM."""
+    with lock_vm(request.name, "vm nic add", skip=request.dry_run) as vm:
+        return settings.add_nic(vm, request.settings, dry_run=request.dry_run)
+
+
+@operation("vm.nic.set", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
+def change_vm_nic(request: model.SetNicRequest) -> Plan:
+    """Change a VM's NIC."""
+    with lock_vm(request.name, "vm nic set", skip=request.dry_run) as vm:
+        return settings.set_nic(vm, request.nic, request.settings, dry_run=request.dry_run)
+
+
+@operation("vm.nic.remove", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
+def remove_vm_nic(request: model.NicRequest) -> Plan:
+    """Remove a VM's NIC."""
+    with lock_vm(request.name, "vm nic remove", skip=request.dry_run) as vm:
+        return settings.remove_nic(vm, request.nic, dry_run=request.dry_run)
+
+
+@operation(
+    "vm.rename",
+    role=ADMINISTRATOR,
+    changes=True,
+    task=True,
+    locate=locate_vm,
+    scope=GuestScope("vm", renamed="new"),
+)
+def rename_stopped_vm(request: model.RenameRequest) -> Plan:
+    """Rename a stopped VM."""
+    return changes.rename_guest("vm", request.name, request.new, dry_run=request.dry_run)
+
+
+@operation("vm.delete", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM)
+def delete_stopped_vm(request: VmRequest) -> Plan:
+    """Delete a stopped VM with its volumes, HA resource, replication job and firmware state."""
+    return changes.delete_guest("vm", request.name, "delete", dry_run=request.dry_run)
+
+
+@operation("vm.delete-leftovers", role=ADMINISTRATOR, changes=True)
+def delete_vm_leftovers(request: model.LeftoversRequest) -> None:
+    """Delete this node's firmware state and replicas of a VM that another member has deleted."""
+    removal.delete_leftovers(Vm(request.xml.get_secret_value()), request.datasets)
+
+
+@operation("vm.start", role=Role.OPERATOR, changes=True, task=True, locate=_locate_power, scope=VM)
+def boot_vm(request: VmRequest) -> Plan:
+    """Start a VM, and wait until it runs."""
+    return start("vm", request.name, dry_run=request.dry_run)
+
+
+@operation("vm.stop", role=Role.OPERATOR, changes=True, task=True, locate=_locate_power, scope=VM)
+def shut_down_vm(request: model.StopRequest) -> Plan:
+    """Stop a VM, and wait until it is off."""
+    how = Shutdown(request.force, request.timeout, request.force_after_timeout)
+    return stop("vm", request.name, how, dry_run=request.dry_run)
+
+
+@operation("vm.reboot", role=Role.OPERATOR, changes=True, task=True, locate=locate_vm, scope=VM)
+def reboot_running_vm(request: model.RebootRequest) -> Plan:
+    """Reboot a VM, and apply its pending changes. Like a forced stop, a reset takes no lock."""
+    with lock_guest(request.name, "vm reboot", skip=request.dry_run or request.force):
+        vm = read_vm(request.name)
+        commands = power.plan_reboot(vm, force=request.force, timeout=request.timeout)
+        return apply_plan(commands, dry_run=request.dry_run, undo=True)
+
+
+@operation("vm.suspend", role=Role.OPERATOR, changes=True, locate=locate_vm, scope=VM)
+def pause_vm(request: VmRequest) -> Plan:
+    """Pause a VM's vCPUs. It keeps its RAM."""
+    return suspend("vm", request.name, suspended=True, dry_run=request.dry_run)
+
+
+@operation("vm.resume", role=Role.OPERATOR, changes=True, locate=locate_vm, scope=VM)
+def continue_vm(request: VmRequest) -> Plan:
+    """Let a suspended VM continue."""
+    return suspend("vm", request.name, suspended=False, dry_run=request.dry_run)
+
+
+@operation("vm.console", role=ADMINISTRATOR, changes=False, locate=locate_vm)
+def find_vm_console(request: VmQuery) -> VmConsole:
+    """Return where `virsh console` reaches a running VM."""
+    power.require_running(read_vm(request.name))
+    node = local_node_name()
+    uri = member_uri(node) if local_daemons.is_cluster_configured() else SYSTEM_URI
+    return VmConsole(node=node, uri=uri)

@@ -1,0 +1,54 @@
+"""Reboots a VM, and checks whether it runs."""
+
+from __future__ import annotations
+
+from agent.core.command_plan import Command, command
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.guests import power
+from agent.guests.driver import Shutdown
+from agent.guests.power import VIRSH
+from agent.guests.vm.definition import VmState
+from agent.guests.vm.details import list_pending_changes
+from agent.guests.vm.model import STOP_SECONDS
+from agent.ha.model import parse_ha_resources
+from agent.ha.query import read_cib, read_placement
+
+# Pacemaker's timeouts for these actions, and the time to schedule them.
+HA_SECONDS = {"started": 330, "stopped": 930}
+
+
+def plan_reboot(
+    vm: VmState, *, force: bool = False, timeout: int = STOP_SECONDS
+) -> tuple[Command, ...]:
+    """Plan a reboot, or with `force` a reset. Only a new QEMU process applies pending changes."""
+    require_running(vm)
+    if force or not list_pending_changes(vm):
+        return (command(*VIRSH, "reset" if force else "reboot", "--domain", vm.name),)
+    return power.plan_restart("vm", vm.name, Shutdown(timeout=timeout))
+
+
+def require_running(vm: VmState) -> None:
+    """Raise SlipwayError if the VM is stopped."""
+    if vm.running is None:
+        raise SlipwayError(
+            f"the VM {vm.name} is not running",
+            hint=f"To start it, run: slipway vm start {vm.name}",
+            code=ErrorCode.CONFLICT,
+        )
+
+
+def require_stopped(vm: VmState) -> None:
+    """Raise SlipwayError if the VM runs, or if Pacemaker is running or starting it elsewhere."""
+    if vm.running or (vm.resource and not _is_stopped_by_pacemaker(vm.key)):
+        raise SlipwayError(
+            f"the VM {vm.name} is running",
+            hint=f"Stop it first: slipway vm stop {vm.name}",
+            code=ErrorCode.CONFLICT,
+        )
+
+
+def _is_stopped_by_pacemaker(key: str) -> bool:
+    resource, placement = parse_ha_resources(read_cib()).get(key), read_placement(key)
+    if resource is None or placement is None:
+        return False
+    return resource.wanted == placement.state == "stopped"

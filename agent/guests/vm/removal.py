@@ -1,0 +1,156 @@
+"""Deletes a VM, and everything of it that the cluster and its other members have."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import replace
+from pathlib import Path
+from uuid import UUID
+
+from agent.cluster.network.csync2 import COPIES
+from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.pacemaker.cib import Cib
+from agent.core.command_plan import (
+    Command,
+    command,
+    delete_tree_argv,
+    destructive_command,
+    plan_described_call,
+)
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Operation, apply_plan
+from agent.core.preconditions import require_output
+from agent.core.progress import warn
+from agent.definitions.archive import archive_definition
+from agent.definitions.bundles import list_bundles
+from agent.definitions.disk_dependencies import check_unused_by_guests
+from agent.definitions.firmware_sharing import ANNOUNCED
+from agent.definitions.guest_model import firmware
+from agent.definitions.guest_model.parts import DeviceKind
+from agent.definitions.guest_model.vm import Vm
+from agent.definitions.keys import make_guest_key
+from agent.definitions.lxc.model import SYNC_SNAPSHOT_PREFIX
+from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.definitions.replication_records import parse_replicated_disks
+from agent.guests.metadata import check_unprotected
+from agent.guests.power import VIRSH
+from agent.guests.registration import find_registration
+from agent.guests.vm.definition import VmState, plan_publish
+from agent.guests.vm.disks.ownership import plan_delete_volumes
+from agent.guests.vm.model import LeftoversRequest
+from agent.guests.vm.power import require_stopped
+from agent.node import hypervisor
+from agent.runtime.dispatch import router
+from agent.storage.sources import DeviceSource
+from agent.storage.volumes.query import read_storages
+from agent.storage.zvols import ZVOLS
+
+Cleaner = Operation[LeftoversRequest, None]
+UNDEFINE_OPTIONS = ("--managed-save", "--snapshots-metadata", "--checkpoints-metadata")
+
+
+def plan_local_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
+    """Plan to delete a VM once it has left HA. Raises SlipwayError if it must stay.
+
+    clean: the operation that runs `delete_leftovers` on another member.
+    """
+    check_unprotected(vm.name, vm.stored)
+    require_stopped(vm)
+    volumes, registration = plan_delete_volumes(vm), find_registration(vm.key)
+    stopped = require_output(
+        *(*VIRSH, "domstate", "--domain", vm.stored.uuid),
+        says="shut off",
+        otherwise=f"the VM {vm.name} has been started meanwhile",
+    )
+    undefine = destructive_command(
+        *(*VIRSH, "undefine", "--domain", vm.stored.uuid, *UNDEFINE_OPTIONS),
+        *("--keep-nvram", "--keep-tpm"),
+        proofs=[stopped],
+    )
+
+    def archive_and_run(step: Callable[[], object]) -> object:
+        archive_definition(LIBVIRT_DEFINITIONS_DIR / f"{vm.name}.xml")
+        return step()
+
+    nodes = registration.job.nodes if registration.job else ()
+    datasets = parse_replicated_disks(Cib().texts(), vm.key) if nodes else ()
+
+    return (
+        replace(undefine, guard=archive_and_run, final=True),
+        plan_publish(),
+        *volumes,
+        *_plan_delete_firmware(vm.stored),
+        *_plan_clean_members(vm, clean, nodes, datasets),
+    )
+
+
+def _plan_clean_members(
+    vm: VmState, clean: Cleaner, nodes: Collection[str], datasets: Collection[str]
+) -> Iterator[Command]:
+    conf = corosync_conf.read_corosync_conf()
+    if conf and (datasets or firmware.has_uefi_or_tpm_state(vm.stored)):
+        members = sorted(each.name for each in conf.nodes)
+        about = f"delete the replicas and firmware state of {vm.name} on {', '.join(members)}"
+        yield plan_described_call(lambda: _clean(vm, clean, members, nodes, datasets), about)
+
+
+def _clean(
+    vm: VmState,
+    clean: Cleaner,
+    members: Collection[str],
+    nodes: Collection[str],
+    datasets: Collection[str],
+) -> None:
+    has_state = firmware.has_uefi_or_tpm_state(vm.stored)
+    if has_state:
+        ANNOUNCED[vm.key].delete(Cib())
+    # A volume that still exists here was kept for another guest, and so are its replicas.
+    storages = read_storages()
+    gone = [x for x in datasets if not storages.find_volume(DeviceSource(str(ZVOLS / x))).inspect()]
+    for node in members:
+        replicas = tuple(gone) if node in nodes else ()
+        try:
+            if has_state or replicas:
+                router.call(clean, LeftoversRequest(xml=vm.stored.xml, datasets=replicas), node)
+        except (SlipwayError, OSError) as error:
+            what = f"the replicas {', '.join(replicas)}" if replicas else "firmware state"
+            warn(f"{node} may still have {what} of {vm.name}: {error}")
+
+
+def delete_leftovers(vm: Vm, datasets: Collection[str]) -> None:
+    """Delete this node's firmware state and replicas of a VM that no longer exists."""
+    if any(Vm(each.xml).uuid == vm.uuid for each in hypervisor.list_domain_definitions()):
+        raise SlipwayError(f"this node still has the VM {vm.name}", code=ErrorCode.CONFLICT)
+    key = make_guest_key("vm", vm.name)
+    for bundle in list_bundles(key).get(key, ()):
+        if bundle.uuid == vm.uuid:
+            bundle.path.unlink(missing_ok=True)
+    apply_plan(_plan_delete_firmware(vm))
+    storages = read_storages()
+    for dataset in datasets:
+        volume = storages.find_volume(DeviceSource(str(ZVOLS / dataset)))
+        seen = volume.inspect()
+        if seen and any(each.startswith(SYNC_SNAPSHOT_PREFIX) for each in seen.snapshots):
+            check_unused_by_guests(ZVOLS / dataset, but=key)
+            apply_plan(volume.plan_delete(seen))
+
+
+def _plan_delete_firmware(vm: Vm) -> Iterator[Command]:
+    if variables := find_own_variables(vm):
+        yield command("rm", "--force", variables)
+    if vm.parts_of(DeviceKind.TPM_STATE):
+        yield command(*delete_tree_argv(firmware.TPM_FOLDER / str(UUID(vm.uuid))))
+
+
+def find_own_variables(vm: Vm) -> Path | None:
+    """Return the VM's file of UEFI variables, if it is in libvirt's folder and no other VM's.
+
+    A VM that was copied with `virsh dumpxml` shares the file with its original.
+    """
+    path = firmware.state_files(vm).get(firmware.VARIABLES)
+    if path is None or path.parent != firmware.VARIABLES_FOLDER:
+        return None
+    copies = (each.read_text() for each in COPIES.glob("vm-*.xml"))
+    texts = (*(each.xml for each in hypervisor.list_domain_definitions()), *copies)
+    others = (other for other in map(Vm, texts) if other.uuid != vm.uuid)
+    return None if any(path in firmware.state_files(x).values() for x in others) else path

@@ -1,1 +1,0 @@
-"""The operations on VMs. Each reads and changes a VM through agent.guests.vms.definition."""

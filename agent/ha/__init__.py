@@ -1,0 +1,1 @@
+"""Failover of guests by Pacemaker, and the replication of their disks."""

@@ -1,0 +1,76 @@
+"""Transfers a VM's disk list and firmware state when it enters HA, leaves HA or changes nodes."""
+
+from __future__ import annotations
+
+import logging
+
+from agent.cluster.pacemaker.cib import Cib
+from agent.core.errors import SlipwayError, TransientError
+from agent.definitions import firmware_sharing
+from agent.definitions import query as definitions_query
+from agent.definitions import running
+from agent.definitions.firmware_state import FirmwareState
+from agent.definitions.guest_model import firmware
+from agent.definitions.guest_model.vm import Vm
+from agent.definitions.keys import definition_copy_path, hash_definition, parse_guest_key
+from agent.definitions.plan import DefinitionsState
+from agent.definitions.start_guard import REFUSED_START_DIR
+from agent.definitions.sync import sync_definitions
+
+log = logging.getLogger(__name__)
+
+
+def send_firmware_to_members(key: str) -> None:
+    """Send a guest's firmware state to all members, as Pacemaker may start it on any of them."""
+    if parse_guest_key(key)[0] == "vm" and firmware.has_uefi_or_tpm_state(
+        vm := Vm(definition_copy_path(key).read_text())
+    ):
+        state, shared = _read_state(), Cib()
+        FirmwareState(vm, state.own).begin(
+            firmware_sharing.parse_announced_version(shared.texts(), key)
+        )
+        firmware_sharing.publish_bundle(key, state.own, state.others, shared)
+
+
+def refresh_copy_before_ha_removal(key: str) -> None:
+    """Update a guest's local copy and firmware files before libvirt manages the guest again."""
+    if parse_guest_key(key)[0] != "vm":
+        return
+    state, texts = _read_state(), Cib().texts()
+    running.save_vm_definition_and_firmware(key, state, texts)
+    if key not in state.active and firmware.has_uefi_or_tpm_state(
+        vm := Vm(definition_copy_path(key).read_text())
+    ):
+        files = FirmwareState(vm, state.own)
+        try:
+            firmware_sharing.check_firmware_up_to_date(files, texts)
+        except SlipwayError as error:
+            log.warning("warning: %s; the VM continues with the older state", error.message)
+        files.install()
+
+
+def save_and_publish_vm_state(key: str) -> None:
+    """Record a managed VM that has stopped or arrived here, and send what has changed."""
+    state, shared = _read_state(), Cib()
+    if parse_guest_key(key)[0] != "vm" or key not in state.managed & state.copies.keys():
+        raise SlipwayError(f"{key} is not an HA-managed VM", hint="see: pcs resource status")
+    running.save_vm_definition_and_firmware(key, state, shared.texts())
+    files = FirmwareState(Vm(definition_copy_path(key).read_text()), state.own)
+    # Backups read the files, and libvirt may have deleted the TPM's at the stop.
+    if key not in state.active and (newest := files.newest()) and newest.node == state.own:
+        files.install()
+    try:
+        firmware_sharing.publish_bundle(key, state.own, state.others, shared)
+    finally:
+        claim = state.claims.get(key)
+        if claim and claim.digests != (hash_definition(definition_copy_path(key).read_text()),):
+            sync_definitions()
+
+
+def _read_state() -> DefinitionsState:
+    state = definitions_query.read_definitions_state(REFUSED_START_DIR)
+    if state is None:
+        raise TransientError(
+            "this node is in no cluster with quorum", hint="slipway cluster status"
+        )
+    return state

@@ -1,0 +1,36 @@
+"""The locks of an HA change."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+
+from agent.cluster.membership_lock import HELD_SECONDS, lock_membership
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker.cib import Cib
+from agent.core.errors import TransientError
+from agent.core.wait import Backoff, retry_with_backoff
+from agent.ha.query import require_quorate_cluster
+from agent.node.guest_lock import lock_guests
+
+# This outlasts the lock of a member that has failed.
+LOCK_RETRIES = Backoff(first=0.5, longest=3, total=HELD_SECONDS + 10)
+
+
+@contextmanager
+def lock_ha_configuration(operation: str, *guests: str, skip: bool = False) -> Iterator[None]:
+    """Lock the guests on this node, and then the configuration of the whole cluster.
+
+    HA changes share groups and cluster properties, and depend on the list of members. They
+    therefore take the membership lock, and wait while another member holds it.
+    """
+    with lock_guests(guests, operation, skip=skip), ExitStack() as stack:
+
+        def acquire() -> None:
+            own = local_node_name()
+            require_quorate_cluster(own)
+            stack.enter_context(lock_membership(Cib(), own))
+
+        if not skip:
+            retry_with_backoff(acquire, TransientError, lambda _error, _wait: None, LOCK_RETRIES)
+        yield

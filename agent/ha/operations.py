@@ -1,0 +1,193 @@
+"""The operations of `slipway ha`."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Annotated, Literal
+
+from pydantic import Field
+
+from agent.access.scopes import GuestScope, ListScope, keep_guests
+from agent.cluster import ha, status
+from agent.cluster.names import local_node_name
+from agent.cluster.status import ClusterState
+from agent.core.caller import Role
+from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
+from agent.definitions import query as definitions
+from agent.definitions.owner import locate_guest
+from agent.definitions.sync import sync_definitions
+from agent.ha import handover, plan, query
+from agent.ha.lock import lock_ha_configuration
+from agent.ha.model import HaGroup, HaOverview, HaResource
+from agent.network.guest_networks.members import check_networks_on_members, read_ha_network_needs
+from agent.network.guest_networks.needs import list_network_needs
+
+Restarts = Annotated[int, Field(ge=0, le=1000)]
+
+
+class HaGuestRequest(ChangeRequest):
+    """A guest."""
+
+    guest: str
+
+
+class AddGuestRequest(HaGuestRequest):
+    """A guest, its HA group, and whether it returns to the group's preferred node.
+
+    With `stopped`, Pacemaker keeps it stopped instead of running. With `ignore_networks`, it is
+    added even if a node on which it may run lacks one of its networks.
+    """
+
+    group: str | None = None
+    failback: bool = False
+    stopped: bool = False
+    ignore_networks: bool = False
+    max_restarts: Restarts | None = None
+
+
+class SetGuestRequest(HaGuestRequest):
+    """New settings of an HA-managed guest. None leaves one unchanged, and "" removes the group."""
+
+    group: str | None = None
+    failback: bool | None = None
+    stopped: bool | None = None
+    max_restarts: Restarts | Literal["unlimited"] | None = None
+
+
+class GroupRequest(ChangeRequest):
+    """An HA group."""
+
+    name: str
+
+
+class SetGroupRequest(GroupRequest):
+    """An HA group's priorities by node, and whether its guests may run only there."""
+
+    nodes: dict[str, int]
+    restricted: bool = False
+
+
+@operation("ha.list", role=Role.ANYONE, changes=False, scope=ListScope(keep_guests))
+def list_ha(_request: Request) -> HaOverview:
+    """Return the HA-managed guests and the HA groups."""
+    return query.read_ha_overview(local_node_name())
+
+
+@operation("ha.enable", role=Role.ADMINISTRATOR, changes=True)
+def enable_fencing(_request: Request) -> ClusterState:
+    """Enable fencing on all nodes, and return the cluster's state."""
+    own = local_node_name()
+    ha.enable_ha(own)
+    return status.read_cluster(own)[0]
+
+
+@operation(
+    "ha.add",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=lambda request: locate_guest(request.guest),
+    scope=GuestScope(None, "guest"),
+)
+def add_ha_guest(request: AddGuestRequest) -> Plan:
+    """Make a guest HA-managed, after sending its definition to all nodes."""
+    with lock_ha_configuration("ha add", request.guest, skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name())
+        if not request.dry_run and not situation.why_off:
+            sync_definitions()
+        candidate = query.read_ha_candidate(request.guest)
+        commands = plan.plan_ha_add(
+            candidate,
+            request.group,
+            situation,
+            failback=request.failback,
+            stopped=request.stopped,
+            max_restarts=request.max_restarts,
+        )
+        if not request.ignore_networks:
+            text = definitions.read_local_definition(candidate.key) or ""
+            nodes = plan.select_allowed_nodes(situation.groups.get(request.group or ""), situation)
+            needs = list_network_needs(candidate.key, text)
+            check_networks_on_members(candidate.key, needs, nodes - {situation.own})
+        if not request.dry_run:
+            handover.send_firmware_to_members(candidate.key)
+        return apply_plan(commands, dry_run=request.dry_run, undo=True)
+
+
+@operation("ha.set", role=Role.ADMINISTRATOR, changes=True, scope=GuestScope(None, "guest"))
+def change_ha_guest(request: SetGuestRequest) -> Plan:
+    """Change the settings of an HA-managed guest. Any member can do that."""
+    with lock_ha_configuration("ha set", request.guest, skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name())
+        key, _ = query.find_guest_claim(request.guest)
+        old = plan.find_ha_resource(key, situation)
+        new = _apply_settings(old, request)
+        commands = plan.plan_ha_change(key, new, situation)
+        before, after = (
+            plan.select_allowed_nodes(situation.groups.get(each.group or ""), situation)
+            for each in (old, new)
+        )
+        if added := after - before:
+            check_networks_on_members(key, read_ha_network_needs(key), added)
+        return apply_plan(commands, dry_run=request.dry_run, undo=True)
+
+
+def _apply_settings(resource: HaResource, request: SetGuestRequest) -> HaResource:
+    if request.group is not None:
+        failback = resource.failback and bool(request.group)
+        resource = replace(resource, group=request.group or None, failback=failback)
+    if request.failback is not None:
+        resource = replace(resource, failback=request.failback)
+    if request.stopped is not None:
+        resource = replace(resource, wanted="stopped" if request.stopped else "started")
+    if (restarts := request.max_restarts) is not None:
+        resource = replace(resource, max_restarts=None if restarts == "unlimited" else restarts)
+    return resource
+
+
+@operation(
+    "ha.remove",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=lambda request: query.locate_if_responding(request.guest),
+    scope=GuestScope(None, "guest"),
+)
+def remove_ha_guest(request: HaGuestRequest) -> Plan:
+    """Remove a guest from HA. It keeps running.
+
+    A stopped guest whose node does not respond becomes a guest of the node that was asked.
+    """
+    with lock_ha_configuration("ha remove", request.guest, skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name())
+        key, _ = query.find_guest_claim(request.guest)
+        listing = query.read_ha_overview(situation.own)
+        node = next((one.node for one in listing.guests if one.name == request.guest), None)
+        copied = key in definitions.read_copy_digests()
+        removal = plan.plan_ha_remove(key, situation, node=node, copied=copied)
+        if not request.dry_run:
+            handover.refresh_copy_before_ha_removal(key)
+        begun = apply_plan(removal.begin, dry_run=request.dry_run, undo=True)
+        return begun + apply_plan(removal.finish, dry_run=request.dry_run)
+
+
+@operation("ha.group.add", role=Role.ADMINISTRATOR, changes=True)
+def save_ha_group(request: SetGroupRequest) -> Plan:
+    """Create or change an HA group."""
+    group = HaGroup(name=request.name, nodes=request.nodes, restricted=request.restricted)
+    with lock_ha_configuration("ha group add", skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name())
+        commands = plan.plan_set_group(group, situation)
+        before = plan.select_allowed_nodes(situation.groups.get(group.name), situation)
+        added = plan.select_allowed_nodes(group, situation) - before
+        for key, resource in situation.resources.items():
+            if resource.group == group.name:
+                check_networks_on_members(key, read_ha_network_needs(key), added)
+        return apply_plan(commands, dry_run=request.dry_run, undo=True)
+
+
+@operation("ha.group.remove", role=Role.ADMINISTRATOR, changes=True)
+def remove_ha_group(request: GroupRequest) -> Plan:
+    """Remove an HA group that has no guests."""
+    with lock_ha_configuration("ha group remove", skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name())
+        commands = plan.plan_remove_group(request.name, situation)
+        return apply_plan(commands, dry_run=request.dry_run, undo=True)

@@ -1,0 +1,204 @@
+"""Reads HA groups, HA-managed guests, and guests that are about to be added to HA."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from xml.etree import ElementTree
+from xml.etree.ElementTree import Element
+
+from agent.cluster import status
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker import crm_mon
+from agent.cluster.pacemaker.cib import Cib, read_configuration
+from agent.cluster.pacemaker.crm_mon import PacemakerView
+from agent.cluster.status import ClusterState
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.definitions import query as definitions
+from agent.definitions.disk_locations import list_vm_disks
+from agent.definitions.guest_model.container import ContainerConfig
+from agent.definitions.guest_model.metadata import read_metadata
+from agent.definitions.guest_model.policy import GuestOperation
+from agent.definitions.guest_model.vm import Vm
+from agent.definitions.ha_containers import read_owned_container
+from agent.definitions.keys import OwnershipClaim, make_guest_key, parse_claims, parse_guest_key
+from agent.definitions.lxc.volumes import ContainerVolumes
+from agent.definitions.owner import is_member_responding, locate_guest
+from agent.definitions.replication_records import (
+    parse_replica_nodes,
+    parse_replicated_disks,
+    parse_replication_outcomes,
+)
+from agent.ha.model import (
+    HaOverview,
+    HaPlacement,
+    build_ha_status,
+    parse_cluster_properties,
+    parse_ha_groups,
+    parse_ha_resources,
+)
+from agent.ha.node_dependencies import describe_node_dependencies, read_vm_devices_and_settings
+from agent.ha.plan import HaCandidate, HaClusterState
+from agent.node import config, hypervisor
+from agent.node.storage import StorageKind
+from agent.storage import registry
+
+
+def read_cib() -> Element:
+    """Read the cluster configuration. Raises CommandFailed if the cluster is not running."""
+    return read_configuration()
+
+
+def read_crm_mon() -> Element:
+    """Read Pacemaker's status, including stopped resources. Raises CommandFailed."""
+    return ElementTree.fromstring(crm_mon.read_status_xml())
+
+
+def read_ha_overview(own: str) -> HaOverview:
+    """Read the HA groups and guests for display. Raises SlipwayError on a standalone node."""
+    state, view = status.read_cluster(own)
+    if view is None:
+        return HaOverview(enabled=False, why_off=state.why_off, guests=(), groups=())
+    whole = read_cib()
+    return HaOverview(
+        enabled=state.ha,
+        why_off=state.why_off,
+        guests=build_ha_status(parse_ha_resources(whole), read_crm_mon()),
+        groups=tuple(parse_ha_groups(whole).values()),
+    )
+
+
+def require_quorate_cluster(own: str) -> tuple[ClusterState, PacemakerView]:
+    """Read this node's view of the cluster. Raises SlipwayError without quorum."""
+    state, view = status.read_cluster(own)
+    if view is None or not view.quorate:
+        raise SlipwayError(
+            "this node is in no cluster with quorum",
+            hint="slipway cluster status",
+            code=ErrorCode.NO_QUORUM,
+        )
+    return state, view
+
+
+def read_ha_cluster_state(own: str) -> HaClusterState:
+    """Read the state that HA changes are planned from. Raises SlipwayError, CommandFailed."""
+    state, _ = require_quorate_cluster(own)
+    whole, texts = read_cib(), Cib().texts()
+    copied = parse_replica_nodes(texts)
+    return HaClusterState(
+        own=own,
+        members=frozenset(member.name for member in state.members),
+        why_off=state.why_off,
+        groups=parse_ha_groups(whole),
+        resources=parse_ha_resources(whole),
+        disks={
+            key: copied.get(key, frozenset()) | {claim.node}
+            for key, claim in parse_claims(texts).items()
+        },
+        properties=parse_cluster_properties(whole),
+        sent={key: parse_replicated_disks(texts, key) for key in copied},
+        failures={
+            place: done.error
+            for place, done in parse_replication_outcomes(texts).items()
+            if done.error
+        },
+    )
+
+
+def find_guest_claim(name: str) -> tuple[str, OwnershipClaim]:
+    """Return the key and claim of a guest. Raises SlipwayError unless exactly one has the name."""
+    claimed = parse_claims(Cib().texts())
+    found = [
+        each
+        for each in (make_guest_key("vm", name), make_guest_key("container", name))
+        if each in claimed
+    ]
+    if not found:
+        raise SlipwayError(
+            f"the cluster knows no guest {name}",
+            hint="a new guest is registered within a minute",
+            code=ErrorCode.NOT_FOUND,
+        )
+    if len(found) > 1:
+        raise SlipwayError(
+            f"both a virtual machine and a container are called {name}",
+            hint="names are unique in a cluster: rename one of them",
+            code=ErrorCode.CONFLICT,
+        )
+    return found[0], claimed[found[0]]
+
+
+def locate_if_responding(name: str) -> str:
+    """Return a guest's node, or "" if that node is down or runs 0.2.0."""
+    node = locate_guest(name)
+    return node if node and node != local_node_name() and is_member_responding(node) else ""
+
+
+def read_placement(key: str) -> HaPlacement | None:
+    """Return a guest's node and state; None if it is not HA-managed. Raises CommandFailed."""
+    resource = parse_ha_resources(read_cib()).get(key)
+    if resource is None:
+        return None
+    (seen,) = build_ha_status({key: resource}, read_crm_mon())
+    return HaPlacement(seen.node, seen.state)
+
+
+def read_ha_candidate(name: str) -> HaCandidate:
+    """Inspect a guest that is to be added to HA. Raises SlipwayError if it is unknown, and
+    TransientError.
+    """
+    found, claim = find_guest_claim(name)
+    kind, plain = parse_guest_key(found)
+    texts = definitions.read_local_definitions()
+    if kind == "container":
+        return _read_container_candidate(found, claim, texts.get(found))
+    if found not in texts:
+        return HaCandidate(found, claim, defined=False)
+    # Parts that were plugged into the running VM count as well.
+    both, known_storages = (
+        texts[found],
+        hypervisor.read_definition(plain) or "",
+    ), read_storage_kinds()
+    every = (disk for xml in both if xml for disk in list_vm_disks(xml, known_storages))
+    disks = dict.fromkeys(disk for disk in every if disk.disk and not disk.shared)
+    ties = describe_node_dependencies(
+        read_vm_devices_and_settings(both), GuestOperation.FAILOVER, known_storages
+    )
+    template = ["it is a template"] if read_metadata(Vm(texts[found])).template else []
+    return HaCandidate(
+        key=found,
+        claim=claim,
+        local=tuple(map(str, disks)),
+        copied=tuple(dict.fromkeys(disk.target for disk in disks)),
+        ties=(*ties, *hypervisor.list_vm_snapshots_and_saved_state(plain), *template),
+        datasets={str(disk): disk.dataset for disk in disks},
+    )
+
+
+def _read_container_candidate(key: str, claim: OwnershipClaim, text: str | None) -> HaCandidate:
+    if text is None:
+        return HaCandidate(key, claim)
+    name, definition = parse_guest_key(key)[1], ContainerConfig(text)
+    record = read_owned_container(name, managed=False).record
+    ties = describe_node_dependencies(
+        definition.parts, GuestOperation.FAILOVER, read_storage_kinds()
+    )
+    if read_metadata(definition).template:
+        ties += ("it is a template",)
+    local = {
+        (f"its disk {x}" if record.volumes else "the container's files") + f" ({x.storage.kind})": x
+        for x in record.disks
+        if not x.is_shared
+    }
+    datasets = {
+        place: ContainerVolumes(x.storage)[x.name_for(name)].location for place, x in local.items()
+    }
+    return HaCandidate(
+        key, claim, tuple(local), ties=ties, datasets=datasets, shared=record.is_shared
+    )
+
+
+def read_storage_kinds() -> Mapping[str, StorageKind]:
+    """Return the node's declared and local storages, by pool name."""
+    settings = config.load()
+    own: dict[str, StorageKind] = {config.ZFS_POOL: settings.storage}
+    return {**registry.load(), **own, **settings.data_pools}

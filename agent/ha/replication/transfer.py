@@ -1,0 +1,76 @@
+"""Sends a point-in-time snapshot of a guest's disks to one member, and verifies its arrival."""
+
+from __future__ import annotations
+
+import secrets
+import time
+from dataclasses import dataclass, field
+
+from agent.core.command_plan import run_plan
+from agent.core.errors import SlipwayError
+from agent.core.process import run
+from agent.core.progress import report_progress
+from agent.definitions.keys import parse_guest_key
+from agent.ha.replication import plan, snapshots
+from agent.ha.replication.diverged_disks import list_snapshots
+from agent.ha.transfers.model import Route
+
+
+@dataclass
+class SendProgress:
+    """Reports one disk's progress from the output of syncoid, which may send several streams.
+
+    syncoid announces ZFS's estimate of each stream, and pv then counts that stream's bytes.
+    `messages` are all lines except pv's.
+    """
+
+    text: str
+    earlier: int = 0
+    done: int = 0
+    estimate: int = 0
+    messages: list[str] = field(default_factory=list)
+
+    def read_line(self, line: str) -> None:
+        """Take a line of output into account."""
+        if line.strip().isdecimal():
+            self.done = self.earlier + int(line)
+        else:
+            self.messages.append(line)
+            if not (estimate := plan.parse_sent_bytes(line)):
+                return
+            self.earlier, self.estimate = self.done, estimate
+        report_progress(self.text, self.done, max(self.done, self.earlier + self.estimate))
+
+
+def update_replica(what: plan.GuestDisks, node: str, route: Route = Route()) -> int:
+    """Update the member's replica, and return the number of bytes sent. Raises SlipwayError."""
+    # This comes first, so that an unreachable member costs no snapshot.
+    for dataset in what.datasets:
+        snapshots.delete_conflicting_snapshots(node, dataset)
+    unique = f"{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}-{secrets.token_hex(3)}"
+    name = plan.make_snapshot_name(what, node, unique)
+    pause = len(plan.group_by_pool(what)) > 1 and _is_running(parse_guest_key(what.key)[1])
+    run_plan(plan.plan_snapshots(what, name, pause=pause))
+    sent = 0
+    for dataset, each in zip(what.datasets, plan.plan_send(what, node, route), strict=True):
+        progress = SendProgress(f"Replicating {dataset} to {node}")
+        run(each.argv, on_line=progress.read_line)
+        output = "\n".join(progress.messages)
+        sent += plan.parse_sent_bytes(output)
+        _verify(node, dataset, name, output)
+    return sent
+
+
+def _is_running(name: str) -> bool:
+    return run(["virsh", "domstate", "--domain", name], check=False).stdout.strip() == "running"
+
+
+def _verify(node: str, dataset: str, name: str, output: str) -> None:
+    """syncoid also succeeds when it has sent nothing: for syncoid:sync=false, and when an older
+    snapshot has a creation time in the future.
+    """
+    if (name, snapshots.list_replica_snapshots(node, dataset).get(name)) not in list_snapshots(
+        dataset
+    ):
+        reason = output.strip().rpartition("\n")[2]
+        raise SlipwayError(f"syncoid did not send the new snapshot of {dataset}: {reason}")

@@ -1,0 +1,69 @@
+"""Creates the container that a backup of Proxmox VE describes. A failure undoes every step."""
+
+from __future__ import annotations
+
+from agent.core.operation import Plan, apply_plan
+from agent.definitions.guest_model.container import ContainerConfig
+from agent.definitions.lxc import model, nics, query
+from agent.definitions.lxc.model import ContainerMetadata, ContainerNetwork, ContainerSpec
+from agent.definitions.names import check_name_free
+from agent.guests.container import plan, rootfs
+from agent.guests.container.creation import recheck_name
+from agent.guests.metadata import MetadataRequest
+from agent.guests.settings.events import creating
+from agent.importing import adaptation
+from agent.importing.container_source import CONFIG_FOLDER, ContainerSource
+from agent.importing.model import ForeignContainer
+from agent.importing.streams import find_decompressor
+from agent.node import config
+from agent.node.guest_lock import lock_guest
+
+
+def create_container(source: ContainerSource, storage: str | None, *, dry_run: bool) -> Plan:
+    """Create a stopped container with its own files, unchanged. Raises SlipwayError or OSError."""
+    foreign = source.container
+    container = ContainerSpec(
+        name=model.check_name(foreign.name),
+        network=model.NO_NIC,
+        memory_bytes=foreign.memory_mib << 20,
+        cores=foreign.cpu_limit,
+        start_at_boot=foreign.start_at_boot,
+    )
+    record = ContainerMetadata(
+        storage=query.choose_storage(config.load(), storage),
+        disk_bytes=foreign.disk_bytes // 512 * 512,
+        template="",
+    )
+    with lock_guest(container.name, "guest import", skip=dry_run):
+        check_name_free("container", container.name)
+        adaptation.check_identity_unused(foreign)
+        decompressor = find_decompressor(source.path)
+        commands = plan.plan_create(
+            container,
+            record,
+            query.read_volume_backend(record.storage),
+            source.path,
+            extract=lambda path, root: rootfs.plan_extract_foreign(
+                path, root, decompressor, CONFIG_FOLDER
+            ),
+            customize=(),
+            edit=lambda text: _configure(text, foreign),
+        )
+        with creating("container", container.name, None, dry_run=dry_run):
+            return apply_plan(recheck_name(container.name, commands), dry_run=dry_run, undo=True)
+
+
+def _configure(text: ContainerConfig, foreign: ForeignContainer) -> ContainerConfig:
+    for index, nic in enumerate(foreign.nics):
+        name, mac = nic.interface or f"eth{index}", nic.mac or query.generate_mac()
+        network = ContainerNetwork(
+            nic.network, mac, index=index, name=name, vlan=nic.vlan, rate=nic.rate_mbit
+        )
+        text = nics.with_nic(text, network)
+        if nic.mtu:
+            text = text.with_values({f"lxc.net.{index}.mtu": (str(nic.mtu),)})
+        if not nic.is_connected:
+            text = text.with_values({f"lxc.net.{index}.link": ()})
+    if not foreign.cpu_limit:
+        text = text.with_values({"lxc.cgroup2.cpu.max": ()})
+    return MetadataRequest(**foreign.metadata).apply_metadata(text)

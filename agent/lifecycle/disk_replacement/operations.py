@@ -1,0 +1,105 @@
+"""The operations that plan a disk replacement and run it."""
+
+from __future__ import annotations
+
+from pydantic import Field
+
+from agent.core.caller import Role
+from agent.core.cancellation import uninterruptible
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.model import LenientModel
+from agent.core.operation import Request, operation
+from agent.core.progress import report_output
+from agent.definitions.disk_dependencies import check_unused_by_guests
+from agent.lifecycle.disk_replacement.preparation import generate_esp_uuid, prepare_replacement_plan
+from agent.node.disk import query as disk_query
+from agent.node.disk.execute import execute
+from agent.node.disk.model import WriteTable
+from agent.storage.ceph.replacement import CephReplacement, plan_ceph_replacement
+
+
+class DisksRequest(Request):
+    """The old disk or "missing", the new disk, and whether data on the new one may be erased.
+
+    `accept_data_loss` permits erasing a disk of Ceph that may have the last copy of some data.
+    """
+
+    old: str
+    new: str
+    wipe: bool = False
+    accept_data_loss: bool = False
+
+
+class ReplacementRequest(DisksRequest):
+    """A planned replacement. `diskseq` identifies the new disk that the user has confirmed."""
+
+    diskseq: str
+    esp_uuid: str = Field(pattern=r"^[0-9A-F]{4}-[0-9A-F]{4}$")
+
+
+class ReplacementPlan(LenientModel):
+    """The steps of a replacement, and the request that runs them."""
+
+    steps: tuple[str, ...]
+    request: ReplacementRequest
+
+
+@operation("disk.replace.plan", role=Role.ADMINISTRATOR, changes=False)
+def plan_replacement(request: DisksRequest) -> ReplacementPlan:
+    """Check the disks, and return the steps of the replacement."""
+    new = disk_query.disk_path(request.new)
+    planned = ReplacementRequest(
+        old=request.old,
+        new=new,
+        wipe=request.wipe,
+        accept_data_loss=request.accept_data_loss,
+        diskseq=disk_query.read_kernel_diskseq(new),
+        esp_uuid=generate_esp_uuid(),
+    )
+    if in_ceph := _plan_in_ceph(request, new):
+        return ReplacementPlan(steps=in_ceph.describe(), request=planned)
+    actions = prepare_replacement_plan(
+        request.old, new, wipe=request.wipe, esp_uuid=planned.esp_uuid
+    )
+    return ReplacementPlan(steps=tuple(map(str, actions)), request=planned)
+
+
+@operation("disk.replace", role=Role.ADMINISTRATOR, changes=True, task=True)
+def run_replacement(request: ReplacementRequest) -> None:
+    """Replace a disk, reporting each action before it runs."""
+    new = disk_query.disk_path(request.new)
+    _check_same(new, request.diskseq)
+    if in_ceph := _plan_in_ceph(request, new):
+        _check_same(new, request.diskseq)
+        in_ceph.run()
+        return
+    actions = prepare_replacement_plan(
+        request.old, new, wipe=request.wipe, esp_uuid=request.esp_uuid
+    )
+    # No step can be undone, and a half-replaced member would need manual repair.
+    with uninterruptible():
+        for action in actions:
+            report_output(f"slipway disk: {action}")
+            if isinstance(action, WriteTable):
+                check_unused_by_guests(action.disk)
+            _check_same(new, request.diskseq)
+            execute(action)
+
+
+def _plan_in_ceph(request: DisksRequest, new: str) -> CephReplacement | None:
+    return plan_ceph_replacement(
+        request.old, new, wipe=request.wipe, accept_data_loss=request.accept_data_loss
+    )
+
+
+def _check_same(disk: str, planned: str) -> None:
+    """Raise SlipwayError if the new disk was unplugged, even if another has its name now."""
+    found = disk_query.read_kernel_diskseq(disk)
+    if found != planned:
+        raise SlipwayError(
+            f"{'another disk has this name' if found else 'the disk is gone'} now; "
+            "nothing more is written",
+            where=disk,
+            hint="List the disks with: lsblk --output NAME,MODEL,SERIAL,SIZE",
+            code=ErrorCode.CONFLICT,
+        )

@@ -1,0 +1,77 @@
+"""Read the node's disks and guests, and plan a disk replacement."""
+
+from __future__ import annotations
+
+import secrets
+from dataclasses import replace
+from uuid import uuid4
+
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.definitions.disk_dependencies import check_unused_by_guests
+from agent.node import config
+from agent.node.boot.esp import find_esp
+from agent.node.disk import query as disk_query
+from agent.node.disk.arrays import list_arrays
+from agent.node.disk.block_stack import canonical_name
+from agent.node.disk.model import Action, Disk, DiskArray
+from agent.node.disk.plan import (
+    check_new_disk,
+    encrypt_replacement,
+    find_member,
+    plan_replace,
+    select_partition_source_disk,
+)
+from agent.node.encryption.devices import Container, list_containers
+from agent.node.encryption.keyring import is_encrypted
+from agent.storage.ceph.disks import is_ceph_disk
+
+
+def prepare_replacement_plan(
+    old: str, new: str, *, wipe: bool, esp_uuid: str = ""
+) -> tuple[Action, ...]:
+    """Read the node's disks and plan the replacement. Raises SlipwayError; changes nothing."""
+    if config.is_adopted():
+        raise SlipwayError(
+            "this node was adopted, so Slipway knows neither its partitions nor its boot loader",
+            hint="Use mdadm, zpool or btrfs, then: dpkg-reconfigure grub-pc (or grub-efi-amd64)",
+            code=ErrorCode.CONFLICT,
+        )
+    sets = list_arrays()
+    new_disk = _with_users(disk_query.read_disk(disk_query.disk_path(new)), sets)
+    place = find_member(disk_query.disk_path(old), new_disk.path, sets)
+    group, member = place
+    peer = disk_query.read_disk(select_partition_source_disk(group, member))
+    slots = disk_query.read_partition_table(peer.path)
+    check_new_disk(new_disk, peer, slots, wipe=wipe)
+    check_unused_by_guests(new_disk.path)
+    esps = config.load().boot.esps
+    old_esp = disk_query.read_disk(member.disk).esp if member.disk else _lost(esps)
+    actions = plan_replace(place, new_disk, slots, esps, old_esp, esp_uuid or generate_esp_uuid())
+    if not is_encrypted():
+        return actions
+    return encrypt_replacement(
+        actions, _find_containers(group), str(uuid4()), new_disk.sector_bytes
+    )
+
+
+def _find_containers(group: DiskArray) -> dict[str, Container]:
+    """Return the container below each member that has one, by the member's path."""
+    opened = {canonical_name(each.mapping): each for each in list_containers() if each.mapping}
+    paths = (member.path for member in group.members if member.disk)
+    return {x: opened[canonical_name(x)] for x in paths if canonical_name(x) in opened}
+
+
+def _with_users(disk: Disk, sets: tuple[DiskArray, ...]) -> Disk:
+    names = [group.name for group in sets for m in group.members if m.disk == disk.path]
+    names += ["Ceph"] if is_ceph_disk(disk.path) else []
+    return replace(disk, used_by=(*disk.used_by, *names))
+
+
+def _lost(esps: tuple[str, ...]) -> str:
+    """Return the UUID of the missing EFI system partition, or an empty string."""
+    return next((uuid for uuid in esps if find_esp(uuid) is None), "")
+
+
+def generate_esp_uuid() -> str:
+    """Return a random UUID for a new EFI system partition."""
+    return f"{secrets.token_hex(2)}-{secrets.token_hex(2)}".upper()

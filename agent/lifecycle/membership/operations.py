@@ -1,0 +1,187 @@
+"""The cluster's status, its common CPU model, and changes of its members."""
+
+from __future__ import annotations
+
+from agent.cluster import leave, local_daemons, readdress, remove_node, status
+from agent.cluster.join import joined_node_name, read_pending_join
+from agent.cluster.kit_state import is_forming
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker import corosync_conf, pcs
+from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.trust.records import TrustRecords
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.configuration import read_section
+from agent.configuration.store import list_member_names
+from agent.core.caller import Role
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.model import LenientModel
+from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
+from agent.core.progress import report_output
+from agent.definitions import query as definitions_query
+from agent.definitions import report
+from agent.definitions.keys import definition_copy_path
+from agent.guests.vm.migration import cpu_model
+from agent.lifecycle.membership import joining
+from agent.lifecycle.membership import leaving as guests
+from agent.node.ceph import STORAGE
+from agent.node.config import FORMING_KIT
+from agent.storage import registry
+from agent.storage.ceph import availability as ceph
+from agent.storage.ceph.model import GUEST_STORAGE
+from agent.storage.ceph.sync import clean_up_after_leaving
+from agent.storage.management.section import SECTION as STORAGES
+from agent.storage.management.sharing import check_storages_can_leave
+from agent.storage.model import SharedLvm
+
+
+class ClusterStatus(status.ClusterState):
+    """The cluster's state with the report on its guests."""
+
+    guests: report.DefinitionsReport
+
+
+class CommonCpu(LenientModel):
+    """The value for virt-install's --cpu, and the VMs that use their host's model instead."""
+
+    option: str
+    host_cpu_vms: tuple[str, ...]
+
+
+class RemoveMemberRequest(Request):
+    """The member to remove. `off` confirms that it is powered off.
+
+    `accept_data_loss` removes an offline member although Ceph may need its monitor or its disks.
+    """
+
+    node: str
+    off: bool = False
+    accept_data_loss: bool = False
+
+
+class LinksRequest(ChangeRequest):
+    """A member and its new addresses, in link order."""
+
+    node: str
+    addresses: tuple[str, ...]
+
+
+class JoinClusterRequest(Request):
+    """A join token, which is empty to resume a join, and this node's Corosync links."""
+
+    token: Secret
+    links: tuple[str, ...] = ()
+
+
+@operation("cluster.status", role=Role.ANYONE, changes=False)
+def read_cluster_status(_request: Request) -> ClusterStatus:
+    """Return the state of the cluster as this node sees it."""
+    own = local_node_name()
+    state = status.read_cluster(own)[0]
+    return ClusterStatus(**dict(state, guests=report.read_definitions_report(own)))
+
+
+@operation("cluster.processor", role=Role.VIEWER, changes=False)
+def read_common_cpu(_request: Request) -> CommonCpu:
+    """Return the best CPU model that all online nodes support."""
+    state, _ = status.read_cluster(local_node_name())
+    online = [member.name for member in state.members if member.state == "online"]
+    offers = cpu_model.read_domain_capabilities(online)
+    option = cpu_model.format_cpu_option(cpu_model.compute_baseline_cpu(offers))
+    texts = {
+        key: definition_copy_path(key).read_text() for key in definitions_query.read_copy_digests()
+    }
+    return CommonCpu(option=option, host_cpu_vms=tuple(cpu_model.find_host_cpu_vms(texts)))
+
+
+@operation("cluster.remove", role=Role.ADMINISTRATOR, changes=True)
+def remove_member(request: RemoveMemberRequest) -> None:
+    """Remove another node from the cluster."""
+    state, _ = status.read_cluster(local_node_name())
+    ceph.check_node_may_be_removed(
+        request.node, off=request.off, accept_data_loss=request.accept_data_loss
+    )
+    remove_node.remove_member(request.node, state, off=request.off)
+
+
+@operation("cluster.links.set", role=Role.ROOT, changes=True)
+def set_links(request: LinksRequest) -> Plan:
+    """Change a member's Corosync addresses."""
+    ceph.check_addresses_may_change(request.node, request.addresses)
+    return readdress.change_addresses(
+        request.node, request.addresses, local_node_name(), dry_run=request.dry_run
+    )
+
+
+@operation("join.check", role=Role.ROOT, changes=False)
+def check_join(_request: Request) -> bool:
+    """Return whether an interrupted join can be resumed. Raises SlipwayError on a member."""
+    joining.check_not_member()
+    return read_pending_join() is not None
+
+
+@operation("join", role=Role.ROOT, changes=True)
+def join_cluster(request: JoinClusterRequest) -> None:
+    """Join the cluster that issued the token, or resume an interrupted join."""
+    joining.join_with_token(request.token.get_secret_value(), request.links)
+
+
+@operation("cluster.leave", role=Role.ROOT, changes=True)
+def leave_cluster(request: ChangeRequest) -> None:
+    """Leave the cluster, or resume an interrupted departure."""
+    if _is_waiting_for_membership():
+        if request.dry_run:
+            report_output("this node is not a member yet; it would stop trying to become one")
+            return
+        folder = ClusterStateDir()
+        joining.retry_until_done(lambda: _stop_waiting_for_membership(folder))
+    elif local_daemons.is_cluster_configured():
+        own, shared = local_node_name(), Cib()
+        leave.check_can_leave(own, status.read_cluster(own)[0], TrustRecords(shared.texts()))
+        departure = guests.read_guest_state_before_leave()
+        report_output(guests.format_leave_plan(departure))
+        guests.check_guests_can_leave(departure)
+        ceph.check_node_may_be_removed(own)
+        _check_shared_storages(own)
+        if request.dry_run:
+            return
+        guests.detach_guests(departure, shared)
+        leave.request_removal(own, shared)
+    elif not joined_node_name():
+        corosync_conf.require_corosync_conf()
+    elif request.dry_run:
+        report_output("this node is no longer a member; its cluster configuration would be deleted")
+        return
+    guests.delete_cluster_guest_state()
+    clean_up_after_leaving()
+    leave.become_standalone()
+    report_output("this node is standalone now")
+
+
+def _check_shared_storages(node: str) -> None:
+    storages = registry.load()
+    if storages.get(STORAGE) == GUEST_STORAGE:
+        raise SlipwayError(
+            f"only members can use the storage {STORAGE}",
+            hint="Migrate the guests that use it, or move their disks, and then run on this node: "
+            f"slipway storage remove {STORAGE}",
+            code=ErrorCode.CONFLICT,
+        )
+    if any(isinstance(each, SharedLvm) for each in storages.values()):
+        others = [name for name in list_member_names() if name != node]
+        check_storages_can_leave(storages, read_section(STORAGES), others)
+
+
+def _is_waiting_for_membership() -> bool:
+    """Return whether the node has a kit or a join token that has not made it a member yet."""
+    if joined_node_name():
+        return False
+    pending = FORMING_KIT.exists() or read_pending_join() is not None
+    return is_forming() or (pending and not local_daemons.is_cluster_configured())
+
+
+def _stop_waiting_for_membership(folder: ClusterStateDir) -> None:
+    with folder.alone():
+        if _is_waiting_for_membership():
+            folder.write(folder.left, "", secret=False)
+        if is_forming(folder):
+            pcs.destroy_local_cluster()

@@ -1,0 +1,1 @@
+"""What the cluster has and how it is doing: inventory, usage, health, problems and alerts."""

@@ -1,0 +1,106 @@
+"""The section `alerts` of the cluster's configuration: the notification settings.
+
+The value is kept where `slipway alerts set` keeps it: in the cluster's encrypted record, or on a
+standalone node in its settings file.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from copy import copy
+from typing import Any
+
+from pydantic import ConfigDict, SecretStr, create_model
+
+from agent.cluster.local_store import LocalRecordStore
+from agent.cluster.store.records import Transaction
+from agent.cluster.store.registry import ALERT_SETTINGS
+from agent.configuration import NodeFiles, ReleasedRecords, Section
+from agent.core.errors import SlipwayError
+from agent.core.lock import file_lock
+from agent.core.model import Model
+from agent.core.operation import Secret
+from agent.monitoring.alerts import settings, state
+from agent.monitoring.alerts.delivery import configure_mailer
+from agent.monitoring.alerts.operations import LOCK_PATH
+from agent.monitoring.alerts.settings import SECRET_FIELDS, AlertSettings
+
+
+class _Table(Model):
+    model_config = ConfigDict(alias_generator=lambda name: name.replace("_", "-"))
+
+
+_FIELDS: dict[str, Any] = {
+    name: (Secret | None, None) if name in SECRET_FIELDS else (field.annotation, copy(field))
+    for name, field in AlertSettings.model_fields.items()
+}
+AlertsTable: type[Model] = create_model(
+    "AlertsTable", __base__=_Table, __module__=__name__, __doc__="Notification settings.", **_FIELDS
+)
+
+
+def _make_table(chosen: AlertSettings) -> Model:
+    values = {name: value for name, value in chosen if value or name not in SECRET_FIELDS}
+    return AlertsTable.model_validate({name.replace("_", "-"): x for name, x in values.items()})
+
+
+def _make_settings(table: Model) -> AlertSettings:
+    """Load and validate the secrets. Raises SlipwayError."""
+    chosen = AlertSettings()
+    for name, value in table:
+        plain = value.get_secret_value() if isinstance(value, SecretStr) else value
+        chosen = settings.replace_setting(chosen, name, "" if plain is None else plain)
+    return chosen
+
+
+def _read_record(texts: Mapping[str, str]) -> Model:
+    return _make_table(settings.decrypt(texts, settings.derive_cluster_key()) or settings.load())
+
+
+def _write_record(transaction: Transaction, texts: Mapping[str, str], table: Model) -> None:
+    transaction.require_unchanged(ALERT_SETTINGS, texts)
+    text = settings.encrypt(_make_settings(table), settings.derive_cluster_key())
+    transaction.write(ALERT_SETTINGS, text)
+
+
+def _write_file(table: Model) -> None:
+    with file_lock(LOCK_PATH):
+        _install(_make_settings(table))
+
+
+def _install(chosen: AlertSettings) -> None:
+    settings.save(chosen)
+    # slipway-watch retries.
+    with suppress(SlipwayError, OSError):
+        configure_mailer(chosen)
+
+
+def check_alerts(_old: Model, new: Model) -> None:
+    """Raise SlipwayError if a secret setting is invalid."""
+    _make_settings(new)
+
+
+def apply_alerts(_table: Model, _node: str) -> None:
+    """Copy the cluster's settings to this node without waiting for slipway-watch to do it.
+
+    They are read again, because `slipway alerts set` may have changed them since.
+    """
+    store = state.select_store()
+    if not isinstance(store, LocalRecordStore):
+        with file_lock(LOCK_PATH):
+            shared = settings.decrypt(store.texts(), settings.derive_cluster_key())
+            if shared and shared != settings.load():
+                _install(shared)
+
+
+SECTION = Section[Model](
+    name="alerts",
+    type=AlertsTable,
+    default=AlertsTable(),
+    apply=apply_alerts,
+    check=check_alerts,
+    records=ReleasedRecords(
+        _read_record, _write_record, NodeFiles(lambda: _make_table(settings.load()), _write_file)
+    ),
+)

@@ -1,0 +1,180 @@
+"""Submits notifications to the smarthost.
+
+dma is not used for this: it lacks AUTH PLAIN, and it does not return the server's reply.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import smtplib
+import socket
+import ssl
+from collections.abc import Sequence
+from contextlib import closing, suppress
+from email import policy
+
+from agent.core.errors import SlipwayError, TransientError
+from agent.monitoring.alerts import mail
+from agent.monitoring.alerts.aliases import expand_recipients
+from agent.monitoring.alerts.errors import (
+    MAX_REPLY_LENGTH,
+    MessageRejectedError,
+    PartialDeliveryError,
+)
+from agent.monitoring.alerts.formatting import format_one_line
+from agent.monitoring.alerts.model import Notification
+from agent.monitoring.alerts.settings import SECRET_MASK, AlertSettings
+from agent.monitoring.alerts.validators import split_smarthost
+from agent.node import config
+
+SMTP_TIMEOUT = 20
+CHALLENGE, LOGGED_IN, ACCEPTED, PERMANENT = 334, 235, range(250, 260), 500
+SmtpReply = tuple[int, bytes]
+
+
+def submit(letter: Notification, settings: AlertSettings) -> str:
+    """Send a message and return the server's reply.
+
+    Raises Rejected, PartlyDelivered, TransientError.
+    """
+    fqdn = _own_fqdn()
+    remote, local = expand_recipients(settings.mail, fqdn)
+    if not remote:
+        mail.send(letter, settings)
+        return "to a mailbox on this node"
+    try:
+        reply, refusals = _Session(settings, fqdn).send(letter, remote)
+    except (OSError, ValueError) as error:
+        # The exceptions of smtplib and ssl are OSErrors too.
+        raise TransientError(
+            f"{settings.smarthost} failed: {format_one_line(str(error), MAX_REPLY_LENGTH)}"
+        ) from None
+    try:
+        if local:
+            mail.send(letter, settings.model_copy(update={"mail": tuple(local)}))
+    except SlipwayError as error:
+        refusals.append(error.message)
+    if refusals:
+        raise PartialDeliveryError(f"not all recipients got the message: {'; '.join(refusals)}")
+    return reply
+
+
+def _own_fqdn() -> str:
+    with suppress(SlipwayError):
+        return config.load().fqdn
+    return socket.gethostname()
+
+
+class _Session:
+    """One connection to the smarthost, for one message."""
+
+    def __init__(self, settings: AlertSettings, fqdn: str) -> None:
+        self.settings = settings
+        self.sender = settings.sender or f"root@{fqdn}"
+        # The certificate is identified by its fingerprint, if one is set, and not by a CA.
+        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        self.tls.check_hostname, self.tls.verify_mode = False, ssl.CERT_NONE
+        host, port = split_smarthost(settings.smarthost)
+        self.client = (
+            smtplib.SMTP_SSL(host, port, fqdn, timeout=SMTP_TIMEOUT, context=self.tls)
+            if port == mail.SMTPS_PORT
+            else smtplib.SMTP(host, port, fqdn, timeout=SMTP_TIMEOUT)
+        )
+
+    def send(self, letter: Notification, recipients: Sequence[str]) -> tuple[str, list[str]]:
+        """Return the reply to the message, and the replies that rejected recipients."""
+        with closing(self.client):
+            self._secure()
+            if self.settings.smarthost_user:
+                self._log_in()
+            refusals = self._send_envelope(recipients)
+            message = mail.compose_email(letter, recipients, self.sender)
+            reply = self._send_data(message.as_bytes(policy=policy.SMTP))
+            with suppress(OSError):
+                self.client.quit()
+        return reply, refusals
+
+    def _secure(self) -> None:
+        """Use TLS if the server offers it, and insist on it with a password or a fingerprint."""
+        client, server = self.client, self.settings.smarthost
+        expected = self.settings.smarthost_fingerprint.replace(":", "").lower()
+        client.ehlo_or_helo_if_needed()
+        if not isinstance(client.sock, ssl.SSLSocket) and client.has_extn("starttls"):
+            client.starttls(context=self.tls)
+            client.ehlo_or_helo_if_needed()
+        if isinstance(client.sock, ssl.SSLSocket):
+            fingerprint = hashlib.sha256(
+                client.sock.getpeercert(binary_form=True) or b""
+            ).hexdigest()
+            if expected not in ("", fingerprint):
+                raise TransientError(
+                    f"{server} has a certificate with a different fingerprint: {fingerprint}",
+                    hint="If you trust it, run: slipway alerts set smarthost-fingerprint",
+                )
+        elif expected or self.settings.smarthost_user:
+            raise TransientError(
+                f"{server} does not offer STARTTLS, which a login or a fingerprint requires",
+                hint="Use port 587 or 465: slipway alerts set smarthost HOST:PORT",
+            )
+
+    def _log_in(self) -> None:
+        """smtplib's own login() cannot send passwords that are not ASCII."""
+        user, password = self.settings.smarthost_user, self.settings.smarthost_password
+        methods = self.client.esmtp_features.get("auth", "").upper().split()
+        if "PLAIN" in methods:
+            reply = self.client.docmd("AUTH PLAIN", _encode(f"\0{user}\0{password}"))
+        elif "LOGIN" in methods:
+            reply = self.client.docmd("AUTH LOGIN")
+            for answer in (user, password):
+                if reply[0] == CHALLENGE:
+                    reply = self.client.docmd(_encode(answer))
+        else:
+            reply = self.client.login(user, password)
+        if reply[0] != LOGGED_IN:
+            raise TransientError(
+                self._describe(f"the login of {user}", reply),
+                hint="Check the user name, and run: slipway alerts set smarthost-password",
+            )
+
+    def _send_envelope(self, recipients: Sequence[str]) -> list[str]:
+        international = not "".join(recipients).isascii() and self.client.has_extn("smtputf8")
+        reply = self.client.mail(self.sender, ["SMTPUTF8"] if international else [])
+        if reply[0] not in ACCEPTED:
+            raise TransientError(
+                self._describe(f"the sender {self.sender}", reply),
+                hint="To use another sender, run: slipway alerts set sender ADDRESS",
+            )
+        refusals = []
+        for recipient in recipients:
+            if not (international or recipient.isascii()):
+                refusals.append(f"{self.settings.smarthost} lacks SMTPUTF8 for {recipient}")
+            elif (reply := self.client.rcpt(recipient))[0] not in ACCEPTED:
+                refusals.append(self._describe(f"the recipient {recipient}", reply))
+        if len(refusals) == len(recipients):
+            raise TransientError("; ".join(refusals))
+        return refusals
+
+    def _send_data(self, message: bytes) -> str:
+        try:
+            reply = self.client.data(message)
+        except smtplib.SMTPDataError as error:
+            # The server has not seen the message yet.
+            raise TransientError(self._describe("DATA", (error.smtp_code, b""))) from None
+        described = self._describe("the message", reply)
+        if reply[0] not in ACCEPTED:
+            raise (MessageRejectedError if reply[0] >= PERMANENT else TransientError)(described)
+        return described
+
+    def _describe(self, subject: str, reply: SmtpReply) -> str:
+        text, password = reply[1].decode(errors="replace"), self.settings.smarthost_password
+        if password:
+            plain = _encode(f"\0{self.settings.smarthost_user}\0{password}")
+            for secret in (plain, _encode(password), password):
+                text = text.replace(secret, SECRET_MASK)
+        summary = format_one_line(f"{reply[0]} {text}", MAX_REPLY_LENGTH)
+        return f"{self.settings.smarthost} replied to {subject} with: {summary}"
+
+
+def _encode(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()

@@ -1,0 +1,27 @@
+"""The operation that reports this node's health."""
+
+from __future__ import annotations
+
+import time
+
+from agent.core.caller import Role
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Request, operation
+from agent.monitoring.health import collector
+from agent.monitoring.health.model import HealthReport
+
+# Results older than this mean that monitoring has stopped.
+STALE_AFTER_SECONDS = 600.0
+
+
+@operation("watch.show", role=Role.ANYONE, changes=False)
+def read_health(_request: Request) -> HealthReport:
+    """Read the latest health check results. Raises SlipwayError if they are outdated."""
+    results = collector.load()
+    if results.time and time.time() - results.time > STALE_AFTER_SECONDS:
+        raise SlipwayError(
+            "health monitoring has stopped",
+            hint="Run: systemctl restart slipway-watch",
+            code=ErrorCode.UNAVAILABLE,
+        )
+    return results

@@ -1,0 +1,80 @@
+"""This node's reports, which the node's service offers to the dashboard and other members.
+
+Reports contain no secrets, so every local account may request them. They are cached briefly, so
+that many open dashboards cost no more than one.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from agent.cluster.store.digests import get_digests_path
+from agent.cluster.store.registry import Watcher
+from agent.monitoring.overview.collector import collect_in_children
+from agent.monitoring.overview.model import NodeReport, ReportSection, ReportSubject
+from agent.monitoring.overview.sections import SHARED_PROCESS_SECTIONS, select_sections
+from agent.runtime.tasks.files import list_folders
+
+CACHE_DIR = Path("/run/slipway-overview")
+CACHE_SECONDS = 3.0
+# The backup report is cached longer, because it reads directories on remote servers.
+BACKUP_CACHE_SECONDS = 300.0
+# It expires at once when a task begins or ends, and when guests or schedules come or go.
+BACKUP_INPUTS = (
+    *list_folders(),
+    get_digests_path(Watcher.GUESTS),
+    *map(Path, ("/etc/libvirt/qemu", "/var/lib/lxc", "/etc/systemd/system")),
+)
+
+
+def read_report(subject: ReportSubject) -> bytes:
+    """Return the JSON report on a subject, from the cache unless that has expired.
+
+    The calling process must have no threads, because the collector forks. Raises OSError.
+    """
+    CACHE_DIR.mkdir(mode=0o700, exist_ok=True)
+    return read_cached_report(subject, _collect, CACHE_DIR)
+
+
+def _collect(subject: ReportSubject) -> dict[str, ReportSection]:
+    sections = select_sections(subject)
+    together = [name for name in SHARED_PROCESS_SECTIONS.get(subject, ()) if name in sections]
+    return collect_in_children(sections, together=together)
+
+
+def read_cached_report(
+    subject: ReportSubject,
+    collect: Callable[[ReportSubject], dict[str, ReportSection]],
+    folder: Path,
+) -> bytes:
+    """Return the report that is cached in `folder`, and collect it first if it has expired."""
+    max_age = BACKUP_CACHE_SECONDS if subject == "backups" else CACHE_SECONDS
+    with open(folder / subject, "a+b") as cache:
+        fcntl.flock(cache, fcntl.LOCK_EX)
+        status = os.fstat(cache.fileno())
+        # The clock may have been set back.
+        is_young = status.st_size and abs(time.time() - status.st_mtime) < max_age
+        if is_young and not (subject == "backups" and _has_changed_since(status.st_mtime)):
+            cache.seek(0)
+            return cache.read()
+        begin = time.time()
+        document = NodeReport(parts=collect(subject), heard=0).model_dump_json().encode()
+        cache.truncate(0)
+        cache.write(document)
+        cache.flush()
+        if subject == "backups":
+            os.utime(cache.fileno(), (begin, begin))
+        return document
+
+
+def _has_changed_since(moment: float) -> bool:
+    return any(path.exists() and path.stat().st_mtime >= moment for path in BACKUP_INPUTS)
+
+
+def delete_cached_report(subject: ReportSubject) -> None:
+    """Delete the cached report on a subject. Raises OSError."""
+    (CACHE_DIR / subject).unlink(missing_ok=True)

@@ -1,0 +1,32 @@
+"""Names a guest's history, the same on every node, and differently for a later namesake."""
+
+from __future__ import annotations
+
+import hashlib
+from functools import lru_cache
+
+from agent.definitions.guest_model.container import ContainerConfig
+from agent.definitions.guest_model.identity import read_identity
+from agent.definitions.guest_model.vm import Vm
+from agent.definitions.keys import make_guest_key, parse_guest_key
+from agent.definitions.lxc.nics import parse_nics
+
+
+@lru_cache(maxsize=1024)
+def name_history(key: str, definition: str) -> str:
+    """Return the name of a guest's history. Pure. Raises SlipwayError for a damaged definition.
+
+    An older container keeps the history that 0.3.0 has named after its key and its MAC address.
+    """
+    kind = parse_guest_key(key)[0]
+    if kind == "vm":
+        identity = Vm(definition).uuid or key
+    else:
+        config = ContainerConfig(definition)
+        identity, macs = read_identity(config), [x.mac for x in parse_nics(config).values()]
+        mac, is_older, name = identity.partition("@")
+        if is_older or not identity:
+            identity = (
+                f"{make_guest_key(kind, name) if name else key} {mac or next(iter(macs), '')}"
+            )
+    return f"{kind}-{hashlib.sha256(identity.lower().encode()).hexdigest()[:32]}"

@@ -1,0 +1,40 @@
+"""The firewall's section of the cluster's configuration."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from agent.configuration import Section, read_local_section
+from agent.configuration.node import apply_section
+from agent.core.progress import warn
+from agent.network.firewall import enforcement
+from agent.network.firewall.confirmation import CONFIRM_SECONDS, could_lock_out
+from agent.network.firewall.enforcement import apply_firewall
+from agent.network.firewall.model import FirewallConfig
+from agent.runtime.dispatch.operations import POOL_FIREWALLS, list_members_without
+
+
+def _check_members(old: FirewallConfig, new: FirewallConfig) -> Iterator[str]:
+    """Slipway 0.3.0 would reject the whole section."""
+    for node in list_members_without(POOL_FIREWALLS) if new.pool and not old.pool else ():
+        yield f"{node} must be upgraded before a pool can have a firewall"
+
+
+SECTION = Section(
+    name="firewall",
+    type=FirewallConfig,
+    default=FirewallConfig(),
+    apply=apply_firewall,
+    check=_check_members,
+    confirm_within=lambda old, new: CONFIRM_SECONDS if could_lock_out(old, new) else 0,
+)
+
+
+def reconcile_firewall() -> None:
+    """Load the tables again, after writing the node's copy of the settings if that is damaged."""
+    config = read_local_section(SECTION)
+    if config.enabled and not enforcement.has_settings(config):
+        apply_section(SECTION, force=True)
+    elif enforcement.SETTINGS.exists():
+        for problem in enforcement.sync_tables():
+            warn(problem)

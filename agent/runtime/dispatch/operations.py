@@ -1,0 +1,61 @@
+"""The operations that combine the answers of all members."""
+
+from __future__ import annotations
+
+from agent.cluster.pacemaker import corosync_conf
+from agent.core.caller import Role
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.model import LenientModel
+from agent.core.operation import Request, operation
+from agent.runtime.dispatch.router import call_in_parallel
+from agent.runtime.tasks.model import Task
+from agent.runtime.tasks.operations import (
+    OWN_TASKS,
+    TaskListRequest,
+    list_local_tasks,
+    select_tasks,
+)
+
+READ_ONLY_REPOSITORIES = "read-only-repositories"
+POOL_FIREWALLS = "pool-firewalls"
+GROWING_GROUPS = "growing-groups"
+
+
+class TaskList(LenientModel):
+    """The cluster's tasks, oldest first, and the reason for each node whose tasks are missing."""
+
+    tasks: tuple[Task, ...]
+    errors: dict[str, str] = {}
+
+
+@operation("task.list", role=Role.VIEWER, changes=False, scope=OWN_TASKS)
+def list_tasks(request: TaskListRequest) -> TaskList:
+    """List the tasks of all members, which are queried in parallel."""
+    conf = corosync_conf.read_corosync_conf()
+    nodes = [member.name for member in conf.nodes] if conf else [""]
+    tasks: list[Task] = []
+    errors = {}
+    for node, answer in call_in_parallel(list_local_tasks, request, nodes).items():
+        try:
+            tasks += answer.result()
+        except SlipwayError as error:
+            errors[node] = error.message
+    return TaskList(tasks=select_tasks(tasks, request.last), errors=errors)
+
+
+@operation("node.features", role=Role.VIEWER, changes=False)
+def list_features(_request: Request) -> tuple[str, ...]:
+    """List the shared settings that this release can read, and that an earlier one cannot."""
+    return READ_ONLY_REPOSITORIES, POOL_FIREWALLS, GROWING_GROUPS
+
+
+def list_members_without(feature: str) -> list[str]:
+    """Return the responding members whose release lacks a feature."""
+    conf, lacking = corosync_conf.read_corosync_conf(), []
+    nodes = [member.name for member in conf.nodes] if conf else []
+    for node, answer in call_in_parallel(list_features, Request(), nodes).items():
+        try:
+            lacking += [] if feature in answer.result() else [node]
+        except SlipwayError as error:
+            lacking += [node] if error.code is ErrorCode.NOT_FOUND else []
+    return sorted(lacking)

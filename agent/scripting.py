@@ -1,0 +1,68 @@
+"""Slipway's public Python interface; see docs/interfaces.md. Results are JSON's types."""
+
+from __future__ import annotations
+
+from importlib.util import find_spec
+from os import PathLike
+from pathlib import Path
+from typing import Any
+
+from agent.core.errors import ErrorCode, SlipwayError
+
+__all__ = ["SlipwayError", "call", "list_operations", "load_answer_file", "plan_installation"]
+
+
+def call(operation: str, request: dict[str, Any] | None = None, *, node: str = "") -> Any:
+    """Run an operation with this account's role, and return its result. Raises SlipwayError."""
+    from agent.core.operation import load_operations
+    from agent.runtime.dispatch import router
+
+    found = load_operations().get(operation)
+    if found is None:
+        raise SlipwayError(f"there is no operation {operation!r}", code=ErrorCode.NOT_FOUND)
+    try:
+        return found.dump_result(router.call(found, found.parse_request(request or {}), node))
+    except OSError as error:
+        raise SlipwayError(str(error)) from error
+
+
+def list_operations() -> dict[str, dict[str, Any]]:
+    """Return the JSON schema of each operation's request, by the operation's name."""
+    from agent.core.operation import load_operations
+
+    return {x: y.request_type.model_json_schema() for x, y in sorted(load_operations().items())}
+
+
+def load_answer_file(path: str | PathLike[str]) -> dict[str, Any]:
+    """Validate an answer file. Return its `answer`, with secrets masked, and its `warnings`."""
+    _require_installer()
+    from installer.answers.load import read_answer_file
+    from installer.validate import validate_at_current_time
+
+    loaded = read_answer_file(Path(path))
+    warnings = [*loaded.warnings, *validate_at_current_time(loaded.answer)]
+    return {"answer": loaded.answer.model_dump(mode="json", by_alias=True), "warnings": warnings}
+
+
+def plan_installation(
+    answer_file: str | PathLike[str], inventory_file: str | PathLike[str]
+) -> dict[str, Any]:
+    """Return the plan that `slipway plan --json` prints. Raises SlipwayError."""
+    _require_installer()
+    from installer.answers.load import read_answer_file
+    from installer.inventory.files import read_inventory_file
+    from installer.plan.planner import make_plan
+    from installer.validate import validate_at_current_time
+
+    answer = read_answer_file(Path(answer_file)).answer
+    validate_at_current_time(answer)
+    return make_plan(answer, read_inventory_file(Path(inventory_file))).model_dump(mode="json")
+
+
+def _require_installer() -> None:
+    if find_spec("installer") is None:
+        raise SlipwayError(
+            "a node cannot read answer files",
+            hint="Run the script on a workstation with the package slipway-admin.",
+            code=ErrorCode.UNAVAILABLE,
+        )

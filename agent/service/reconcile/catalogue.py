@@ -1,0 +1,151 @@
+"""The node's reconcilers."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from agent.access.sign_in.second_factors.operations import synchronize_secrets
+from agent.cluster import operations as cluster
+from agent.cluster import peer_config
+from agent.cluster.clock import peers
+from agent.cluster.network import csync2, firewall, hosts
+from agent.cluster.pacemaker import cib, corosync_conf
+from agent.cluster.store.digests import get_digests_path, read_digests
+from agent.cluster.store.registry import Watcher
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.configuration import paths as configuration
+from agent.configuration.model import load_sections
+from agent.configuration.sync import synchronize
+from agent.core.operation import Request
+from agent.definitions import query as definitions
+from agent.definitions.lxc.model import LXC_DIR
+from agent.guests.settings.reconcile import reconcile_identities
+from agent.lifecycle.upgrade import rollback
+from agent.network.firewall import enforcement
+from agent.network.firewall.section import reconcile_firewall
+from agent.network.guest_networks.ports import reattach_ports
+from agent.node import config, second_factor
+from agent.service.reconcile.guests import reconcile_guests
+from agent.service.reconcile.model import Reconciler, Repair
+from agent.service.reconcile.records import reconcile_records
+from agent.service.reconcile.storages import reconcile_discard, reconcile_guest_devices
+from agent.storage import registry
+from agent.storage.ceph import sync as ceph
+from agent.storage.guest_devices import LVM_CONFIG
+from agent.storage.images import grow_with_pools
+
+MEMBER = ClusterStateDir().member
+# A node enables this unit with a member's services, and disables it with them when it leaves.
+IN_SERVICE = (
+    corosync_conf.PATH,
+    Path("/etc/systemd/system/multi-user.target.wants", firewall.UNIT),
+)
+# Pacemaker's alert agent, usr/lib/slipway/note-fencing, writes this file.
+FENCING = Path("/run/slipway-fencing/happened")
+
+
+def _reconcile_configuration() -> list[str]:
+    return synchronize(load_sections().values()).list_obstacles()
+
+
+def _reconcile_ceph() -> list[str]:
+    """Until a rollback has brought the data over, Ceph's files are out of date."""
+    return ["the rollback to finish"] if rollback.PROGRAM.exists() else ceph.synchronize()
+
+
+def _reconcile_second_factors() -> None:
+    if read_digests(Watcher.TOTP) or any(second_factor.FOLDER.glob("*")):
+        synchronize_secrets(Request())
+
+
+def _for_members(
+    name: str, repair: Repair, watcher: Watcher, *inputs: Path, **times: float
+) -> Reconciler:
+    digests = get_digests_path(watcher)
+    needs, unit = (*IN_SERVICE, MEMBER), f"slipway-{name}.service"
+    return Reconciler(name, repair, (digests, *inputs), needs, (digests,), unit, **times)
+
+
+RECONCILERS = (
+    Reconciler(
+        "records",
+        reconcile_records,
+        inputs=(cib.SAVED,),
+        needs=IN_SERVICE,
+        unit="slipway-records.service",
+        period=30,
+        retry=5,
+    ),
+    Reconciler(
+        "members",
+        peer_config.reconcile_members,
+        inputs=(
+            *(csync2.SHARED_SECRET, get_digests_path(Watcher.TOKENS)),
+            *(hosts.PATH, csync2.SECRET, csync2.SENDING, csync2.RECEIVING, firewall.PATH),
+            peers.SOURCES,
+        ),
+        needs=IN_SERVICE,
+        unit="slipway-members.service",
+        period=60,
+    ),
+    _for_members(
+        "certificates", lambda: cluster.refresh_credentials(Request()), Watcher.CERTIFICATES
+    ),
+    _for_members(
+        "guests",
+        reconcile_guests,
+        Watcher.GUESTS,
+        *(definitions.LIBVIRT_DEFINITIONS_DIR, LXC_DIR, csync2.COPIES),
+    ),
+    _for_members(
+        "second-factors", _reconcile_second_factors, Watcher.TOTP, second_factor.FOLDER, retry=5
+    ),
+    _for_members("ceph", _reconcile_ceph, Watcher.CEPH, FENCING, period=300, timeout=1800),
+    Reconciler(
+        "configuration",
+        _reconcile_configuration,
+        inputs=(get_digests_path(Watcher.CONFIGURATION), MEMBER, configuration.STATE / "records"),
+        needs=(config.PATH,),
+        # After a boot, the agent begins it, once the storages and the cluster are set up.
+        after=(configuration.RUNTIME / "status.json", get_digests_path(Watcher.CONFIGURATION)),
+        unit="slipway-configuration.service",
+        retry=30,
+    ),
+    Reconciler(
+        "firewall",
+        reconcile_firewall,
+        # libvirt calls no hook when a NIC is hot-plugged, or when an incoming migration ends.
+        inputs=(*enforcement.WATCHED_PATHS, enforcement.FOLDER),
+        after=(enforcement.SETTINGS, enforcement.LOCK),
+        unit="slipway-firewall-sync.service",
+        period=60,
+        timeout=300,
+    ),
+    Reconciler(
+        "identities",
+        reconcile_identities,
+        inputs=(definitions.LIBVIRT_DEFINITIONS_DIR,),
+        needs=(config.PATH,),
+        after=(configuration.RUNTIME / "status.json",),
+        period=60,
+        retry=5,
+    ),
+    Reconciler("ports", reattach_ports, needs=(config.PATH,), period=60, timeout=300),
+    Reconciler("thin-pools", grow_with_pools, needs=(config.PATH,), period=60),
+    Reconciler(
+        "guest-devices",
+        reconcile_guest_devices,
+        inputs=(registry.FOLDER,),
+        needs=(config.PATH, LVM_CONFIG),
+        period=300,
+        retry=60,
+    ),
+    Reconciler(
+        "discard",
+        reconcile_discard,
+        needs=(config.PATH,),
+        period=3600,
+        retry=3600,
+        timeout=6 * 3600,
+    ),
+)

@@ -1,0 +1,37 @@
+"""Synchronizes the guests' definitions, and applies the records that concern guests."""
+
+from __future__ import annotations
+
+import logging
+
+from agent.backup import disaster_recovery, schedule
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker.cib import Cib
+from agent.core.errors import SlipwayError
+from agent.definitions.sync import sync_definitions
+from agent.ha.memory import reconcile_memory
+from agent.ha.replication.reconcile import reconcile_replication
+from agent.lifecycle.maintenance.drain import start_maintenance_if_needed
+from agent.lifecycle.upgrade.trigger import start_upgrade_if_needed
+
+log = logging.getLogger(__name__)
+
+
+def reconcile_guests() -> None:
+    """Raises TransientError without quorum, and SlipwayError or OSError."""
+    sync_definitions()
+    apply_guest_records()
+
+
+def apply_guest_records() -> None:
+    """Bring replication, schedules, maintenance and upgrades into line with the records."""
+    reconcile_replication()
+    records, own = Cib().texts(), local_node_name()
+    schedule.reconcile_units(records)
+    disaster_recovery.sync_encryption_certificate(records)
+    start_maintenance_if_needed(own, records)
+    start_upgrade_if_needed(own, records)
+    try:
+        reconcile_memory(own)
+    except SlipwayError as error:
+        log.warning("Pacemaker does not know the guests' current memory: %s", error)

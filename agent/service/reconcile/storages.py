@@ -1,0 +1,54 @@
+"""Looks after the node's storages: their size, their deleted data, and what the node sees."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+
+from agent.core.command_plan import run_plan
+from agent.core.errors import SlipwayError
+from agent.definitions.disk_dependencies import list_container_disks, resolve_disk_path
+from agent.definitions.guest_model.disks import list_disks
+from agent.definitions.guest_model.vm import Vm
+from agent.definitions.identity import read_all_definitions
+from agent.definitions.lxc.volumes import ContainerVolumes
+from agent.node import config, hypervisor
+from agent.node.guest_lock import GuestBusy, lock_guest
+from agent.node.storage import LvmThin
+from agent.storage import registry
+from agent.storage.guest_devices import hide_guest_devices
+from agent.storage.model import Lvm, SharedLvm
+from agent.storage.volumes.lvm import LvmFileSystem
+
+# A definition that has none of these has no LUN.
+LUN_MARKS = ("'/dev/disk/", "<source pool=")
+
+
+def reconcile_guest_devices() -> None:
+    """Hide the guests' disks from the node. Raises SlipwayError or OSError."""
+    node = config.load()
+    storages = (node.storage, *node.data_pools.values(), *registry.load().values())
+    groups = {x.volume_group for x in storages if isinstance(x, LvmThin | Lvm | SharedLvm)}
+    hide_guest_devices(set(_list_disk_paths()), groups.union(hypervisor.list_pool_groups()))
+
+
+def _list_disk_paths() -> Iterator[str]:
+    for key, text in read_all_definitions().items():
+        if key.startswith("vm-") and any(mark in text for mark in LUN_MARKS):
+            sources = (disk.source for disk in list_disks(Vm(text)) if not disk.source.protocol)
+            yield from map(resolve_disk_path, map(str, sources))
+
+
+def reconcile_discard() -> None:
+    """Have the thin volumes of older containers return their deleted data. Raises SlipwayError."""
+    errors = []
+    for name, disk in list_container_disks():
+        volume = ContainerVolumes(disk.storage)[disk.name_for(name)]
+        if isinstance(volume, LvmFileSystem) and volume.needs_discard():
+            try:
+                with suppress(GuestBusy), lock_guest(name, "trim", timeout=0):
+                    run_plan(volume.plan_enable_discard())
+            except SlipwayError as error:
+                errors.append(f"{name}: {error.message}")
+    if errors:
+        raise SlipwayError("; ".join(errors))

@@ -1,0 +1,1 @@
+"""The storages for guests' disks, including Ceph, and one interface to their volumes."""

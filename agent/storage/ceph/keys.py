@@ -1,0 +1,51 @@
+"""The monitors' key, from which a server obtains all other keys. It is as secret as root's."""
+
+from __future__ import annotations
+
+import base64
+import secrets
+import struct
+import time
+from pathlib import Path
+
+from agent.core.files import write_atomically, write_if_changed
+from agent.storage.ceph import client
+
+FOLDER = Path("/var/lib/slipway/ceph")
+MONITOR = "mon."
+AES, KEY_BYTES = 1, 16
+ADMIN_CAPS = [word for daemon in ("mon", "osd", "mgr", "mds") for word in (daemon, "allow *")]
+
+
+def generate_key() -> str:
+    """Return a new key in the encoding of `ceph-authtool --gen-print-key`."""
+    header = struct.pack("<HIIH", AES, int(time.time()), 0, KEY_BYTES)
+    return base64.b64encode(header + secrets.token_bytes(KEY_BYTES)).decode()
+
+
+def monitor_keyring_path(fsid: str) -> Path:
+    """Return the file with the monitors' key. A node may have belonged to other clusters."""
+    return FOLDER / f"{fsid}.keyring"
+
+
+def read_monitor_key(fsid: str) -> str:
+    """Return the monitors' keyring; empty if this node lacks it."""
+    path = monitor_keyring_path(fsid)
+    return path.read_text() if path.exists() else ""
+
+
+def format_monitor_keyring(key: str) -> str:
+    """Return the keyring with which monitors are created."""
+    return f'[{MONITOR}]\n\tkey = {key}\n\tcaps mon = "allow *"\n'
+
+
+def save_monitor_key(fsid: str, keyring: str) -> None:
+    """Store the monitors' keyring. Raises OSError."""
+    write_atomically(monitor_keyring_path(fsid), keyring, mode=0o600)
+
+
+def fetch_admin_key(fsid: str) -> None:
+    """Store the administrator's key, which waits for the monitors' quorum. Raises SlipwayError."""
+    with client.connect(MONITOR, monitor_keyring_path(fsid)) as ceph:
+        keyring = ceph.read("auth get-or-create", entity=client.ADMIN, caps=ADMIN_CAPS)
+    write_if_changed(client.ADMIN_KEYRING, keyring, mode=0o600)

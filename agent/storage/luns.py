@@ -1,0 +1,138 @@
+"""Connects the LUNs of a shared volume group: iSCSI sessions, multipath devices and udev rules."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from agent.core.command_plan import Command, command, plan_replace_file
+from agent.core.files import write_atomically
+from agent.core.ports import format_endpoint
+from agent.core.preconditions import require_absent, require_output
+from agent.core.process import run
+from agent.core.template import render
+from agent.storage import registry
+from agent.storage.model import SharedLvm
+from agent.storage.states import plan_delete_files
+
+ISCSI_RECORDS = Path("/var/lib/iscsi/nodes")
+LOGIN_SECONDS = 20
+DEVICE_SECONDS = 30
+QUERY_SECONDS = 20
+
+
+def plan_connect_luns(name: str, storage: SharedLvm, server: str) -> Iterator[Command]:
+    """Yield the commands that create a multipath device for each LUN. `server` is reachable."""
+    values = {"name": name, "storage": storage}
+    # `multipath` fails without its driver, which nothing loads before multipathd starts.
+    yield command("modprobe", "dm-multipath")
+    for wwid in storage.wwids:
+        # Multipath would take a disk of the node away from it, and remove its partitions.
+        whole = require_absent(
+            *("test", "-e", f"/dev/disk/by-id/scsi-{wwid}-part1"),
+            otherwise=f"the disk {wwid} has partitions, but a shared volume group uses whole LUNs",
+        )
+        yield Command(("mkdir", "-p", str(_multipath_path(name).parent)), proofs=(whole,))
+        yield command("multipath", "-a", wwid)
+    for path, template in (
+        (_multipath_path(name), "agent/storages/multipath.conf"),
+        (_rules_path(name), "agent/storages/guest-disks.rules"),
+    ):
+        yield plan_replace_file(path, render(template, **values), 0o644)
+    yield command("udevadm", "control", "--reload")
+    yield command("systemctl", "start", "multipathd.service")
+    yield command("multipathd", "reconfigure")
+    if storage.portals:
+        yield from _plan_login(name, storage, server)
+    for wwid, device in zip(storage.wwids, storage.lun_paths, strict=True):
+        appeared = require_output(
+            *("udevadm", "wait", f"--timeout={DEVICE_SECONDS}", device),
+            says="",
+            otherwise=f"the LUN {wwid} has not appeared; check its WWID, and that the storage "
+            "server exports it to this node",
+        )
+        yield Command(("test", "-b", device), proofs=(appeared,))
+
+
+def _plan_login(name: str, storage: SharedLvm, server: str) -> Iterator[Command]:
+    yield command("systemctl", "start", "iscsid.service")
+    for portal in storage.portals:
+        # iscsiadm accepts a password only as an argument, which every local user could see.
+        words = (":", f"write {_record_path(storage, portal)}")
+        yield Command(words, call=partial(_write_record, name, storage, portal))
+        login = (*_iscsiadm_argv(storage, portal), "--login")
+        # One path is enough. iscsid adds the others in the background.
+        argv = ("timeout", str(LOGIN_SECONDS), *login) if portal == server else (*login, "-W")
+        yield Command(argv, may_fail=True, warnings=r"iscsiadm: (initiator reported error \(2.*)")
+    # A session that existed already does not know a new LUN.
+    yield Command((*_iscsiadm_argv(storage, server), "--rescan"), may_fail=True)
+
+
+def _write_record(name: str, storage: SharedLvm, portal: str) -> None:
+    password = registry.secret_path(name).read_text() if storage.username else ""
+    values = {"name": name, "storage": storage, "portal": portal, "password": password}
+    text = render("agent/storages/iscsi-node", **values)
+    write_atomically(_record_path(storage, portal), text, mode=registry.SECRET_MODE)
+
+
+def plan_disconnect_luns(name: str, storage: SharedLvm, *, log_out: bool) -> Iterator[Command]:
+    """Yield the commands that remove the multipath devices. They fail if a LUN is in use."""
+    for wwid, device in zip(storage.wwids, storage.lun_paths, strict=True):
+        gone = require_absent("test", "-e", device, otherwise="")
+        yield replace(command("multipath", "-f", wwid), reached=gone)
+        yield Command(("multipath", "-w", wwid), may_fail=True)
+    yield plan_delete_files(_multipath_path(name), _rules_path(name))
+    for portal in storage.portals if log_out else ():
+        yield Command((*_iscsiadm_argv(storage, portal), "--logout"), may_fail=True)
+        yield Command((*_iscsiadm_argv(storage, portal), "--op", "delete"), may_fail=True)
+
+
+def read_group_sizes(storage: SharedLvm) -> tuple[int, int]:
+    """Return the volume group's capacity and used space in bytes. Raises SlipwayError."""
+    fields = ("--noheadings", "--units", "b", "--nosuffix", "--options", "vg_size,vg_free")
+    argv = storage.lvm_argv("vgs", *fields, storage.volume_group)
+    size, free = map(int, run(argv, timeout=QUERY_SECONDS).stdout.split())
+    return size, size - free
+
+
+def has_sessions(storage: SharedLvm) -> bool:
+    """Return whether the node has logged in to the target through each of the portals."""
+    said = run(["iscsiadm", "--mode", "session"], check=False).stdout if storage.portals else ""
+    rows = (line.split() for line in said.splitlines())
+    found = {row[2].rpartition(",")[0] for row in rows if row[3:4] == [storage.target]}
+    return all(found & _list_endpoints(portal, storage.port) for portal in storage.portals)
+
+
+def _list_endpoints(portal: str, port: int) -> set[str]:
+    """A session is listed with its address."""
+    with suppress(socket.gaierror):
+        return {format_endpoint(str(x[4][0]), port) for x in socket.getaddrinfo(portal, None)}
+    return set()
+
+
+def is_in_group(storage: SharedLvm, path: str) -> bool:
+    """Return whether a LUN belongs to the storage's volume group already."""
+    argv = storage.lvm_argv("pvs", "--noheadings", "--options", "vg_name", path)
+    return run(argv, check=False, timeout=QUERY_SECONDS).stdout.strip() == storage.volume_group
+
+
+def _iscsiadm_argv(storage: SharedLvm, portal: str) -> tuple[str, ...]:
+    place = ("--targetname", str(storage.target), "--portal", format_endpoint(portal, storage.port))
+    return "iscsiadm", "--mode", "node", *place
+
+
+def _record_path(storage: SharedLvm, portal: str) -> Path:
+    return ISCSI_RECORDS / str(storage.target) / f"{portal},{storage.port}"
+
+
+def _multipath_path(name: str) -> Path:
+    return Path(f"/etc/multipath/conf.d/slipway-{name}.conf")
+
+
+def _rules_path(name: str) -> Path:
+    # LVM's rules, which set the group's name, have the number 56.
+    return Path(f"/run/udev/rules.d/57-slipway-{name}.rules")

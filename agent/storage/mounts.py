@@ -1,0 +1,46 @@
+"""Read which storages are mounted, without contacting their servers, which may be down."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from agent.node.storage import MOUNTS
+from agent.storage.model import MountedShare, Storage
+
+TABLE = Path("/proc/self/mounts")
+
+
+def read_mount_sources(table: Path = TABLE) -> dict[Path, str]:
+    """Return the source of each mount, by mount point."""
+    rows = (line.split() for line in table.read_text().splitlines())
+    return {Path(_plain(row[1])): _plain(row[0]) for row in rows}
+
+
+def find_mount(path: Path) -> tuple[Path, str, str, str]:
+    """Return the mount point, source, type and options of the file system that holds a path."""
+    rows = {Path(_plain(x[1])): x for x in map(str.split, TABLE.read_text().splitlines())}
+    real = path.resolve()
+    point = next((each for each in (real, *real.parents) if each in rows), None)
+    return (
+        (point, _plain(rows[point][0]), rows[point][2], rows[point][3])
+        if point
+        else (real, "", "", "")
+    )
+
+
+def _plain(word: str) -> str:
+    """The kernel writes a space as \\040."""
+    return re.sub(r"\\([0-7]{3})", lambda found: chr(int(found[1], 8)), word)
+
+
+def is_mounted(name: str, table: Path = TABLE) -> bool:
+    """Return whether a file system is mounted at the storage's mount point."""
+    return str(MOUNTS / name) in (line.split()[1] for line in table.read_text().splitlines())
+
+
+def is_unmounted_share(name: str, storage: Storage | None, table: Path = TABLE) -> bool:
+    """Return whether a share is unmounted. After a boot, libvirt mistakes its empty mount point for
+    the pool.
+    """
+    return isinstance(storage, MountedShare) and not is_mounted(name, table)

@@ -1,0 +1,74 @@
+"""The configured storages in /etc/slipway/storages: a file for each, and an optional secret."""
+
+from __future__ import annotations
+
+import tomllib
+from pathlib import Path
+
+from pydantic import ValidationError
+
+from agent.core import schema_version
+from agent.core.errors import SlipwayError
+from agent.core.files import write_atomically
+from agent.core.template import render
+from agent.storage.model import Storage, parse_storage
+
+FOLDER = Path("/etc/slipway/storages")
+SECRET_MODE = 0o600
+OTHER_NODE_HINT = "for the storages of another node, add --node NODE"
+
+
+def config_path(name: str, folder: Path = FOLDER) -> Path:
+    return folder / f"{name}.toml"
+
+
+def secret_path(name: str, folder: Path = FOLDER) -> Path:
+    """Return the path of the storage's password or key. Only root can read that file."""
+    return folder / f"{name}.secret"
+
+
+def load(folder: Path = FOLDER) -> dict[str, Storage]:
+    """Read every configured storage by name. Raises SlipwayError if a file is invalid."""
+    return {path.stem: _read(path) for path in sorted(folder.glob("*.toml"))}
+
+
+def _read(path: Path) -> Storage:
+    try:
+        return parse_file(path.read_text(), path)
+    except UnicodeDecodeError as error:
+        raise SlipwayError(f"the storage is not valid: {error}", where=str(path)) from error
+
+
+def read_secret(name: str, folder: Path = FOLDER) -> str:
+    """Return the storage's password or key; empty if it has none. Raises OSError."""
+    try:
+        return secret_path(name, folder).read_text(errors="replace").rstrip("\r\n")
+    except FileNotFoundError:
+        return ""
+
+
+def parse_file(text: str, path: Path = FOLDER) -> Storage:
+    """Parse the text of a storage's file. Raises SlipwayError."""
+    try:
+        return parse_storage(schema_version.strip_schema_version(tomllib.loads(text), path))
+    except (tomllib.TOMLDecodeError, ValidationError) as error:
+        raise SlipwayError(f"the storage is not valid: {error}", where=str(path)) from error
+
+
+def render_storage(storage: Storage) -> str:
+    """Render the storage's configuration file."""
+    values = storage.model_dump(mode="json", exclude_none=True)
+    return render("agent/etc/slipway/storages/storage.toml", storage=values)
+
+
+def save(name: str, storage: Storage, secret: str, folder: Path = FOLDER) -> None:
+    """Save a storage. The secret is written first, so a configured storage always has it."""
+    if secret:
+        write_atomically(secret_path(name, folder), secret, mode=SECRET_MODE)
+    write_atomically(config_path(name, folder), render_storage(storage))
+
+
+def delete_storage_config(name: str, folder: Path = FOLDER) -> None:
+    """Delete a storage's configuration file and secret."""
+    config_path(name, folder).unlink(missing_ok=True)
+    secret_path(name, folder).unlink(missing_ok=True)

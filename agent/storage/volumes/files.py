@@ -1,0 +1,91 @@
+"""Volumes as files: in a directory, on NFS or SMB, or on the file system of an LVM thin pool."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from agent.cluster.names import local_node_name
+from agent.core.command_plan import Command, command, destructive_command, plan_create_with_undo
+from agent.core.preconditions import Precondition, require_absent, require_output
+from agent.core.process import run
+from agent.storage.sources import DeviceSource
+from agent.storage.space import Space, measure_folder
+from agent.storage.volumes.images import ImageVolume
+from agent.storage.volumes.model import QUERY_SECONDS, Ability, Commands, Image, Volume, VolumeInfo
+
+
+@dataclass(frozen=True, kw_only=True)
+class FileVolume(ImageVolume):
+    """A file that only root and its guest can read. It gets its name when it is complete."""
+
+    folder: Path
+
+    @property
+    def path(self) -> Path:
+        """The file."""
+        return self.folder / self.name
+
+    @property
+    def source(self) -> DeviceSource:
+        return DeviceSource(str(self.path), format=self.format)
+
+    @property
+    def description(self) -> str:
+        return f"a {self.format} file"
+
+    def measure_space(self) -> Space:
+        return measure_folder(self.folder)
+
+    def plan_allocate(self, size: int) -> Commands:
+        return self._plan_create(size)
+
+    def plan_fill(self, image: Image, size: int, text: str = "") -> Commands:
+        copy = self._plan_copy(image, Image(str(self._partial), self.format), size, text)
+        return self._plan_create(size, fill=(copy,))
+
+    def plan_link(self, base: Volume, size: int) -> Commands:
+        if Ability.LINK in self.lacks:
+            self._refuse("cannot be a linked clone")
+        return self._plan_create(size, "-b", base.source.path, "-F", base.format)
+
+    def plan_delete(self, seen: VolumeInfo) -> Commands:
+        delete = destructive_command("rm", self.path, proofs=[self._prove(seen)])
+        return delete, *self._plan_refresh()
+
+    def plan_delete_if_exists(self) -> Commands:
+        # No guest uses a file with this name.
+        left = destructive_command("rm", "--force", self._partial, proofs=())
+        return (*((left,) if self._partial.exists() else ()), *super().plan_delete_if_exists())
+
+    def _plan_create(self, size: int, *options: str, fill: Commands = ()) -> Commands:
+        partial, taken = self._partial, f"{self.path} already exists"
+        # This replaces what a power failure has left. qemu-img keeps the mode of an existing file.
+        empty = plan_create_with_undo(
+            "install", "--mode=0600", "/dev/null", partial, undo=("rm", "--force", partial)
+        )
+        free = require_absent("stat", "--format=%n", self.path, otherwise=taken)
+        create = ("qemu-img", "create", "-q", "-f", self.format, *options)
+        rename = ("mv", "--update=none-fail", "--no-target-directory", partial, self.path)
+        return (
+            replace(empty, makes=False, proofs=(free,)),
+            command(*create, partial, str(self.round_size(size))),
+            *fill,
+            plan_create_with_undo(*rename, undo=("rm", self.path)),
+            Command(("sync", str(self.path), str(self.folder))),
+            *self._plan_refresh(),
+        )
+
+    @property
+    def _partial(self) -> Path:
+        """Another node may be creating a file of the same name on a shared storage."""
+        return self.folder / f".{self.name}.{local_node_name()}.partial"
+
+    def _stat_argv(self) -> tuple[str, ...]:
+        return "stat", "--format=inode %i, created %W.", str(self.path)
+
+    def _read_identity(self, size: int) -> str:
+        return run(self._stat_argv(), timeout=QUERY_SECONDS).stdout.strip()
+
+    def _prove(self, seen: VolumeInfo) -> Precondition:
+        return require_output(*self._stat_argv(), says=seen.identity)

@@ -1,0 +1,28 @@
+"""Reads an inventory that a user has saved."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from pydantic import ValidationError
+
+from agent.core.bounded import read_bounded
+from agent.core.errors import SlipwayError
+from installer.inventory.model import Inventory
+
+MAXIMUM_INVENTORY_BYTES = 16 << 20
+
+
+def read_inventory_file(path: Path) -> Inventory:
+    """Read the output of `slipway inventory`. Raises SlipwayError."""
+    try:
+        return Inventory.model_validate_json(read_bounded(path, MAXIMUM_INVENTORY_BYTES))
+    except ValidationError as error:
+        reason = error.errors()[0]
+        location = ".".join(map(str, reason["loc"])) or "the file"
+        raise SlipwayError(
+            f"this is not an inventory: {location}: {reason['msg']}",
+            where=str(path),
+            hint="Create one on the server with: slipway inventory > inventory.json\n"
+            "In the ISO image's shell, the command is: python3 -m installer inventory",
+        ) from None

@@ -1,0 +1,189 @@
+"""Second factors on three members. tests/cluster/test_logins.py has real ones."""
+
+from __future__ import annotations
+
+import pytest
+
+from agent.access.sign_in import operations
+from agent.access.sign_in.second_factors import files
+from agent.access.sign_in.second_factors.model import is_account_file, take_fingerprints
+from agent.access.sign_in.second_factors.operations import (
+    SecretRequest,
+    send_secret,
+    synchronize_secrets,
+)
+from agent.cluster.pacemaker.guard import NoQuorumError
+from agent.core.caller import Caller, Role, acting_as
+from agent.core.errors import SlipwayError, TransientError
+from agent.core.files import write_atomically
+from agent.core.operation import Request
+from tests.unit.agent.access.sign_in.conftest import NAMES
+
+ROOT = operations.AccountRequest(user="root")
+OLD = 'OLDKEY\n" TOTP_AUTH\n11111111\n22222222\n'
+
+
+def enrol(nodes, name):
+    nodes.use(name)
+    return operations.enrol_account(ROOT)
+
+
+def remove(nodes, name):
+    nodes.use(name)
+    operations.unenrol_account(ROOT)
+
+
+def sync(nodes, *names):
+    for name in names:
+        nodes.use(name)
+        synchronize_secrets(Request())
+
+
+def read(nodes, name):
+    nodes.use(name)
+    return files.read_secrets().get("root")
+
+
+def read_all(nodes):
+    return [read(nodes, name) for name in NAMES]
+
+
+def write(nodes, name, text):
+    nodes.use(name)
+    write_atomically(files.locate_folder() / "root", text)
+
+
+def use_code(nodes, name, code):
+    write(nodes, name, read(nodes, name).replace(f"{code}\n", ""))
+
+
+def test_all_members_get_the_secret_but_the_cib_does_not(nodes):
+    made = enrol(nodes, "node1")
+    (text,) = set(read_all(nodes))
+    assert f"root@lab?secret={text.split()[0]}" in made.uri
+    assert (files.locate_folder() / "root").stat().st_mode & 0o777 == 0o400
+    assert not any(x in str(nodes.cib.texts()) for x in (text.split()[0], *made.codes))
+    rows = operations.list_accounts(Request()).second_factors
+    assert [(x.node, x.shared, x.recovery_codes) for x in rows] == [(x, True, 5) for x in NAMES]
+    with pytest.raises(SlipwayError, match="root has a second factor"):
+        enrol(nodes, "node1")
+    remove(nodes, "node2")
+    assert read_all(nodes) == [None] * 3
+
+
+def test_a_user_cannot_read_a_secret(nodes):
+    enrol(nodes, "node1")
+    request = SecretRequest(user="root", secret=take_fingerprints(read(nodes, "node1")).secret)
+    for origin in ("", "node2"):
+        with acting_as(Caller("anna", Role.ADMINISTRATOR, origin=origin)):
+            with pytest.raises(SlipwayError, match="only the members"):
+                send_secret(request)
+
+
+def test_a_member_that_was_off_replaces_the_removed_secret(nodes, capsys):
+    enrol(nodes, "node1")
+    lost = read(nodes, "node3")
+    nodes.online.remove("node3")
+    remove(nodes, "node1")
+    enrol(nodes, "node2")
+    assert "not confirmed by node3" in capsys.readouterr().err
+    nodes.online = {"node3"}
+    with pytest.raises(TransientError, match="no member that responds"):
+        sync(nodes, "node3")
+    assert read(nodes, "node3") == lost
+    nodes.online = set(NAMES)
+    sync(nodes, "node3")
+    assert len(set(read_all(nodes)) - {lost}) == len(set(read_all(nodes))) == 1
+
+
+def test_used_codes_never_come_back(nodes):
+    codes = enrol(nodes, "node1").codes
+    original = read(nodes, "node1")
+    use_code(nodes, "node1", codes[0])
+    use_code(nodes, "node3", codes[1])
+    nodes.quorate = False
+    with pytest.raises(NoQuorumError):
+        sync(nodes, "node3")
+    use_code(nodes, "node3", codes[2])
+    remove(nodes, "node3")
+    assert read(nodes, "node3") is None
+    nodes.quorate = True
+    sync(nodes, "node1", "node3", "node1")
+    write(nodes, "node2", original)
+    sync(nodes, "node2")
+    assert [tuple(x.split()[-3:]) for x in read_all(nodes)] == [("TOTP_AUTH", *codes[3:])] * 3
+
+
+def test_a_login_during_a_change_is_not_overwritten(nodes):
+    write(nodes, "node1", OLD)
+    with pytest.raises(TransientError):
+        files.replace_secret("root", f"{OLD}33333333\n", "other")
+    assert [x.read_text() for x in files.locate_folder().iterdir()] == [OLD]
+
+
+def test_the_commands_can_still_be_run_on_each_node(nodes):
+    made = [enrol(nodes, name) for name in NAMES]
+    sync(nodes, *NAMES)
+    assert all(text.split()[0] in each.uri for text, each in zip(read_all(nodes), made))
+    with pytest.raises(SlipwayError, match="root has a second factor"):
+        enrol(nodes, "node3")
+    for name in NAMES:
+        remove(nodes, name)
+    assert read_all(nodes) == [None] * 3
+    with pytest.raises(SlipwayError, match="has no second factor"):
+        remove(nodes, "node3")
+
+
+def test_earlier_secrets_stay_separate_until_they_are_shared(nodes):
+    other = OLD.replace("OLD", "OTHER")
+    write(nodes, "node1", OLD)
+    write(nodes, "node2", other)
+    sync(nodes, *NAMES)
+    assert read_all(nodes) == [OLD, other, None]
+    nodes.use("node1")
+    operations.share_account(ROOT)
+    assert read_all(nodes) == [OLD, other, OLD]
+    nodes.use("node2")
+    with pytest.raises(SlipwayError, match="already has another"):
+        operations.share_account(ROOT)
+
+
+def test_a_removal_reaches_earlier_secrets_but_not_a_later_member(nodes):
+    nodes.listed.remove("node3")
+    for name in ("node2", "node3"):
+        write(nodes, name, OLD)
+    remove(nodes, "node1")
+    nodes.listed.append("node3")
+    sync(nodes, "node3")
+    assert read_all(nodes) == [None, None, OLD]
+
+
+def test_a_founder_passes_its_secrets_on(nodes):
+    nodes.standalone.add("node1")
+    assert "root@node1?" in enrol(nodes, "node1").uri
+    nodes.standalone, nodes.listed = set(), ["node1"]
+    sync(nodes, "node1")
+    nodes.listed = list(NAMES)
+    sync(nodes, "node2")
+    assert read(nodes, "node2") == read(nodes, "node1") is not None
+
+
+def test_without_quorum_only_this_node_changes(nodes, capsys):
+    nodes.quorate = False
+    enrol(nodes, "node1")
+    assert "only node1 has this second factor" in capsys.readouterr().err
+    with pytest.raises(NoQuorumError):
+        operations.share_account(ROOT)
+    assert nodes.cib.texts() == {} and read(nodes, "node2") is None
+
+
+@pytest.mark.parametrize("user", ["", "../x", ".", "a\nb", "nobody-here"])
+def test_invalid_accounts_change_nothing(nodes, user):
+    for function in (operations.enrol_account, operations.unenrol_account):
+        with pytest.raises(SlipwayError):
+            function(operations.AccountRequest(user=user))
+    assert nodes.cib.texts() == {} and files.read_secrets() == {}
+
+
+def test_a_temporary_file_of_pam_is_no_account():
+    assert [x for x in ("ann", "ann~", "ann~aB3xYz") if is_account_file(x)] == ["ann"]

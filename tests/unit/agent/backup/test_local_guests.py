@@ -1,0 +1,96 @@
+"""Which guests a member backs up: those that belong to it, whoever knows them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from agent.backup import executor, local_guests
+from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker.corosync_conf import READER
+from agent.core import schema_version
+from agent.core.errors import SlipwayError
+from agent.core.process import run
+from agent.definitions import ha_containers
+from agent.definitions.keys import definition_copy_path
+from agent.node import config, hypervisor
+from agent.node.hypervisor import DomainDefinition
+from tests.places import DATA
+from tests.unit.agent.own_node import install, own_folders
+
+# As tests/data/programs/zfs has it.
+DATASET = Path("/etc/zfs/node1/tank/container-mail")
+SETTINGS = """fqdn = "node1.example.org"
+[storage]
+kind = "zfs"
+dataset = "tank"
+[boot]
+esps = []
+kernel_parameters = []
+"""
+# `db` has moved away, and libvirt still knows it here.
+CLAIMS = {"guest-container-mail__2": "node1:" + "1" * 64, "guest-vm-db__1": "node2:" + "1" * 64}
+
+
+@pytest.fixture(autouse=True)
+def member(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    monkeypatch.setattr(Cib, "texts", lambda _: CLAIMS)
+    db = DomainDefinition("db", active=False, autostart=False, xml="<domain/>")
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: (db,))
+    monkeypatch.setattr(hypervisor, "read_definition", lambda *_, **__: db.xml)
+    with own_folders(tmp_path):
+        install("zfs")
+        corosync_conf.PATH.touch()
+        config.PATH.parent.mkdir(exist_ok=True)
+        config.PATH.write_text(SETTINGS)
+        yield
+
+
+def test_a_container_that_has_failed_over_and_is_off() -> None:
+    """Of it are here a disk, and the definition that Pacemaker starts it from."""
+    copy = definition_copy_path("container-mail")
+    copy.parent.mkdir(parents=True, exist_ok=True)
+    copy.write_text("lxc.uts.name = mail\n")
+    DATASET.mkdir(parents=True)
+    run(["zfs", "set", "refquota=1073741824", "tank/container-mail"])
+    assert local_guests.list_owned_guests() == {"mail": "container"}
+    seen = ha_containers.read_owned_container("mail")
+    assert (seen.configuration, seen.record.disk_bytes) == (copy.read_text(), 1 << 30)
+
+
+def test_a_container_that_is_not_here_is_said_to_be_none() -> None:
+    with pytest.raises(SlipwayError, match="container mail does not exist"):
+        ha_containers.read_owned_container("mail")
+
+
+def test_names_of_other_members_guests_are_taken(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Not those of a node that is no member any more."""
+    made = READER.validate_json((DATA / "cluster/config.json").read_text())
+    monkeypatch.setattr(corosync_conf, "read_corosync_conf", lambda: made)
+    more = {f"guest-container-{name}__1": f"{name}:{'1' * 64}" for name in ("node3", "node9")}
+    monkeypatch.setattr(Cib, "texts", lambda _: CLAIMS | more)
+    assert local_guests.list_used_names() == {"db": "vm", "node3": "container"}
+
+
+def test_a_new_backup_comes_after_the_guests_own_whatever_the_clock_says(tmp_path: Path) -> None:
+    for guest, year in (("db", 2900), ("other", 2950)):
+        (tmp_path / f"vm/{guest}/{year}0101T000000Z").mkdir(parents=True)
+    assert executor._plan("db", "vm", tmp_path)[-1].argv[-1].endswith("/vm/db/29000101T000001Z")
+
+
+def test_what_is_no_name_or_of_a_later_version_is_refused(tmp_path: Path) -> None:
+    (problem,) = executor.plan_backups(["../x"], tmp_path, 1)[1]
+    assert "there is no guest" not in problem
+    backup = tmp_path / "vm/old/20260101T000000Z"
+    backup.mkdir(parents=True)
+    with pytest.raises(SlipwayError, match=re.escape(problem.partition(": ")[2])):
+        executor.restore_guest("old", tmp_path, None, "../x")
+    (backup / schema_version.KEY).write_text("2")
+    with pytest.raises(SlipwayError, match="stored as version"):
+        print(
+            *executor.restore_guest("old", tmp_path, None, "old", dry_run=True).commands, sep="\n"
+        )

@@ -1,0 +1,144 @@
+"""A live migration's options, and the certificates that QEMU uses for it."""
+
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from agent.cluster.trust import authority
+from agent.core.caller import Role, current_caller
+from agent.core.errors import SlipwayError
+from agent.core.process import run
+from agent.core.wait import Backoff
+from agent.guests.vm.migration import certificates, channel
+from agent.guests.vm.migration.channel import Channel, adapt_options, prepare_channel
+from agent.guests.vm.migration.plan import compute_migration_timeout, plan_migration
+from agent.guests.vm.migration.target import TrustReply, TrustRequest, exchange_certificates
+from agent.ha.transfers.model import Route
+from agent.runtime.dispatch.client import ServiceUnreachable
+from tests.unit.agent.guests.vm.migration.samples import BOTH, HERE, READY, WEB
+from tests.unit.agent.own_node import own_folders
+
+TLS = "--tls --tls-destination=node2 --parallel"
+
+
+def make_ca(age=timedelta()):
+    created = authority.CertificateAuthority.create("peer", datetime.now(UTC) - age)
+    return authority.to_pem(created.certificate)
+
+
+@pytest.fixture
+def node(tmp_path, monkeypatch):
+    monkeypatch.setattr(certificates, "QEMU_GROUP", "root")
+    with own_folders(tmp_path):
+        yield
+
+
+def plan(moving, chosen):
+    return str(plan_migration(moving, "node2", HERE, replace(READY, channel=chosen)).begin[-1])
+
+
+def test_the_plan_follows_the_channel():
+    assert f"vdb {TLS} --migrateuri tcp://node2 " in plan(BOTH, Channel(uses_tls=True))
+    dedicated = Channel(Route("2001:db8::2", 80), uses_tls=True)
+    options = f"{TLS} '--migrateuri=tcp://[2001:db8::2]' --bandwidth=80 --persistent"
+    assert f"--unsafe {options}" in plan(WEB, dedicated)
+    assert f"vdb {options}" in plan(BOTH, dedicated)
+    assert "--tunnelled --bandwidth=5 " in plan(WEB, Channel(Route(bandwidth_mib=5)))
+
+
+@pytest.mark.parametrize(("limit", "share"), [(90, 30), (2, 1)])
+def test_the_disks_share_the_limit(limit, share):
+    options = adapt_options(("--migrate-disks", "vda,vdb,vdc"), "node2", Channel(Route("", limit)))
+    assert options[-1] == f"--bandwidth={share}"
+
+
+def test_a_sites_own_options_are_not_repeated():
+    options = ("--bandwidth", "9", "--migrateuri=tcp://%n-fast")
+    assert adapt_options(options, "node2", Channel(Route("192.0.2.2", 80))) == options
+
+
+def test_a_low_limit_extends_the_timeout():
+    assert compute_migration_timeout(BOTH, Route("", 1)) == 3600 + 2048
+    assert compute_migration_timeout(BOTH, Route("", 500)) == compute_migration_timeout(BOTH)
+
+
+@pytest.mark.usefixtures("node")
+def test_qemu_accepts_the_files_with_many_members():
+    own, members = certificates.ensure_identity("node1"), [f"node{x}" for x in range(2, 33)]
+    assert "PRIVATE" not in own and certificates.ensure_identity("node1") == own
+    assert certificates.IDENTITY.stat().st_mode & 0o007 == 0
+    certificates.trust_member("node2", make_ca(timedelta(days=4000)), members)
+    for member in members[1:]:
+        certificates.trust_member(member, make_ca(), members)
+    assert certificates.TRUSTED.read_text().count("BEGIN") == 31
+    for endpoint in ("server", "client"):
+        credentials = f"tls-creds-x509,id=tls,dir=/etc/pki/qemu,endpoint={endpoint}"
+        run(["qemu-img", "info", "--object", credentials, "/dev/null"])
+    certificates.trust_member("node3", ca := make_ca(), ["node3"])
+    assert certificates.TRUSTED.read_text() == own + ca
+    with pytest.raises(SlipwayError, match="cannot be read"):
+        certificates.trust_member("node3", "text", ["node3"])
+
+
+@pytest.mark.usefixtures("node")
+def test_an_old_certificate_is_renewed():
+    certificates._create_identity("node1", datetime.now(UTC) - timedelta(days=700))
+    before = certificates.IDENTITY.read_text()
+    assert certificates.ensure_identity("node1") not in before
+    assert not certificates.has_site_certificates()
+
+
+@pytest.mark.usefixtures("node")
+def test_a_local_caller_cannot_add_a_ca():
+    with pytest.raises(SlipwayError, match="only another member"):
+        exchange_certificates(TrustRequest(ca=make_ca()))
+
+
+@pytest.fixture
+def cluster(node, monkeypatch):
+    """Return the target's replies, the cluster's records, and the warnings."""
+    replies, texts, warnings = [], {"reads-definitions-node2": "yes"}, []
+
+    def call(*_arguments):
+        assert current_caller().role >= Role.ADMINISTRATOR
+        if reply := replies and replies.pop(0):
+            return reply
+        raise ServiceUnreachable("the service of node2 does not respond")
+
+    monkeypatch.setattr(channel.router, "call", call)
+    monkeypatch.setattr(channel.Cib, "texts", lambda _self: texts)
+    monkeypatch.setattr(channel, "local_node_name", lambda: "node1")
+    monkeypatch.setattr(channel, "find_route", lambda *_: Route("192.0.2.2"))
+    monkeypatch.setattr(channel, "warn", warnings.append)
+    monkeypatch.setattr(channel, "SERVICE_RETRIES", Backoff(first=0, longest=0, total=0.01))
+    return replies, texts, warnings
+
+
+def test_a_silent_member_gets_clear_text_only_if_it_may_run_the_old_release(cluster):
+    replies, texts, warnings = cluster
+    with pytest.raises(ServiceUnreachable):
+        prepare_channel("node2", tunnelled=False)
+    replies += [None, TrustReply(encrypts=True, ca=make_ca())]
+    assert prepare_channel("node2", tunnelled=False).uses_tls and not warnings
+    texts.clear()
+    assert prepare_channel("node2", tunnelled=False) == Channel(Route("192.0.2.2"))
+    assert "not encrypted" in warnings.pop()
+    assert prepare_channel("node2", tunnelled=True) == Channel()
+
+
+def test_a_dry_run_creates_no_key(cluster):
+    cluster[0].append(TrustReply(encrypts=True))
+    assert prepare_channel("node2", tunnelled=False, dry_run=True).uses_tls
+    assert not certificates.FOLDER.exists()
+
+
+@pytest.mark.parametrize(
+    "path", ["/etc/pki/qemu/ca-cert.pem", "/etc/pki/libvirt-migrate/a", "/etc/libvirt/qemu.conf"]
+)
+def test_a_sites_own_certificates_are_left_alone(cluster, path):
+    Path(path).parent.mkdir(parents=True, exist_ok=True)
+    Path(path).write_text('migrate_tls_x509_cert_dir = "/srv/pki"\n')
+    assert not prepare_channel("node2", tunnelled=False).uses_tls
+    assert "node1 has its own TLS settings" in cluster[2][0] and not certificates.IDENTITY.exists()

@@ -1,0 +1,77 @@
+"""The system's own mail, with the real dma in a mount namespace that has the test's folders."""
+
+from __future__ import annotations
+
+import fcntl
+import shutil
+from contextlib import suppress
+
+import pytest
+
+from agent.core.errors import TransientError
+from agent.core.process import run
+from agent.core.wait import wait_until
+from agent.monitoring.alerts import mail, spool
+from agent.monitoring.alerts.delivery import configure_mailer
+from tests.serve.process import free_ports
+from tests.unit.agent.monitoring.alerts.servers import ACCOUNT, letter, submission
+
+pytestmark = pytest.mark.filterwarnings("ignore:::aiosmtpd")
+ENTER = 'mount --bind "$0/dma" /etc/dma && mount --bind "$0/spool" /var/spool/dma && exec "$@"'
+
+
+@pytest.fixture
+def dma(tmp_path, monkeypatch):
+    """Runs a command of dma."""
+    for name in ("dma", "spool"):
+        (tmp_path / name).mkdir()
+        shutil.chown(tmp_path / name, "mail", "mail")
+
+    def inside(argv, **options):
+        return run(["unshare", "--mount", "sh", "-c", ENTER, tmp_path, *argv], **options)
+
+    monkeypatch.setattr(mail, "run", inside)
+    monkeypatch.setattr(spool, "_read_log", lambda since: ["the last line of dma's log"])
+    yield inside
+    spool.terminate_dma_processes()
+
+
+def is_unlocked(path):
+    with path.open() as stream, suppress(BlockingIOError):
+        fcntl.flock(stream, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        return True
+    return False
+
+
+def test_mail_of_other_programs_has_the_sender(dma, tmp_path):
+    with submission(tmp_path, method="LOGIN") as server:
+        configure_mailer(server.settings())
+        dma(["sendmail", "admin@example.org"], input="Subject: from smartd\n\nhello\n")
+        wait_until(lambda: bool(server.got), 60, "the mail", 0.02)
+        assert spool.send_and_wait(letter("a test"), server.settings())
+    assert server.subjects() == ["from smartd", "a test"]
+    assert ACCOUNT in server.got[0][1]["From"]
+
+
+def test_waiting_mail_is_reported_and_follows_a_corrected_smarthost(dma, tmp_path, monkeypatch):
+    monkeypatch.setattr(spool, "DELIVERY_TIMEOUT", 0.5)
+    with submission(tmp_path, method="LOGIN") as server:
+        wrong = server.settings(smarthost=f"127.0.0.1:{free_ports(1)[0]}")
+        configure_mailer(wrong)
+        with pytest.raises(TransientError, match="still queued.*the last line of dma's log"):
+            spool.send_and_wait(letter("waiting"), wrong)
+        (queued,) = spool.SPOOL_DIR.glob("Q*")
+        assert spool.find_oldest_queue_time() == queued.stat().st_mtime
+        configure_mailer(server.settings())
+        wait_until(lambda: is_unlocked(queued), 60, "the end of dma's retries", 0.02)
+        dma(["dma", "-q"])
+        wait_until(lambda: spool.find_oldest_queue_time() is None, 60, "an empty queue", 0.02)
+    assert server.subjects() == ["waiting"]
+
+
+def test_a_bounce_fails_the_test_with_the_reply_before_it(monkeypatch):
+    logged = ["trying delivery", "failed after RCPT TO: 550 no", "delivery failed, bouncing as 1"]
+    monkeypatch.setattr(mail, "send", lambda *_: None)
+    monkeypatch.setattr(spool, "_read_log", lambda since: [*logged, "delivery successful"])
+    with pytest.raises(TransientError, match="550 no"):
+        spool.send_and_wait(letter("a test"), None)
