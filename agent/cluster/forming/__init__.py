@@ -1,1 +1,1 @@
-"""Form a cluster from a kit that lists all members; see README.md in this package."""
+"""Form a cluster from a kit that lists all members; see agent/cluster/README.md."""
