@@ -255,11 +255,11 @@ def _console(options: argparse.Namespace) -> int:
 
 
 def _load(path: Path) -> LoadedAnswer:
-    from installer.answers.load import load_answer, read_answer_bytes
+    from installer.answers.load import choose_format, load_answer, read_answer_bytes
 
     content = read_answer_bytes(path)
     try:
-        loaded = load_answer(content, str(path), "json" if path.suffix == ".json" else "toml")
+        loaded = load_answer(content, str(path), choose_format(path))
     except AnswerError:
         _reject_site_file(content, path)
         raise

@@ -46,10 +46,14 @@ def read_answer_bytes(path: Path) -> bytes:
         raise too_large_error(str(path)) from None
 
 
+def choose_format(path: Path) -> DocumentFormat:
+    """Return the format that a file's name indicates."""
+    return "json" if path.suffix == ".json" else "toml"
+
+
 def read_answer_file(path: Path) -> LoadedAnswer:
-    """Load an answer file, which is JSON if its name says so. Raises SlipwayError."""
-    format: DocumentFormat = "json" if path.suffix == ".json" else "toml"
-    return load_answer(read_answer_bytes(path), str(path), format)
+    """Load an answer file. Raises SlipwayError."""
+    return load_answer(read_answer_bytes(path), str(path), choose_format(path))
 
 
 def load_answer(text: bytes, name: str, format: DocumentFormat = "toml") -> LoadedAnswer:
