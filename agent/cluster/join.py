@@ -91,8 +91,7 @@ def join(
         guests: This node's guests; see agent.definitions.name_conflicts.
 
     Raises TransientError for a transient failure (call again with backoff), OperatorRequiredError,
-    or another
-    SlipwayError.
+    or another SlipwayError.
     """
     with folder.alone():
         if not (joined_node_name(folder) and local_daemons.is_cluster_configured()):

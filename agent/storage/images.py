@@ -56,8 +56,7 @@ class VmImageDirectoryMount:
         """Create and mount the file system, and have it mounted at every boot.
 
         Raises OperatorRequiredError if a new file system would hide existing files. An existing one
-        hides
-        only files that were written while it was unmounted.
+        hides only files that were written while it was unmounted.
         """
         if self.missing():
             if self.path.is_dir() and any(self.path.iterdir()) and not self._made():

@@ -51,8 +51,7 @@ def resolve_link_addresses(
 
     On the interfaces in `ipv4_links` an IPv6 address is not accepted, because it may merely have
     arrived first. Raises TransientError if an address is missing, and OperatorRequiredError if an
-    entry matches
-    several addresses or two entries match the same one.
+    entry matches several addresses or two entries match the same one.
     """
     chosen = []
     for place in places:
