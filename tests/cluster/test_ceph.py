@@ -98,6 +98,30 @@ def test_keys_stay_out_of_logs_and_records(rack, writer):
         assert "osd.0" in seen and [len(key) for key in keys if key in seen] == []
 
 
+@pytest.mark.parametrize(
+    "damage", ["rm $each", "echo damaged >$each"], ids=["deleted", "corrupted"]
+)
+def test_damaged_files_keys_and_rules_are_repaired(rack, writer, damage):
+    node = rack[2]
+    patterns = (
+        "/etc/ceph/ceph.conf /etc/ceph/*.admin.keyring /etc/slipway/ceph.nft "
+        "/var/lib/slipway/ceph/*.keyring /var/lib/ceph/mgr/*/keyring /var/lib/ceph/osd/*/keyring "
+        "/etc/udev/rules.d/90-slipway-ceph.rules"
+    )
+    files = " ".join(node.run(["sh", "-c", f"ls {patterns}"]).stdout.split())
+    query = f"sha256sum {files}; stat -c '%U %a' {files}; sort /etc/hosts"
+    query += "; nft --stateless list table inet slipway_ceph"
+    before = node.run(["sh", "-ec", query]).stdout
+    script = "nft flush table inet slipway_ceph; sed -i /slipway-ceph/d /etc/hosts"
+    node.run(["sh", "-ec", f"{script}; for each in {files}; do {damage}; done"])
+
+    def is_repaired():
+        return node.run(["sh", "-c", query], check=False).stdout == before or None
+
+    wait_until(is_repaired, ceph.SECONDS, "the repair", where=node.name)
+    recover(rack, writer)
+
+
 def test_traffic_is_encrypted_and_the_ports_are_closed_to_others(rack, writer):
     first = rack[1]
     crc = ["--ms-mon-client-mode=crc", "--connect-timeout=5"]

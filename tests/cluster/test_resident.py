@@ -26,9 +26,12 @@ OWNED_FILES = (
     *("/etc/slipway/firewall/settings.json", "/etc/slipway/firewall/guests"),
     *("/etc/slipway/firewall/node.nft", "/var/lib/slipway/definitions/vm-web.xml"),
     "/var/lib/slipway/configuration/records/config-section-firewall",
+    "/etc/udev/rules.d/61-slipway-guest-devices.rules",
 )
+LVM_FILTER = "/etc/lvm/lvmlocal.conf"
 TABLES = (
     "inet slipway_cluster",
+    "inet slipway_consoles",
     "inet slipway_tunnel",
     "inet slipway_node",
     "bridge slipway_guests",
@@ -67,15 +70,18 @@ def members(lab):
 def test_deleted_and_corrupted_files_and_rules_are_repaired(members):
     def read(node):
         queries = [["cat", x] for x in OWNED_FILES]
+        queries += [["lvmconfig", "devices/global_filter"]]
         queries += [["nft", "--stateless", f"list table {x}"] for x in TABLES]
         return {argv[-1]: node.run(argv, check=False).stdout for argv in queries}
 
     def delete(node):
         sh(node, f"rm {' '.join(OWNED_FILES)}; nft flush ruleset; sed -i /node3/d /etc/hosts")
+        sh(node, f"rm {LVM_FILTER}")
 
     def corrupt(node):
         sh(node, "; ".join(f"echo damaged >{path}" for path in OWNED_FILES))
         sh(node, "; ".join(f"nft add chain {table} damaged" for table in TABLES))
+        sh(node, f"sed -i s/rbd/damaged/ {LVM_FILTER}")
 
     # Only a node with a filtered guest has all tables.
     first, before = members[0], read(members[0])
@@ -99,6 +105,7 @@ def test_certificates_and_second_factors_are_repaired(members):
     for damage in (
         "true",
         f"echo damaged | tee {state}/revoked.crl {state}/serving.pem; ln -sf /none {link}",
+        f"echo damaged >{secret}",
         f"rm {state}/serving.pem {link} {secret}",
     ):
         sh(second, damage)

@@ -17,6 +17,7 @@ from agent.configuration import paths as configuration
 from agent.configuration.model import load_sections
 from agent.configuration.sync import synchronize
 from agent.core.operation import Request
+from agent.core.process import run
 from agent.definitions import query as definitions
 from agent.definitions.lxc.model import LXC_DIR
 from agent.guests.settings.reconcile import reconcile_identities
@@ -25,13 +26,14 @@ from agent.network.firewall import enforcement
 from agent.network.firewall.section import reconcile_firewall
 from agent.network.guest_networks.ports import reattach_ports
 from agent.node import config, second_factor
+from agent.node.systemd import Systemd
 from agent.service.reconcile.guests import reconcile_guests
 from agent.service.reconcile.model import Reconciler, Repair
 from agent.service.reconcile.records import reconcile_records
 from agent.service.reconcile.storages import reconcile_discard, reconcile_guest_devices
-from agent.storage import registry
+from agent.storage import guest_devices, registry
+from agent.storage.ceph import client, node_files
 from agent.storage.ceph import sync as ceph
-from agent.storage.guest_devices import LVM_CONFIG
 from agent.storage.images import grow_with_pools
 
 MEMBER = ClusterStateDir().member
@@ -56,6 +58,11 @@ def _reconcile_ceph() -> list[str]:
 def _reconcile_second_factors() -> None:
     if read_digests(Watcher.TOTP) or any(second_factor.FOLDER.glob("*")):
         synchronize_secrets(Request())
+
+
+def _guard_consoles() -> None:
+    if Systemd().is_active("slipway-consoles.service"):
+        run(["/usr/lib/slipway/guard-consoles"])
 
 
 def _for_members(
@@ -100,7 +107,14 @@ RECONCILERS = (
     _for_members(
         "second-factors", _reconcile_second_factors, Watcher.TOTP, second_factor.FOLDER, retry=5
     ),
-    _for_members("ceph", _reconcile_ceph, Watcher.CEPH, FENCING, period=300, timeout=1800),
+    _for_members(
+        "ceph",
+        _reconcile_ceph,
+        Watcher.CEPH,
+        *(FENCING, client.CONFIG, client.ADMIN_KEYRING, node_files.RULES),
+        period=300,
+        timeout=1800,
+    ),
     Reconciler(
         "configuration",
         _reconcile_configuration,
@@ -130,13 +144,14 @@ RECONCILERS = (
         period=60,
         retry=5,
     ),
+    Reconciler("consoles", _guard_consoles, needs=(config.PATH,), period=60, timeout=60),
     Reconciler("ports", reattach_ports, needs=(config.PATH,), period=60, timeout=300),
     Reconciler("thin-pools", grow_with_pools, needs=(config.PATH,), period=60),
     Reconciler(
         "guest-devices",
         reconcile_guest_devices,
-        inputs=(registry.FOLDER,),
-        needs=(config.PATH, LVM_CONFIG),
+        inputs=(registry.FOLDER, guest_devices.RULES, guest_devices.LVM_LOCAL_CONFIG),
+        needs=(config.PATH, guest_devices.LVM_CONFIG),
         period=300,
         retry=60,
     ),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import re
 import secrets
 import struct
 import time
@@ -29,9 +30,11 @@ def monitor_keyring_path(fsid: str) -> Path:
 
 
 def read_monitor_key(fsid: str) -> str:
-    """Return the monitors' keyring; empty if this node lacks it."""
+    """Return the monitors' keyring; empty if this node lacks it, or if it is damaged."""
     path = monitor_keyring_path(fsid)
-    return path.read_text() if path.exists() else ""
+    text = path.read_text(errors="replace") if path.exists() else ""
+    found = re.search(r"key = ([A-Za-z0-9+/]{38}==)", text)
+    return text if found and text == format_monitor_keyring(found[1]) else ""
 
 
 def format_monitor_keyring(key: str) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from itertools import cycle
 from pathlib import Path
@@ -75,7 +76,9 @@ def write_node_files(members: Members, cluster: CephCluster, node: CephNode) -> 
 
 def check_config_is_managed() -> None:
     """Raise OperatorRequiredError if the node has the configuration of another Ceph cluster."""
-    if client.CONFIG.exists() and not _read(client.CONFIG).startswith(MANAGED):
+    text = _read(client.CONFIG)
+    # A file without a section is damaged, and configures nothing.
+    if not text.startswith(MANAGED) and re.search(r"(?m)^\W*\[.+\]", text):
         raise OperatorRequiredError(
             f"{client.CONFIG} was not written by Slipway, and would be overwritten",
             hint="Move it and its keyrings to another directory.",

@@ -64,6 +64,7 @@ def start_osd(ceph: Ceph, uuid: str, known: Osd | None) -> None:
     """Start a disk's OSD. A disk with data is used as it is. Raises SlipwayError or OSError."""
     partition, device = PARTITIONS / uuid, locate_data(uuid)
     if known and list_local_osds().get(uuid) == known.id:
+        _fetch_key(ceph, known.id)
         # Ceph reports a disk that is missing or has failed.
         if device.exists():
             start_daemon("osd", str(known.id))
@@ -119,13 +120,19 @@ def _create_directory(ceph: Ceph, uuid: str, number: int, *, is_new: bool) -> No
         run(["ceph-bluestore-tool", "prime-osd-dir", *places, "--no-mon-config"])
         (folder / "block").unlink(missing_ok=True)
     (folder / "block").symlink_to(device)
-    key = ceph.read("auth get-or-create", entity=f"osd.{number}", caps=OSD_CAPS)
-    write_atomically(folder / "keyring", key, mode=0o600)
+    _fetch_key(ceph, number)
     give_to_ceph(folder, device.resolve())
     if is_new:
         run(["ceph-osd", "--mkfs", "--id", str(number), "--osd-uuid", uuid, *AS_CEPH])
     flush_directory(folder)
     write_atomically(folder / MARKER, uuid)
+
+
+def _fetch_key(ceph: Ceph, number: int) -> None:
+    path = DATA / "osd" / f"ceph-{number}" / "keyring"
+    key = ceph.read("auth get-or-create", entity=f"osd.{number}", caps=OSD_CAPS)
+    write_if_changed(path, key, mode=0o600)
+    give_to_ceph(path)
 
 
 def is_safe_to_destroy(ceph: Ceph, osd: Osd) -> bool:

@@ -12,6 +12,7 @@ from agent.access.sign_in.owned_files import STATE_PATH
 from agent.access.sign_in.second_factors.model import (
     Fingerprints,
     is_account_file,
+    is_intact,
     take_fingerprints,
 )
 from agent.core.errors import TransientError
@@ -71,7 +72,9 @@ def remember_used_codes(secrets: dict[str, str]) -> Memory:
     """Add the current files to the node's memory, and return it. Raises OSError."""
     memory = _read_memory()
     unused = {
-        x: take_fingerprints(y).without_used(memory.unused.get(x)) for x, y in secrets.items()
+        user: take_fingerprints(text).without_used(memory.unused.get(user))
+        for user, text in secrets.items()
+        if is_intact(text)
     }
     return _save_memory(memory.model_copy(update={"unused": memory.unused | unused}))
 

@@ -69,6 +69,11 @@ def find_record(user: str) -> Record[Account]:
     return ACCOUNTS[hashlib.sha256(user.encode()).hexdigest()[:32]]
 
 
+def is_intact(text: str) -> bool:
+    """Return whether PAM can check a code with a secret file: it has a key and a method."""
+    return re.match(r'(?s)[A-Za-z0-9 =-]+\r?\n(.*\n)?" (TOTP_AUTH|HOTP_COUNTER)', text) is not None
+
+
 def take_fingerprints(text: str) -> Fingerprints:
     """Identify a secret file: a line with the key, lines with options, and a line for each code."""
     key, *lines = text.split("\n")

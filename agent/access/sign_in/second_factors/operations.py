@@ -10,6 +10,7 @@ from agent.access.sign_in.second_factors.model import (
     AccountName,
     Fingerprints,
     find_record,
+    is_intact,
     take_fingerprints,
 )
 from agent.access.sign_in.second_factors.sync import synchronize
@@ -42,8 +43,8 @@ def list_fingerprints(_request: Request) -> dict[str, Fingerprints]:
 def send_secret(request: SecretRequest) -> str:
     """Return an account's file to another member."""
     require_member()
-    text = files.read_secrets().get(request.user)
-    if text is None or take_fingerprints(text).secret != request.secret:
+    text = files.read_secrets().get(request.user, "")
+    if not is_intact(text) or take_fingerprints(text).secret != request.secret:
         raise SlipwayError("this node does not have that secret", code=ErrorCode.NOT_FOUND)
     return text
 

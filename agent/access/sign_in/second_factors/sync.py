@@ -11,6 +11,7 @@ from agent.access.sign_in.second_factors.model import (
     Account,
     drop_used_codes,
     find_record,
+    is_intact,
     take_fingerprints,
 )
 from agent.cluster.store.backend import RecordStore
@@ -48,8 +49,9 @@ def _update_file(
 ) -> None:
     user, shared, removal = account.user, account.shared, account.removal
     is_removed = removal and node in removal.members and memory.removals.get(user) != removal.id
-    is_shared = shared and text is not None and take_fingerprints(text).secret == shared.secret
-    if shared and (is_shared or is_removed or text is None):
+    own = take_fingerprints(text).secret if text and is_intact(text) else None
+    is_shared = shared and own == shared.secret
+    if shared and (is_shared or is_removed or own is None):
         # A removed secret stays until its successor has arrived, because a local account without
         # a file needs no code at all.
         source = text if text and is_shared else fetch(user, shared.secret)

@@ -96,6 +96,18 @@ def test_a_member_that_was_off_replaces_the_removed_secret(nodes, capsys):
     assert len(set(read_all(nodes)) - {lost}) == len(set(read_all(nodes))) == 1
 
 
+@pytest.mark.parametrize("length", [0, 10, 33], ids=["empty", "part of the key", "only the key"])
+def test_a_damaged_file_is_replaced_and_uses_up_no_code(nodes, length):
+    codes = enrol(nodes, "node1").codes
+    use_code(nodes, "node2", codes[0])
+    wanted = read(nodes, "node2")
+    files.remember_used_codes(files.read_secrets())
+    for name in ("node1", "node2"):
+        write(nodes, name, wanted[:length])
+    sync(nodes, "node2", "node1", "node3")
+    assert read_all(nodes) == [wanted] * 3
+
+
 def test_used_codes_never_come_back(nodes):
     codes = enrol(nodes, "node1").codes
     original = read(nodes, "node1")
