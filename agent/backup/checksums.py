@@ -19,7 +19,7 @@ from agent.backup import files
 from agent.backup.labels import LABEL_FILE
 from agent.backup.plan import insert_before_flush
 from agent.core import schema_version
-from agent.core.command_plan import Command
+from agent.core.command_plan import Command, plan_described_call
 from agent.core.errors import SlipwayError
 from agent.core.progress import Meter, metering
 from agent.storage.volumes.meters import count_data_bytes
@@ -41,7 +41,7 @@ def with_checksums(commands: Sequence[Command]) -> tuple[Command, ...]:
     """Add the checksums to the plan of a backup."""
 
     def plan_write(path: Path) -> Command:
-        return Command((":", "write", str(path)), call=partial(write_checksums, path.parent))
+        return plan_described_call(partial(write_checksums, path.parent), f"write {path}")
 
     return insert_before_flush(commands, CHECKSUM_FILE, plan_write)
 

@@ -5,11 +5,12 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from agent.core.command_plan import Command
+from agent.core.command_plan import Command, plan_described_call
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.definitions.guest_model import firmware
@@ -116,5 +117,5 @@ def plan_write_state(definition: Vm, read: Callable[[], Mapping[str, bytes]]) ->
                     path.parent.rmdir()
                     path.parent.parent.rmdir()
 
-    words = (":", "write the UEFI variables and the TPM state of", definition.name)
-    return Command(words, call=write, undo_call=undo)
+    description = f"write the UEFI variables and the TPM state of {definition.name}"
+    return replace(plan_described_call(write, description), undo_call=undo)

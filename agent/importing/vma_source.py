@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
-from agent.core.command_plan import Command
+from agent.core.command_plan import Command, plan_described_call
 from agent.definitions.guest_model.firmware import MAX_BYTES
 from agent.guests.images.formats import MAX_DISK_BYTES
 from agent.importing import firmware, proxmox_vm
@@ -54,8 +54,8 @@ class VmaSource:
         for drive, volume in disks:
             yield from volume.plan_allocate(drive.size_bytes)
         images = {drive.content: volume.image for drive, volume in disks}
-        words = (":", "extract", str(self._path), "to", *(str(volume) for _, volume in disks))
-        extract = Command(words, call=lambda: self.extract(images))
+        description = f"extract {self._path} to {', '.join(str(volume) for _, volume in disks)}"
+        extract = plan_described_call(lambda: self.extract(images), description)
         # An archive has no blocks of zeros. Its headers and saved RAM are not written to the disks.
         size = min(self._path.stat().st_size // 2, sum(drive.size_bytes for drive, _ in disks))
         yield disks[0][1].destination.guard(extract, size) if disks else extract

@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from agent.core.command_plan import Command, command, plan_replace_file
+from agent.core.command_plan import Command, command, plan_described_call, plan_replace_file
 from agent.core.files import write_atomically
 from agent.core.ports import format_endpoint
 from agent.core.preconditions import require_absent, require_output
@@ -62,8 +62,8 @@ def _plan_login(name: str, storage: SharedLvm, server: str) -> Iterator[Command]
     yield command("systemctl", "start", "iscsid.service")
     for portal in storage.portals:
         # iscsiadm accepts a password only as an argument, which every local user could see.
-        words = (":", f"write {_record_path(storage, portal)}")
-        yield Command(words, call=partial(_write_record, name, storage, portal))
+        write = partial(_write_record, name, storage, portal)
+        yield plan_described_call(write, f"write {_record_path(storage, portal)}")
         login = (*_iscsiadm_argv(storage, portal), "--login")
         # One path is enough. iscsid adds the others in the background.
         argv = ("timeout", str(LOGIN_SECONDS), *login) if portal == server else (*login, "-W")

@@ -8,7 +8,7 @@ from functools import partial
 from agent.backup import definition, files, vms
 from agent.backup.model import Backup
 from agent.backup.transfer.disks import SavedDisk, read_saved_disks
-from agent.core.command_plan import Command
+from agent.core.command_plan import Command, plan_described_call
 from agent.core.errors import SlipwayError
 from agent.definitions.guest_model.vm import Vm
 from agent.storage.volumes.model import Volume
@@ -45,6 +45,6 @@ def _read_disks(backup: Backup, _name: str) -> dict[str, vms.Fill]:
 
 def _plan_fill(guest: str, target: str, saved: SavedDisk, volume: Volume) -> tuple[Command, ...]:
     copy = partial(saved.copy_to, volume.image, f"restoring {guest}: {target}")
-    step = Command((":", "restore", target, "to", str(volume)), call=copy)
+    step = plan_described_call(copy, f"restore {target} to {volume}")
     guarded = volume.destination.guard(step, saved.layout.data_bytes, saved.estimate_data)
     return *volume.plan_allocate(saved.layout.size), guarded

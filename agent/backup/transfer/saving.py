@@ -19,7 +19,7 @@ from agent.backup.transfer import layout, running, stopped
 from agent.backup.transfer.segments import SegmentedDisk
 from agent.backup.transfer.view import File, View, mount_view
 from agent.core.bounded import read_bounded
-from agent.core.command_plan import MAX_WARNINGS, Command
+from agent.core.command_plan import MAX_WARNINGS, Command, plan_described_call
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import ERROR_CHARACTERS, Program, export_variable, start_program
 from agent.core.progress import report_output, report_progress, warn
@@ -55,8 +55,8 @@ class Destination:
 
     def plan_step(self, call: Callable[[], object], parts: Sequence[str]) -> Command:
         """Plan the step that reads the guest. A dry run names the disks that it reads."""
-        words = (":", "back", "up", *parts, "of", self.guest, "to", "repository", self.restic.name)
-        return Command(words, call=call)
+        source = f"{' '.join(parts)} of {self.guest}"
+        return plan_described_call(call, f"back up {source} to repository {self.restic.name}")
 
     def prepare(self) -> str:
         """Wait until the repository accepts backups, and return the new backup's name."""

@@ -8,7 +8,7 @@ from dataclasses import replace
 from functools import partial
 
 from agent.cluster import local_daemons
-from agent.core.command_plan import Command, plan_call, run_plan
+from agent.core.command_plan import Command, plan_call, plan_described_call, run_plan
 from agent.core.errors import CommandFailed, ContainerError, ErrorCode
 from agent.definitions.keys import definition_copy_path, make_guest_key
 from agent.definitions.lxc import config, query
@@ -107,7 +107,7 @@ def _plan_outside_ha(
     commands = planner(container)
     if dry_run or not container.resource:
         return commands
-    return (plan_call(lambda: run_plan(planner(read_container(name)))),)
+    return (plan_described_call(lambda: run_plan(planner(read_container(name))), f"change {name}"),)
 
 
 def _explain_timeout(name: str, seconds: int, stop: Callable[[], object]) -> None:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from agent.core.caller import Role
-from agent.core.command_plan import Command, command
+from agent.core.command_plan import Command, command, plan_described_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
@@ -56,9 +56,8 @@ def install_certificate(request: InstallRequest) -> Plan:
     pair = parse_key_pair(chain, key, time.time())
     with file_lock(LOCK):
         cockpit.require_precedence()
-        files = (cockpit.CERTIFICATE_NAME, cockpit.KEY_NAME)
-        argv = ("install", *files, str(cockpit.FOLDER))
-        install = Command(argv, call=lambda: cockpit.install_key_pair(pair))
+        description = f"write {cockpit.CERTIFICATE_NAME} and {cockpit.KEY_NAME} to {cockpit.FOLDER}"
+        install = plan_described_call(lambda: cockpit.install_key_pair(pair), description)
         return apply_plan([install, *_plan_end_of_renewal(), RESTART], dry_run=request.dry_run)
 
 

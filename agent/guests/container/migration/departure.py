@@ -227,7 +227,10 @@ class _Move:
             yield Command(("unlink", str(marker)), may_fail=True)
         if self.container.seen.is_active:
             yield plan_call(self._start, "container", "start", name)
-        yield plan_call(lambda: run_plan(leftovers.plan_discard(name)), "container", "delete", name)
+        yield plan_described_call(
+            lambda: run_plan(leftovers.plan_discard(name)),
+            f"delete the disks that {name} has left on this node",
+        )
 
     def plan_replication(self, *, final: bool) -> Iterator[Command]:
         """Plan to update the target's replica, if the container has one."""

@@ -12,7 +12,7 @@ from pathlib import Path
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
-from agent.core.command_plan import Command, command, plan_replace_file
+from agent.core.command_plan import Command, command, plan_described_call, plan_replace_file
 from agent.core.errors import ContainerError, ErrorCode
 from agent.core.model import Model
 from agent.definitions.keys import make_guest_key, parse_claims
@@ -22,7 +22,7 @@ from agent.definitions.lxc.state import DiskState
 from agent.definitions.query import read_active_guests
 from agent.guests.container.renaming import plan_delete_own_files
 from agent.runtime.dispatch.rsync_sessions import rsync_config_path
-from agent.runtime.dispatch.ssh_sessions import FOLDER, end_offer
+from agent.runtime.dispatch.ssh_sessions import end_offer
 
 MARKER = "migration.json"
 
@@ -70,6 +70,6 @@ def plan_discard(name: str) -> list[Command]:
 def plan_close_arrived(name: str, state: DiskState) -> list[Command]:
     """Plan to end the transfer into a disk, and to close the disk if it is open."""
     session = make_session_name(name, state.disk)
-    end = Command(("rm", "--force", f"{FOLDER / session}.sh"), call=partial(end_offer, session))
+    end = plan_described_call(partial(end_offer, session), f"end the transfer {session}")
     forget = command("rm", "--force", rsync_config_path(session))
     return [end, forget, *(state.volume.plan_close() if state.path.is_mount() else ())]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 
-from agent.core.command_plan import Command, plan_call, run_plan
+from agent.core.command_plan import Command, plan_described_call, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import warn
@@ -42,7 +42,7 @@ def apply_with_new_volumes(
             return False
         return True
 
-    run_plan((*create, plan_call(run_rest)), undo=may_delete)
+    run_plan((*create, plan_described_call(run_rest, "use the new volumes")), undo=may_delete)
     return Plan()
 
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 
 from agent.cluster.network.libvirt import member_uri
-from agent.core.command_plan import Command
+from agent.core.command_plan import Command, plan_described_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.guests.vm.migration.channel import acting_as_administrator
@@ -17,12 +18,10 @@ from agent.runtime.dispatch.client import ServiceUnreachable
 
 def plan_allocation(volume: Volume, node: str) -> Command:
     """Plan to create a volume like this one on a member."""
-    return Command(
-        (":", f"create {volume.pool}/{volume.name} with {volume.size} bytes on {node}"),
-        undo=("virsh", "--connect", member_uri(node), "vol-delete", *_name(volume)),
-        makes=True,
-        call=partial(_allocate, volume, node),
-    )
+    description = f"create {volume.pool}/{volume.name} with {volume.size} bytes on {node}"
+    create = plan_described_call(partial(_allocate, volume, node), description)
+    undo = ("virsh", "--connect", member_uri(node), "vol-delete", *_name(volume))
+    return replace(create, undo=undo, makes=True)
 
 
 def _allocate(volume: Volume, node: str) -> None:

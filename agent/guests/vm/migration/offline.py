@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import os
 import shlex
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
 from agent.cluster.network.libvirt import member_uri
 from agent.cluster.pacemaker.cib import Cib
-from agent.core.command_plan import Command, command, plan_call
+from agent.core.command_plan import Command, command, plan_call, plan_described_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.core.process import run
@@ -94,9 +94,7 @@ def plan_upload(vm: str, volume: LocalVolume, node: str, route: Route) -> tuple[
             (*build_rsync_argv(volume, route), f"{route.address or node}:{volume.path}"),
             call=partial(_send_with_rsync, vm, volume, node, route),
         )
-    flush = replace(
-        plan_call(partial(_flush, volume, node)), argv=("ssh", node, "sync", str(volume.path))
-    )
+    flush = plan_described_call(partial(_flush, volume, node), f"flush {volume.path} on {node}")
     # The first call finds another path, or a member with an older release, before the long copy.
     return flush, meter_reading(upload, f"Copying {volume.name} to {node}", volume.path), flush
 
