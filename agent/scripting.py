@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from importlib.util import find_spec
+from inspect import getdoc
 from os import PathLike
 from pathlib import Path
 from typing import Any
@@ -19,9 +22,15 @@ def call(operation: str, request: dict[str, Any] | None = None, *, node: str = "
 
     found = load_operations().get(operation)
     if found is None:
-        raise SlipwayError(f"there is no operation {operation!r}", code=ErrorCode.NOT_FOUND)
+        hint = "list_operations() returns their names."
+        raise SlipwayError(
+            f"there is no operation {operation!r}", hint=hint, code=ErrorCode.NOT_FOUND
+        )
+    values = {} if request is None else request
+    if not isinstance(values, dict) or not all(isinstance(key, str) for key in values):
+        raise SlipwayError("a request is a dictionary of field names", code=ErrorCode.INVALID)
     try:
-        return found.dump_result(router.call(found, found.parse_request(request or {}), node))
+        return found.dump_result(router.call(found, found.parse_request(values), node))
     except OSError as error:
         raise SlipwayError(str(error)) from error
 
@@ -30,7 +39,15 @@ def list_operations() -> dict[str, dict[str, Any]]:
     """Return the JSON schema of each operation's request, by the operation's name."""
     from agent.core.operation import load_operations
 
-    return {x: y.request_type.model_json_schema() for x, y in sorted(load_operations().items())}
+    return {
+        name: each.request_type.model_json_schema()
+        | {
+            "description": getdoc(each.function),
+            "changes": each.changes,
+            "role": each.role.name.lower(),
+        }
+        for name, each in sorted(load_operations().items())
+    }
 
 
 def load_answer_file(path: str | PathLike[str]) -> dict[str, Any]:
@@ -39,8 +56,9 @@ def load_answer_file(path: str | PathLike[str]) -> dict[str, Any]:
     from installer.answers.load import read_answer_file
     from installer.validate import validate_at_current_time
 
-    loaded = read_answer_file(Path(path))
-    warnings = [*loaded.warnings, *validate_at_current_time(loaded.answer)]
+    with _reading(path):
+        loaded = read_answer_file(Path(path))
+        warnings = [*loaded.warnings, *validate_at_current_time(loaded.answer)]
     return {"answer": loaded.answer.model_dump(mode="json", by_alias=True), "warnings": warnings}
 
 
@@ -54,9 +72,21 @@ def plan_installation(
     from installer.plan.planner import make_plan
     from installer.validate import validate_at_current_time
 
-    answer = read_answer_file(Path(answer_file)).answer
-    validate_at_current_time(answer)
-    return make_plan(answer, read_inventory_file(Path(inventory_file))).model_dump(mode="json")
+    with _reading(answer_file, inventory_file):
+        answer = read_answer_file(Path(answer_file)).answer
+        validate_at_current_time(answer)
+        return make_plan(answer, read_inventory_file(Path(inventory_file))).model_dump(mode="json")
+
+
+@contextmanager
+def _reading(*paths: str | PathLike[str]) -> Iterator[None]:
+    """The installer's errors have no code. Here, each of them is about the caller's files."""
+    try:
+        yield
+    except SlipwayError as error:
+        exist = all(Path(each).exists() for each in paths)
+        error.code = ErrorCode.INVALID if exist else ErrorCode.NOT_FOUND
+        raise
 
 
 def _require_installer() -> None:

@@ -43,7 +43,8 @@ class Request(Model):
             super().__init__(**values)
         except ValidationError as error:
             # The value is not quoted, because it may be a secret.
-            first = error.errors()[0]
+            # A misspelt field explains a missing one.
+            first = min(error.errors(), key=lambda each: each["type"] != "extra_forbidden")
             reason = first["msg"].removeprefix("Value error, ")
             where = ".".join(map(str, first["loc"]))
             raise SlipwayError(reason, where=where or None, code=ErrorCode.INVALID) from None

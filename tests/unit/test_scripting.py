@@ -30,18 +30,23 @@ def test_an_operation_returns_what_its_command_prints(capsys):
 
 
 def test_the_requests_of_operations_are_described():
-    assert "name" in scripting.list_operations()["vm.start"]["required"]
+    start = scripting.list_operations()["vm.start"]
+    assert "name" in start["required"] and start["description"].startswith("Start ")
+    assert (start["changes"], start["role"]) == (True, "operator")
 
 
 @pytest.mark.parametrize(
-    ("call", "message"),
+    ("call", "message", "code"),
     [
-        (lambda: scripting.call("vm.fly"), "no operation 'vm.fly'"),
-        (lambda: scripting.call("vm.start", {"name": "web", "colour": "red"}), "colour"),
-        (lambda: scripting.load_answer_file("/no/answer.toml"), "/no/answer.toml"),
-        (lambda: scripting.plan_installation(ANSWER, ANSWER), "not an inventory"),
+        (lambda: scripting.call("vm.fly"), "no operation 'vm.fly'", "not-found"),
+        (lambda: scripting.call("vm.start", {"nme": "web"}), "nme", "invalid"),
+        (lambda: scripting.call("task.list", []), "dictionary", "invalid"),
+        (lambda: scripting.call("task.list", {1: 2}), "dictionary", "invalid"),
+        (lambda: scripting.load_answer_file("/no/answer.toml"), "/no/answer.toml", "not-found"),
+        (lambda: scripting.plan_installation(ANSWER, ANSWER), "not an inventory", "invalid"),
     ],
 )
-def test_bad_input_is_an_error_of_slipway(call, message):
-    with pytest.raises(scripting.SlipwayError, match=message):
+def test_bad_input_is_an_error_of_slipway(call, message, code):
+    with pytest.raises(scripting.SlipwayError, match=message) as raised:
         call()
+    assert raised.value.code == code
