@@ -189,6 +189,21 @@ def test_a_task_goes_on_after_its_terminal_is_killed(members, large):
     assert large in slipway(first, f"backup list --from {BACKUPS}").stdout
 
 
+@pytest.fixture
+def endless_copies(members):
+    """A copy on the first member does its work but never ends, however fast the host is."""
+    options = {"cp": "--reflink=never", "tar": "--create"}
+    wrappers = {members[0].root / "usr/local/bin" / name: x for name, x in options.items()}
+    for path, option in wrappers.items():
+        hold = f"case $* in *{option}*) exec sleep infinity ;; esac"
+        path.write_text(f'#!/bin/sh -e\n/usr/bin/{path.name} "$@"\n{hold}\n')
+        path.chmod(0o755)
+    yield
+    for path in wrappers:
+        path.unlink()
+
+
+@pytest.mark.usefixtures("endless_copies")
 def test_a_cancelled_task_leaves_nothing(members, large):
     first, second, third = members
 
