@@ -8,18 +8,20 @@ from __future__ import annotations
 import time
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker.guard import JOIN_SECONDS, has_controller_joined
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import MAINTENANCE
 from agent.cluster.view import has_quorum
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError, TransientError
 from agent.core.files import write_atomically
-from agent.core.wait import Backoff, retry_with_backoff
+from agent.core.wait import Backoff, poll_until, retry_with_backoff
 from agent.definitions import query
 from agent.definitions.claims import write_claim
 from agent.definitions.copies import refresh_copy
@@ -210,11 +212,20 @@ def transfer_claim(kind: GuestKind, name: str, node: str, shared: RecordStore = 
 
 
 def _texts(shared: RecordStore) -> Mapping[str, str] | None:
-    """Return the CIB records; None without quorum or before Pacemaker has started.
+    """Return the cluster's current records; None without quorum or before Pacemaker has started.
 
-    This must not wait, because Pacemaker's start waits for the guests that start at boot.
+    This must not wait for Pacemaker's start, which waits for the guests that start at boot.
     """
+    has_joined = partial(has_controller_joined, local_node_name())
     try:
-        return shared.texts() if has_quorum(QUORUM_TIMEOUT_SECONDS) else None
+        if not has_quorum(QUORUM_TIMEOUT_SECONDS):
+            return None
+        if has_joined():
+            return shared.texts()
+        # Corosync has quorum seconds before Pacemaker replaces the CIB that this node had saved, in
+        # which a guest may still be its own. This read fails if Pacemaker does not run.
+        shared.texts()
+        is_current = poll_until(bool, has_joined, JOIN_SECONDS, eager=True)
+        return shared.texts() if is_current and has_quorum(QUORUM_TIMEOUT_SECONDS) else None
     except (CommandFailed, CommandTimeout):
         return None

@@ -102,7 +102,9 @@ def test_what_passes_between_members_is_encrypted_and_needs_a_certificate(
     place = f"{members[0].addresses[0]}:30865"
     # With TLS 1.3 the server refuses after the client's handshake: its answer is waited for.
     argv = ["openssl", "s_client", "-connect", place, "-brief", "-nocommands", "-ign_eof"]
-    said = stranger.run(argv, input="CONFIG\n", check=False, timeout=30)
+    # The firewall drops what a stranger sends, so only a member's address reaches the server.
+    assert stranger.run(["timeout", "3", *argv], input="CONFIG\n", check=False).status == 124
+    said = members[1].run(argv, input="CONFIG\n", check=False, timeout=30)
     assert "OK (" not in said.stdout
     assert "certificate required" in said.stderr, said.stderr
     stranger.remove()

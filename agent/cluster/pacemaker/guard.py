@@ -189,7 +189,7 @@ def _try_prepare() -> tuple[bool, Membership | None]:
     if not has_quorum_flag or recorded_ring == membership.ring:
         return has_quorum_flag, membership
     # corosync-quorumtool reads quorum before the ring, so one poll may mix two memberships.
-    ready = _controller_has_joined() and read_membership() == membership
+    ready = has_controller_joined() and read_membership() == membership
     return ready and _raise_admin_epoch(membership.ring, recorded_ring), membership
 
 
@@ -202,9 +202,9 @@ def _read_cib_state() -> tuple[bool, int]:
     return has_quorum_flag, 0 if ring is None else int(ring.attrib["value"])
 
 
-def _controller_has_joined() -> bool:
-    """Return False while a node that has just rejoined may still have the minority's CIB."""
-    node = run(["crm_node", "--name"], check=False, timeout=SECONDS).stdout.strip()
+def has_controller_joined(node: str = "") -> bool:
+    """Return False while this node, having just rejoined, may still have an outdated CIB."""
+    node = node or run(["crm_node", "--name"], check=False, timeout=SECONDS).stdout.strip()
     argv = ["crmadmin", "--quiet", "--timeout=10s", f"--status={node}"]
     return run(argv, check=False, timeout=SECONDS).stdout.strip() in JOINED_STATES
 

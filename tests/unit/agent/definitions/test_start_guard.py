@@ -91,13 +91,38 @@ def refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """This member has quorum. Gives where it notes what could not start."""
     monkeypatch.setattr(start_guard.local_daemons, "is_cluster_configured", lambda: True)
     monkeypatch.setattr(start_guard, "has_quorum", lambda _seconds: True)
+    monkeypatch.setattr(start_guard, "has_controller_joined", lambda _node: True)
     monkeypatch.setattr(start_guard, "local_node_name", lambda: "node1")
     monkeypatch.setattr(start_guard, "REFUSED_START_DIR", tmp_path)
     return tmp_path
 
 
-def test_a_guest_that_starts_with_the_node_waits_for_pacemaker(refused: Path) -> None:
+def test_a_node_that_has_just_returned_does_not_trust_its_saved_cib(refused, monkeypatch):
+    shared, answers = Memory(), [True, False, False]
+    shared.kept["guest-vm-web"] = f"node1:1:{ONE}::"
+
+    def has_joined(_node):
+        if answers == [True]:
+            shared.kept["guest-vm-web"] = f"node2:2:{ONE}::"
+        return answers.pop()
+
+    owners = []
+    monkeypatch.setattr(start_guard, "has_controller_joined", has_joined)
+    monkeypatch.setattr(start_guard.query, "list_ha_guests", frozenset)
+    monkeypatch.setattr(start_guard, "refresh_copy", lambda *_: None)
+    monkeypatch.setattr(start_guard, "_take_over", lambda _, claim, *__: owners.append(claim.node))
+    start_guard.authorize_start("vm", "web", shared=shared)
+    assert owners == ["node2"]
+    monkeypatch.setattr(start_guard, "has_controller_joined", lambda _node: False)
+    monkeypatch.setattr(start_guard, "JOIN_SECONDS", 0)
+    with pytest.raises(SlipwayError, match="no cluster with quorum"):
+        start_guard.authorize_start("vm", "web", shared=shared)
+
+
+def test_a_guest_that_starts_with_the_node_waits_for_pacemaker(refused, monkeypatch):
     """Which in turn waits until such guests were tried."""
+    answers = [False]
+    monkeypatch.setattr(start_guard, "has_controller_joined", lambda _node: answers.pop())
     with pytest.raises(SlipwayError, match="a start at boot is retried automatically"):
         start_guard.authorize_start("vm", "web", shared=Down())
     assert [path.name for path in refused.iterdir()] == ["vm-web"]

@@ -153,6 +153,8 @@ class Years(World):
             case "corosync-quorumtool", "-s":
                 if not self.quorate(self.here):
                     raise Failed("Quorate: No")
+            case "crmadmin", *_:
+                return "S_NOT_DC"
             case "cibadmin", "--query", "--no-children", *_:
                 return "<cib have-quorum='1'/>"
             case "cibadmin", "--query", "--scope", "resources":
