@@ -2,8 +2,8 @@
 
     ./build.sh run -- python3 -m tests.mutate agent/backup --count 100 --seed 1
 
-The tests are the quick ones of the mirrored folder under tests/unit, and of every --also; those are
-also asked where they are not seen to get, as they may start the source as a program. It works on a
+It runs the quick tests of the mirrored folders under tests/unit and tests/root, and those of every
+--also. The latter run for every change, as they may start the source as a program. It works on a
 copy, without disks and with a loopback of its own, because a changed program may do anything.
 """
 
@@ -448,10 +448,10 @@ def main() -> None:
     sys.path[0] = str(copy)
     os.environ.pop("SLIPWAY_OUT", None)
     os.environ["PYTHONPYCACHEPREFIX"] = sys.pycache_prefix = f"{copy}/out/python"
-    own = f"tests/unit/{options.folder}"
+    own = [x for kind in ("unit", "root") if Path(x := f"tests/{kind}/{options.folder}").exists()]
     # Of a folder that is named with one of its files, pytest takes that file alone.
-    others = (place for place in options.also if not Path(place).is_relative_to(own))
-    mutate(options.folder, [own, *others], options)
+    others = (place for place in options.also if not any(map(Path(place).is_relative_to, own)))
+    mutate(options.folder, [*own, *others], options)
 
 
 def mutate(folder: Path, tests: list[str], options: argparse.Namespace) -> None:

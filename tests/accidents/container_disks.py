@@ -21,7 +21,7 @@ from agent.storage import registry
 from tests.accidents.containers import create_container
 from tests.accidents.node import Node
 from tests.foreign_guests import make_tar
-from tests.unit.agent.guests.disks_in_memory import BTRFS
+from tests.root.agent.guests.disks_in_memory import BTRFS
 
 STORAGE, TEMPLATE = "container-files", "accidents"
 FILES = {"etc/hosts": b"", "content": b"shipped", "srv/content": b"shipped"}

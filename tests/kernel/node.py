@@ -18,7 +18,7 @@ from agent.storage.images import POOL_PATH, VmImageDirectoryMount
 from tests.kernel import DISKS, HOST, OTHER_HOST, SAN_TARGET, SAN_WWIDS
 from tests.kernel.inside import ask
 from tests.lab.storage_servers import ACCOUNT, EXPORT, SHARE, TARGET
-from tests.unit.agent.guests.container.real_node import add_template
+from tests.root.agent.guests.container.real_node import add_template
 from tests.unit.agent.own_node import QEMU
 
 BTRFS = Path("/var/lib/slipway/pools/btrfs")

@@ -14,7 +14,7 @@ from tests.kernel import HOST, KERNEL, OTHER_HOST, SAN_WWIDS
 from tests.kernel.contents import MIB, Blocks, Files, qemu_io
 from tests.kernel.guests import DATA, Containers, Vms, find_disks, find_root
 from tests.kernel.node import add_storage, sh, slipway, take_disk
-from tests.unit.agent.guests.container.real_node import inside
+from tests.root.agent.guests.container.real_node import inside
 from tests.unit.agent.own_node import define
 
 pytestmark = KERNEL
