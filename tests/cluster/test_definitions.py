@@ -104,6 +104,8 @@ def test_what_passes_between_members_is_encrypted_and_needs_a_certificate(
     argv = ["openssl", "s_client", "-connect", place, "-brief", "-nocommands", "-ign_eof"]
     # The firewall drops what a stranger sends, so only a member's address reaches the server.
     assert stranger.run(["timeout", "3", *argv], input="CONFIG\n", check=False).status == 124
+    # Any other account's connection is redirected into the tunnel, which has a certificate.
+    argv = ["runuser", "-u", "stunnel4", "--", *argv]
     said = members[1].run(argv, input="CONFIG\n", check=False, timeout=30)
     assert "OK (" not in said.stdout
     assert "certificate required" in said.stderr, said.stderr

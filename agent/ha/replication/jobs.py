@@ -282,7 +282,7 @@ def _run(
     try:
         for dataset in what.datasets:
             snapshots.prune(dataset, targets, available - failed.keys())
-    except CommandFailed as error:
+    except SlipwayError as error:
         log.warning(
             "snapshots of %s stay until the next run: %s", format_guest_key(what.key), error
         )
