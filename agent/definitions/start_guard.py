@@ -130,11 +130,12 @@ def authorize_start(
     if not local_daemons.is_cluster_configured():
         return
     guest, own = make_guest_key(kind, name), local_node_name()
-    copy, texts = query.read_copy_digest(guest), _texts(shared)
+    copy, texts = query.read_copy_digest(guest), _texts(shared, guest)
     if texts is None:
         write_atomically(REFUSED_START_DIR / guest, "")
         raise SlipwayError(
-            f"{format_guest_key(guest)} does not start: this node is in no cluster with quorum",
+            f"{format_guest_key(guest)} does not start: this node is in no cluster with quorum, "
+            "or is still joining it",
             hint="a start at boot is retried automatically; see: slipway cluster status",
         )
     if MAINTENANCE[own].exists(texts):
@@ -211,7 +212,7 @@ def transfer_claim(kind: GuestKind, name: str, node: str, shared: RecordStore = 
     retry_with_backoff(attempt, TransientError, lambda _error, _wait: None, TRANSFER_RETRIES)
 
 
-def _texts(shared: RecordStore) -> Mapping[str, str] | None:
+def _texts(shared: RecordStore, guest: str) -> Mapping[str, str] | None:
     """Return the cluster's current records; None without quorum or before Pacemaker has started.
 
     This must not wait for Pacemaker's start, which waits for the guests that start at boot.
@@ -220,11 +221,11 @@ def _texts(shared: RecordStore) -> Mapping[str, str] | None:
     try:
         if not has_quorum(QUORUM_TIMEOUT_SECONDS):
             return None
-        if has_joined():
-            return shared.texts()
         # Corosync has quorum seconds before Pacemaker replaces the CIB that this node had saved, in
-        # which a guest may still be its own. This read fails if Pacemaker does not run.
-        shared.texts()
+        # which a guest may still be its own. Pacemaker's own starts must not wait for a join, which
+        # waits for them. The query fails if Pacemaker does not run.
+        if has_joined() or guest in query.list_ha_guests():
+            return shared.texts()
         is_current = poll_until(bool, has_joined, JOIN_SECONDS, eager=True)
         return shared.texts() if is_current and has_quorum(QUORUM_TIMEOUT_SECONDS) else None
     except (CommandFailed, CommandTimeout):

@@ -6,6 +6,7 @@ import json
 import logging
 import shutil
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from agent.core.errors import OperatorRequiredError
@@ -64,7 +65,9 @@ def start_osd(ceph: Ceph, uuid: str, known: Osd | None) -> None:
     """Start a disk's OSD. A disk with data is used as it is. Raises SlipwayError or OSError."""
     partition, device = PARTITIONS / uuid, locate_data(uuid)
     if known and list_local_osds().get(uuid) == known.id:
-        _fetch_key(ceph, known.id)
+        # Ceph refuses if an administrator has changed the key's capabilities.
+        with suppress(CephRefusalError):
+            _fetch_key(ceph, known.id)
         # Ceph reports a disk that is missing or has failed.
         if device.exists():
             start_daemon("osd", str(known.id))

@@ -64,8 +64,8 @@ def synchronize_secrets(_request: Request) -> None:
         if not list_other_members():
             # A node that has created a cluster passes its second factors on to those that join.
             texts = cluster.store.texts()
-            for user in files.read_secrets():
-                if not find_record(user).exists(texts):
+            for user, text in files.read_secrets().items():
+                if is_intact(text) and not find_record(user).exists(texts):
                     publish_secret(cluster.store, user)
     for error in errors.values():
         raise error
@@ -89,7 +89,11 @@ def fetch_secret(user: str, secret: str) -> str:
 
 def publish_secret(records: RecordStore, user: str) -> None:
     """Make this node's secret the cluster's. Raises SlipwayError if the cluster has another."""
-    own = take_fingerprints(files.read_secrets()[user])
+    text = files.read_secrets()[user]
+    if not is_intact(text):
+        hint = f"Run `slipway sign-in remove {user}`, and enrol the account again."
+        raise SlipwayError(f"the second factor of {user} on this node is damaged", hint=hint)
+    own = take_fingerprints(text)
 
     def publish(current: Account | None) -> Account:
         if current and current.shared and current.shared.secret != own.secret:

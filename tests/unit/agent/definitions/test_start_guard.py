@@ -115,14 +115,19 @@ def test_a_node_that_has_just_returned_does_not_trust_its_saved_cib(refused, mon
     assert owners == ["node2"]
     monkeypatch.setattr(start_guard, "has_controller_joined", lambda _node: False)
     monkeypatch.setattr(start_guard, "JOIN_SECONDS", 0)
-    with pytest.raises(SlipwayError, match="no cluster with quorum"):
+    with pytest.raises(SlipwayError, match="still joining"):
         start_guard.authorize_start("vm", "web", shared=shared)
+    # The controller delays another node's join until its own starts have ended.
+    monkeypatch.setattr(start_guard.query, "list_ha_guests", lambda: {"vm-web"})
+    start_guard.authorize_start("vm", "web", shared=shared)
+    assert owners == ["node2", "node2"]
 
 
 def test_a_guest_that_starts_with_the_node_waits_for_pacemaker(refused, monkeypatch):
     """Which in turn waits until such guests were tried."""
     answers = [False]
     monkeypatch.setattr(start_guard, "has_controller_joined", lambda _node: answers.pop())
+    monkeypatch.setattr(start_guard.query, "list_ha_guests", Down().texts)
     with pytest.raises(SlipwayError, match="a start at boot is retried automatically"):
         start_guard.authorize_start("vm", "web", shared=Down())
     assert [path.name for path in refused.iterdir()] == ["vm-web"]

@@ -108,6 +108,13 @@ def test_a_damaged_file_is_replaced_and_uses_up_no_code(nodes, length):
     assert read_all(nodes) == [wanted] * 3
 
 
+def test_a_damaged_file_is_not_shared(nodes):
+    write(nodes, "node1", "damaged\n")
+    with pytest.raises(SlipwayError, match="is damaged"):
+        operations.share_account(ROOT)
+    assert nodes.cib.texts() == {}
+
+
 def test_used_codes_never_come_back(nodes):
     codes = enrol(nodes, "node1").codes
     original = read(nodes, "node1")
