@@ -29,6 +29,7 @@ from agent.configuration import read_section
 from agent.core.caller import Role, current_caller
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.lock import file_lock
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import report_output, warn
@@ -410,18 +411,20 @@ def save_schedule(request: ScheduleRequest) -> Plan:
     check_schedule_references(request.name, new, read_section)
     shared = local_daemons.is_cluster_configured()
     commands = schedule.plan_install_units(request.name, new, shared=shared)
-    if shared:
-        schedule.publish_schedule(request.name, new, show=request.dry_run)
-    return apply_plan(commands, dry_run=request.dry_run, undo=True)
+    with file_lock(schedule.LOCK):
+        if shared:
+            schedule.publish_schedule(request.name, new, show=request.dry_run)
+        return apply_plan(commands, dry_run=request.dry_run, undo=True)
 
 
 @operation("backup.schedule.remove", role=Role.ADMINISTRATOR, changes=True)
 def remove_schedule(request: RemoveScheduleRequest) -> Plan:
     """Remove a schedule, and keep its backups."""
     name = request.name
-    # An invalid record has no units.
-    only_record = not schedule.has_units(name) and schedule.is_cluster_schedule(name)
-    commands = () if only_record else schedule.plan_remove_schedule(name)
-    plan = apply_plan(commands, dry_run=request.dry_run, undo=True)
-    schedule.delete_cluster_schedule(name, show=request.dry_run)
+    with file_lock(schedule.LOCK):
+        # An invalid record has no units.
+        only_record = not schedule.has_units(name) and schedule.is_cluster_schedule(name)
+        commands = () if only_record else schedule.plan_remove_schedule(name)
+        plan = apply_plan(commands, dry_run=request.dry_run, undo=True)
+        schedule.delete_cluster_schedule(name, show=request.dry_run)
     return plan

@@ -19,6 +19,7 @@ from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
 from agent.core.command_plan import Command, command, plan_write_file, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.lock import file_lock
 from agent.core.process import run
 from agent.core.template import render
 from agent.definitions.keys import check_name
@@ -26,6 +27,8 @@ from agent.definitions.keys import check_name
 log = logging.getLogger(__name__)
 
 UNIT_DIR = Path("/etc/systemd/system")
+# A command and the reconciler would otherwise cancel each other's systemd jobs.
+LOCK = Path("/run/slipway/backup-schedules.lock")
 NAME_PATTERN = re.compile(r"[a-z0-9][a-z0-9-]{0,40}")
 # systemd expands "%" and "$" in units, and splits words at spaces.
 SAFE_TARGET_PATTERN = re.compile(r"[A-Za-z0-9_./:+-]+")
@@ -175,6 +178,11 @@ def reconcile_units(told: Mapping[str, str]) -> None:
 
     An invalid record is logged and skipped; units from its last valid version stay.
     """
+    with file_lock(LOCK):
+        _update_units(told)
+
+
+def _update_units(told: Mapping[str, str]) -> None:
     wanted = SCHEDULES.list_keys(told)
     parsed = parse_schedules(told)
     for name in wanted:

@@ -7,16 +7,18 @@ import shlex
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from agent.__main__ import main, make_parser
-from agent.backup import executor, schedule, status
+from agent.backup import executor, operations, schedule, status
 from agent.backup.schedule import BackupSchedule
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
+from agent.core.lock import file_lock
 from agent.core.process import run
 from agent.monitoring.overview.model import NodeReport, ReportSection
 from agent.monitoring.overview.problems.node import evaluate_node
@@ -154,6 +156,21 @@ def test_every_member_has_the_schedules_of_its_cluster() -> None:
     shared.delete("schedule-weekly")
     schedule.reconcile_units(shared.texts())
     assert set(schedule.list_local_schedules()) == {"nightly", "all"}
+
+
+def test_a_command_and_the_reconciler_change_units_one_at_a_time(monkeypatch):
+    def check_lock(*_commands, **_options):
+        with pytest.raises(RuntimeError), file_lock(schedule.LOCK, Mock(side_effect=RuntimeError)):
+            pass
+        checked.append(True)
+
+    checked = []
+    begin("daily")
+    monkeypatch.setattr(schedule, "run_plan", check_lock)
+    monkeypatch.setattr(operations, "apply_plan", check_lock)
+    schedule.reconcile_units({"schedule-all": "3|nas||daily"})
+    operations.remove_schedule(operations.RemoveScheduleRequest(name="nightly"))
+    assert len(checked) == 2
 
 
 def test_times_are_systemds() -> None:
