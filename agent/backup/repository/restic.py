@@ -155,8 +155,8 @@ class Restic:
             result = attempt(LOCK_RETRY)
         if result.status and result.status not in accept:
             output = describe_errors("\n".join(messages) or result.stderr or result.stdout)
-            # restic sometimes closes the pipe from ssh before it has read the reason.
-            if "unable to start the sftp session" in output and "subprocess ssh:" not in output:
+            # restic sometimes closes the pipe from ssh before it has read all of the reason.
+            if "unable to start the sftp session" in output:
                 output = self.explain_ssh_failure() or output
             raise ResticError(self.name, str(arguments[0]), result.status, output)
         return result
