@@ -8,7 +8,7 @@ from importlib.util import find_spec
 from inspect import getdoc
 from os import PathLike
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from agent.core.errors import ErrorCode, SlipwayError
 
@@ -26,7 +26,7 @@ def call(operation: str, request: dict[str, Any] | None = None, *, node: str = "
         raise SlipwayError(
             f"there is no operation {operation!r}", hint=hint, code=ErrorCode.NOT_FOUND
         )
-    values = {} if request is None else request
+    values = cast(object, {} if request is None else request)
     if not isinstance(values, dict) or not all(isinstance(key, str) for key in values):
         raise SlipwayError("a request is a dictionary of field names", code=ErrorCode.INVALID)
     try:
