@@ -1,9 +1,11 @@
 """Keeps this member's replication timers and SSH keys in line with the jobs and guests.
 
-systemd runs this with the synchronization of definitions, whenever the CIB changes.
+A reconciler runs this whenever the CIB changes. So does a command that changes a job.
 """
 
 from __future__ import annotations
+
+from pathlib import Path
 
 from agent.cluster import volatile_records
 from agent.cluster.names import local_node_name
@@ -12,6 +14,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import REPLICATION_KEYS, TRANSFER_ADDRESSES
 from agent.core.command_plan import run_plan
+from agent.core.lock import file_lock
 from agent.definitions.keys import parse_claims
 from agent.definitions.replication_records import (
     parse_divergences,
@@ -26,9 +29,16 @@ from agent.ha.replication.plan import (
     render_units,
 )
 
+LOCK = Path("/run/slipway/replication-jobs.lock")
+
 
 def reconcile_replication(shared: RecordStore = Cib()) -> None:
     """Update the SSH keys, records of diverged disks, and timers. Raises SlipwayError, OSError."""
+    with file_lock(LOCK):
+        _reconcile(shared)
+
+
+def _reconcile(shared: RecordStore) -> None:
     own, texts = local_node_name(), shared.texts()
     cluster, all_jobs = corosync_conf.read_corosync_conf(), parse_replication_jobs(texts)
     if cluster is None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 import shutil
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 from datetime import datetime
 from itertools import count
 from pathlib import Path
@@ -15,6 +16,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.core import process
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
+from agent.core.lock import file_lock
 from agent.definitions.keys import definition_copy_path
 from agent.definitions.lxc.model import ContainerDisk, ContainerMetadata
 from agent.definitions.lxc.record import with_disks
@@ -28,7 +30,7 @@ from agent.definitions.replication_records import (
 from agent.ha import query as ha
 from agent.ha.model import HaGroup, HaResource
 from agent.ha.plan import HaClusterState
-from agent.ha.replication import jobs, ssh_keys
+from agent.ha.replication import jobs, plan, reconcile, ssh_keys
 from agent.ha.replication.reconcile import reconcile_replication
 from agent.node import config, guest_lock
 from tests.accidents.actions import PowerCut
@@ -421,6 +423,17 @@ def test_every_target_that_fails_is_told_of_in_a_line(cib: Memory) -> None:
     assert (
         cib.texts()["disks-vm-web"] == "node1:tank/web" and not jobs.read_replication_status().newer
     )
+
+
+def test_a_command_and_the_reconciler_change_timers_one_at_a_time(cib: Memory) -> None:
+    jobs.save_job("web", ["node2"], 900)
+    for path in plan.UNIT_DIR.glob(f"{plan.UNIT_PREFIX}*"):
+        path.unlink()
+    with ThreadPoolExecutor(1) as pool, file_lock(reconcile.LOCK):
+        other = pool.submit(reconcile.reconcile_replication, cib)
+        assert not wait([other], timeout=0.5).done
+    other.result()
+    assert list(plan.UNIT_DIR.glob(f"{plan.UNIT_PREFIX}*"))
 
 
 def test_only_root_reads_who_may_come(cib: Memory) -> None:
