@@ -42,9 +42,9 @@ class Request(Model):
         try:
             super().__init__(**values)
         except ValidationError as error:
-            # The value is not quoted, because it may be a secret.
             # A misspelt field explains a missing one.
             first = min(error.errors(), key=lambda each: each["type"] != "extra_forbidden")
+            # The value is not quoted, because it may be a secret.
             reason = first["msg"].removeprefix("Value error, ")
             where = ".".join(map(str, first["loc"]))
             raise SlipwayError(reason, where=where or None, code=ErrorCode.INVALID) from None

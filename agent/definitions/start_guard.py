@@ -130,7 +130,7 @@ def authorize_start(
     if not local_daemons.is_cluster_configured():
         return
     guest, own = make_guest_key(kind, name), local_node_name()
-    copy, texts = query.read_copy_digest(guest), _texts(shared, guest)
+    copy, texts = query.read_copy_digest(guest), _texts(shared, guest, own)
     if texts is None:
         write_atomically(REFUSED_START_DIR / guest, "")
         raise SlipwayError(
@@ -212,12 +212,12 @@ def transfer_claim(kind: GuestKind, name: str, node: str, shared: RecordStore = 
     retry_with_backoff(attempt, TransientError, lambda _error, _wait: None, TRANSFER_RETRIES)
 
 
-def _texts(shared: RecordStore, guest: str) -> Mapping[str, str] | None:
+def _texts(shared: RecordStore, guest: str, own: str) -> Mapping[str, str] | None:
     """Return the cluster's current records; None without quorum or before Pacemaker has started.
 
     This must not wait for Pacemaker's start, which waits for the guests that start at boot.
     """
-    has_joined = partial(has_controller_joined, local_node_name())
+    has_joined = partial(has_controller_joined, own)
     try:
         if not has_quorum(QUORUM_TIMEOUT_SECONDS):
             return None
