@@ -23,6 +23,8 @@ class Cancelled(KeyboardInterrupt):
 class _State:
     protected: int = 0
     pending: bool = False
+    # One of the signals was SIGINT.
+    interrupted: bool = False
     armed: bool = False
     # An uninterruptible block has ended, and no further step of a plan has begun.
     committed: bool = False
@@ -35,13 +37,24 @@ _state = _State()
 
 @contextmanager
 def catch_cancellation() -> Iterator[None]:
-    """Take SIGTERM as a request to cancel. Only the main thread can use this."""
-    before = signal.signal(signal.SIGTERM, _handle_signal)
+    """Take SIGTERM and SIGINT as requests to cancel. Only the main thread can use this.
+
+    A repeated signal does not interrupt the cleanup: when systemd stops a unit, a worker gets the
+    signal from both systemd and its client. A SIGINT that comes too late to cancel the task raises
+    KeyboardInterrupt after the block, so that the caller does not begin its next task.
+    """
+    numbers = [signal.SIGTERM]
+    if signal.getsignal(signal.SIGINT) is signal.default_int_handler:
+        numbers.append(signal.SIGINT)
+    before = {number: signal.signal(number, _handle_signal) for number in numbers}
     try:
         yield
+        if _state.interrupted:
+            raise KeyboardInterrupt
     finally:
-        signal.signal(signal.SIGTERM, before)
-        _state.pending = False
+        for number, handler in before.items():
+            signal.signal(number, handler)
+        _state.pending = _state.interrupted = False
 
 
 @contextmanager
@@ -80,8 +93,9 @@ def raise_if_cancelled() -> None:
         raise Cancelled
 
 
-def _handle_signal(*_: object) -> None:
+def _handle_signal(number: int, _frame: object) -> None:
     _state.pending = True
+    _state.interrupted |= number == signal.SIGINT
     if not _state.committed:
         raise_if_cancelled()
 

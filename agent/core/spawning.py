@@ -60,6 +60,8 @@ class _Program:
                 process = self._process
                 for pipe in filter(None, (process.stdin, process.stdout, process.stderr)):
                     pipe.close()
+                # This reaps a program that a cancellation has stopped.
+                process.poll()
             self.exit_code = self._process.wait()
         if self.exit_code:
             kind = "ErrorReturnCode" if self.exit_code > 0 else "SignalException"

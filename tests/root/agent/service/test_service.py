@@ -5,6 +5,7 @@ import os
 import signal
 import threading
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -20,8 +21,9 @@ from agent.configuration.model import StoredSection
 from agent.configuration.records import SECTIONS
 from agent.core import ports
 from agent.core.caller import Caller, Role, acting_as
+from agent.core.command_plan import command, plan_create_directory
 from agent.core.errors import SlipwayError, TransientError
-from agent.core.operation import Plan, Request
+from agent.core.operation import Plan, Request, apply_plan
 from agent.core.progress import Message
 from agent.runtime.dispatch import client, protocol, router
 from agent.runtime.dispatch.protocol import Call
@@ -286,6 +288,29 @@ def test_ctrl_c_cancels_the_task():
         router.call(samples.copy, Copy())
     assert not WORK.exists()
     assert [task.state for task in files.load_tasks()] == ["cancelled"]
+
+
+def run_interrupted_task(plan):
+    def function(_request: Copy) -> Plan:
+        return apply_plan(plan, undo=True)
+
+    with pytest.raises(KeyboardInterrupt):
+        router.runner.run_task_here(replace(samples.copy, function=function), Copy(), ALICE)
+
+
+def test_a_repeated_interrupt_does_not_cut_off_the_cleanup():
+    interrupt = ("sh", "-c", "kill -INT $PPID")
+    plan = (plan_create_directory(WORK), command(*interrupt, undo=interrupt), command("false"))
+    run_interrupted_task(plan)
+    assert not WORK.exists()
+    assert [task.state for task in files.load_tasks()] == ["cancelled"]
+
+
+def test_an_interrupt_after_the_commit_point_ends_the_caller_after_the_task():
+    plan = (replace(command("sh", "-c", "kill -INT $PPID"), final=True), command("mkdir", WORK))
+    run_interrupted_task(plan)
+    assert WORK.exists()
+    assert [task.state for task in files.load_tasks()] == ["succeeded"]
 
 
 def test_a_killed_task_is_reported_as_interrupted(capsys):
