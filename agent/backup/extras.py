@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from agent.backup.files import FIRMWARE_STATE, STORED_DEFINITION, medium_path
+from agent.backup.files import AUTOSTART_MARKER, FIRMWARE_STATE, STORED_DEFINITION, medium_path
 from agent.core.command_plan import Command, command, plan_write_secret
 from agent.definitions.guest_model import firmware
 from agent.definitions.guest_model.vm import Vm
@@ -26,11 +26,13 @@ class VmNonDiskData:
         stored: The definition for the VM's next start, with its secrets.
         state: The UEFI variables and TPM state.
         media: The file in each small drive, by target.
+        autostart: libvirt starts the VM with the node.
     """
 
     stored: Vm
     state: Mapping[str, bytes] = field(default_factory=dict, repr=False)
     media: Mapping[str, Path] = field(default_factory=dict)
+    autostart: bool = False
 
 
 def plan_save_non_disk_data(extras: VmNonDiskData, folder: Path) -> Iterator[Command]:
@@ -40,5 +42,7 @@ def plan_save_non_disk_data(extras: VmNonDiskData, folder: Path) -> Iterator[Com
         paths = "\n".join(map(str, firmware.state_files(extras.stored).values()))
         about = f"the UEFI variables and TPM state, where these files exist:\n{paths}"
         yield plan_write_secret(folder / FIRMWARE_STATE, firmware.pack(extras.state), about)
+    if extras.autostart:
+        yield command("touch", folder / AUTOSTART_MARKER)
     for target, path in extras.media.items():
         yield command("install", "--mode=0600", path, medium_path(folder, target))

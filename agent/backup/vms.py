@@ -27,7 +27,7 @@ from agent.definitions.guest_model.vm import Vm
 from agent.definitions.identity import read_all_definitions
 from agent.definitions.keys import make_guest_key
 from agent.guests.vm.disks.activation import plan_activate_disks
-from agent.node import config
+from agent.node import config, hypervisor
 from agent.node.hypervisor import Pool
 from agent.node.storage import Directory
 from agent.storage.images import POOL_PATH
@@ -47,6 +47,10 @@ def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
     formats = definition.list_disk_formats(xml, extras.stored)
     warn_of_omitted_parts(vm, extras)
     activate = plan_activate_disks(vm)
+    if not formats:
+        # virtnbdbackup refuses a VM without disks. A start cannot spoil such a backup.
+        *commands, end = plan.plan_offline_vm_backup(place, name, time, xml, {}, extras=extras)
+        return (*commands, replace(end, proofs=()))
     if known:
         for disk in (disk for disk, form in formats.items() if form not in (RAW, "qcow2")):
             warn(f"{name}: {disk} cannot be restored from this backup; convert it to qcow2 or raw")
@@ -81,7 +85,8 @@ def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
 def read_non_disk_data(vm: Vm) -> VmNonDiskData:
     """Read what a backup saves besides the disks. Raises SlipwayError, OSError."""
     stored = local_guests.read_stored_definition(vm.name, vm.xml)
-    return VmNonDiskData(stored, firmware.read_state(vm), dict(_find_media(vm)))
+    autostart = any(each.autostart for each in hypervisor.list_vms() if each.name == vm.name)
+    return VmNonDiskData(stored, firmware.read_state(vm), dict(_find_media(vm)), autostart)
 
 
 def warn_of_omitted_parts(vm: Vm, extras: VmNonDiskData) -> None:

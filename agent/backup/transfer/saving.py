@@ -150,7 +150,7 @@ def _read_small_files(vm: Vm, extras: VmNonDiskData) -> Iterator[tuple[str, byte
     yield files.STORED_DEFINITION, extras.stored.xml.encode()
     if firmware.has_uefi_or_tpm_state(extras.stored):
         yield files.FIRMWARE_STATE, firmware.pack(extras.state)
-    if any(each.autostart for each in hypervisor.list_vms() if each.name == vm.name):
+    if extras.autostart:
         yield files.AUTOSTART_MARKER, b""
     for target, path in extras.media.items():
         yield files.medium_path(Path(), target).name, path.read_bytes()

@@ -67,6 +67,17 @@ def test_a_vm_keeps_its_firmware_state_password_and_autostart(tmp_path, capsys):
     assert not any(secret in printed.out for secret in ("hunter22", "sealed key", "boot entries"))
 
 
+def test_a_vm_without_disks_is_backed_up_and_restored(tmp_path):
+    define("netboot", TPM + CONSOLE, LOADER)
+    firmware.write_state(read_vm("netboot"), STATE)
+    run(["virsh", "autostart", "netboot"])
+    back_up("netboot", tmp_path)
+    lose_node()
+    executor.restore_guest("netboot", tmp_path, None, "netboot")
+    assert firmware.read_state(read_vm("netboot")) == STATE
+    assert [each.autostart for each in hypervisor.list_domain_definitions()] == [True]
+
+
 def test_a_copy_gets_the_saved_state_and_the_original_keeps_its_own(tmp_path):
     define_windows()
     run(["virsh", "autostart", "win"])
