@@ -19,8 +19,12 @@ from agent.node.web_certificate.pem import extract_certificates, format_time, pa
 
 LOCK = Path("/run/slipway/web-certificate.lock")
 TIMER = "slipway-acme.timer"
-# This is always the last step, because it also ends a terminal in the web UI.
-RESTART = command("systemctl", "try-restart", "cockpit.service")
+# These are always the last steps, because they also end a terminal in the web UI. Without the
+# reset, systemd's limit of five starts in ten seconds could leave Cockpit's units stopped.
+RESTART = (
+    command("systemctl", "reset-failed", "cockpit*"),
+    command("systemctl", "try-restart", "cockpit.service"),
+)
 
 
 class InstallRequest(ChangeRequest):
@@ -58,7 +62,7 @@ def install_certificate(request: InstallRequest) -> Plan:
         cockpit.require_precedence()
         description = f"write {cockpit.CERTIFICATE_NAME} and {cockpit.KEY_NAME} to {cockpit.FOLDER}"
         install = plan_described_call(lambda: cockpit.install_key_pair(pair), description)
-        return apply_plan([install, *_plan_end_of_renewal(), RESTART], dry_run=request.dry_run)
+        return apply_plan([install, *_plan_end_of_renewal(), *RESTART], dry_run=request.dry_run)
 
 
 @operation("certificate.remove", role=Role.ADMINISTRATOR, changes=True)
@@ -73,7 +77,7 @@ def delete_certificate(request: ChangeRequest) -> Plan:
                 code=ErrorCode.NOT_FOUND,
             )
         delete = Command(("rm", "--force", *map(str, files)), call=cockpit.delete_key_pair)
-        return apply_plan([*_plan_end_of_renewal(), delete, RESTART], dry_run=request.dry_run)
+        return apply_plan([*_plan_end_of_renewal(), delete, *RESTART], dry_run=request.dry_run)
 
 
 @operation("certificate.acme", role=Role.ADMINISTRATOR, changes=True, task=True)
@@ -92,7 +96,7 @@ def obtain_certificate(request: AcmeRequest) -> Plan:
     store = Command(argv, input=text, call=lambda: write_atomically(query.SETTINGS, text))
     with file_lock(LOCK):
         steps = [_plan_order(settings), store, command("systemctl", "enable", "--now", TIMER)]
-        return apply_plan([*steps, RESTART], dry_run=request.dry_run)
+        return apply_plan([*steps, *RESTART], dry_run=request.dry_run)
 
 
 @operation("certificate.renew", role=Role.ADMINISTRATOR, changes=True)
@@ -112,7 +116,7 @@ def renew_certificate(request: RenewRequest) -> Plan:
         if time.time() < due and not request.force:
             report_note(f"The certificate is not due for renewal until {format_time(due)}.")
             return Plan()
-        return apply_plan([_plan_order(settings), RESTART], dry_run=request.dry_run)
+        return apply_plan([_plan_order(settings), *RESTART], dry_run=request.dry_run)
 
 
 def _plan_order(settings: AcmeSettings) -> Command:

@@ -34,7 +34,7 @@ body = json.dumps(dict(host=f"_acme-challenge.{{name}}.", value=value)).encode()
 direct = urllib.request.build_opener(urllib.request.ProxyHandler({{}}))
 direct.open("{api}/" + ("set-txt" if method == "begin" else "clear-txt"), body)
 """
-RESTART = "systemctl try-restart cockpit.service"
+RESTART = ["systemctl reset-failed cockpit*", "systemctl try-restart cockpit.service"]
 
 
 @pytest.fixture
@@ -87,7 +87,7 @@ def test_a_chain_and_key_in_one_file_are_installed_separately(node, tmp_path):
     combined = tmp_path / "all.pem"
     combined.write_text(f"Grüße\n{key.read_text()}{leaf.read_text()}{ca.read_text()}")
     status, plan = node.run("install", combined, "--dry-run")
-    assert status == 0 and RESTART in plan and "BEGIN" not in plan
+    assert status == 0 and RESTART[-1] in plan and "BEGIN" not in plan
     assert (node.files(), node.calls) == ({}, [])
     assert node.run("install", combined) == (0, "")
     assert node.files() == {
@@ -95,7 +95,7 @@ def test_a_chain_and_key_in_one_file_are_installed_separately(node, tmp_path):
         "50-slipway.key": key.read_bytes(),
     }
     assert (node.folder / "50-slipway.key").stat().st_mode & 0o777 == 0o600
-    assert node.calls == [RESTART]
+    assert node.calls == RESTART
     assert "node1.example.org, 127.0.0.1\nIssuer:  CN=ca\n" in node.run("show")[1]
     request = operations.InstallRequest(chain=combined.read_text(), key=key.read_text())
     assert "BEGIN" not in operations.install_certificate.describe(request)
@@ -123,7 +123,7 @@ def test_bad_files_change_nothing(node, tmp_path):
     for days, reason in ((31, "expired on"), (-1, "not valid before")):
         with pytest.raises(SlipwayError, match=reason):
             parse_key_pair(new.read_text(), key.read_text(), time.time() + days * DAY)
-    assert (node.files(), node.calls) == (before, [RESTART])
+    assert (node.files(), node.calls) == (before, RESTART)
 
 
 def test_a_rejection_by_cockpit_or_a_full_disk_changes_nothing(node, tmp_path, monkeypatch):
@@ -154,7 +154,7 @@ def test_other_certificates_are_neither_overridden_nor_deleted(node, tmp_path):
 def test_http_01_obtains_and_renews_a_certificate(node, pebble, tmp_path, monkeypatch):
     assert "not from an ACME server" in node.run("renew")[1]
     assert node.run("acme", "Node1.example.org", *pebble.http) == (0, "")
-    assert node.calls == ["systemctl enable --now slipway-acme.timer", RESTART]
+    assert node.calls == ["systemctl enable --now slipway-acme.timer", *RESTART]
     first = node.show()
     assert first["certificate"]["names"] == ["node1.example.org"]
     assert first["acme_directory"] == pebble.server.directory
