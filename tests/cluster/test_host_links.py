@@ -46,6 +46,9 @@ def test_a_node_joins_and_the_port_closes_again(lab: Laboratory) -> None:
 
 def test_lxcbr0_is_created_only_for_a_guest(lab: Laboratory) -> None:
     node = lab.nodes.get(1) or lab.machine(1)
+    # lxc-net enables forwarding. These settings belong to the node's own network namespace.
+    node.run(["mount", "--bind", "/proc/sys/net", "/proc/sys/net"])
+    node.run(["mount", "-o", "remount,bind,rw", "/proc/sys/net"])
     node.run(["systemctl", "restart", "lxc-net.service"])
     assert "lxcbr0" not in node.run(["ip", "address"]).stdout
     (node.root / "var/lib/lxc/old").mkdir(parents=True)
