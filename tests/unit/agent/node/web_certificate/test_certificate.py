@@ -163,7 +163,7 @@ def test_http_01_obtains_and_renews_a_certificate(node, pebble, tmp_path, monkey
         assert probe.connect_ex((LOOPBACK, pebble.port)) == errno.ECONNREFUSED
 
     assert "not due" in node.run("renew")[1]
-    assert node.show() == first and len(node.calls) == 2
+    assert node.show() == first and len(node.calls) == 1 + len(RESTART)
     monkeypatch.setattr(operations, "time", SimpleNamespace(time=lambda: first["renews"] + 1))
     assert node.run("renew") == (0, "")
     assert node.show()["certificate"]["sha256"] != first["certificate"]["sha256"]
