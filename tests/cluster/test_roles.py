@@ -98,7 +98,7 @@ def test_an_operator_starts_and_stops(node: Node) -> None:
     node.run([*sudo, "guest", "stop", "--force", "web"])
     assert "shut off" in node.run(["virsh", "domstate", "web"]).stdout
     done = node.run([*sudo, "guest", "start", "machine", "nothing"], check=False)
-    assert "no machine nothing on this node" in done.stderr
+    assert "the VM nothing does not exist" in done.stderr
 
 
 @pytest.mark.parametrize(
