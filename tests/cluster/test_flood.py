@@ -68,7 +68,7 @@ def test_a_thousand_wrong_tokens_while_a_node_joins(lab: Laboratory) -> None:
         kib = peak_kib(first)
         record(test="flood", kind=name, peak_kib=kib, flooded=flooded, joined=joined, **answers)
         assert sum(answers["statuses"].values()) == REQUESTS
-        assert answers["refusals"] == ['{"error":"the token is refused"}']
+        assert answers["refusals"] == ['{"error":"the token is refused","quorate":true}']
         # A burst of 20 for each source less what refusals cost, then one each second.
         assert answers["statuses"]["403"] <= count * (20 / 6 + 1) + flooded * count
         assert kib < PEAK_KIB
