@@ -49,6 +49,8 @@ def test_lxcbr0_is_created_only_for_a_guest(lab: Laboratory) -> None:
     # lxc-net enables forwarding. These settings belong to the node's own network namespace.
     node.run(["mount", "--bind", "/proc/sys/net", "/proc/sys/net"])
     node.run(["mount", "-o", "remount,bind,rw", "/proc/sys/net"])
+    # dnsmasq needs the directory of resolv.conf, and NetworkManager does not run here.
+    node.run(["mkdir", "--parents", "/run/NetworkManager"])
     node.run(["systemctl", "restart", "lxc-net.service"])
     assert "lxcbr0" not in node.run(["ip", "address"]).stdout
     (node.root / "var/lib/lxc/old").mkdir(parents=True)
