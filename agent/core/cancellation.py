@@ -40,8 +40,8 @@ def catch_cancellation() -> Iterator[None]:
     """Take SIGTERM and SIGINT as requests to cancel. Only the main thread can use this.
 
     A repeated signal does not interrupt the cleanup: when systemd stops a unit, a worker gets the
-    signal from both systemd and its client. A SIGINT that comes too late to cancel the task raises
-    KeyboardInterrupt after the block, so that the caller does not begin its next task.
+    signal from both systemd and its client. After a SIGINT, the block ends with KeyboardInterrupt
+    whatever the task's outcome, so that the caller does not begin its next task.
     """
     numbers = [signal.SIGTERM]
     if signal.getsignal(signal.SIGINT) is signal.default_int_handler:
@@ -49,12 +49,12 @@ def catch_cancellation() -> Iterator[None]:
     before = {number: signal.signal(number, _handle_signal) for number in numbers}
     try:
         yield
-        if _state.interrupted:
-            raise KeyboardInterrupt
     finally:
         for number, handler in before.items():
             signal.signal(number, handler)
-        _state.pending = _state.interrupted = False
+        interrupted, _state.pending, _state.interrupted = _state.interrupted, False, False
+        if interrupted:
+            raise KeyboardInterrupt
 
 
 @contextmanager

@@ -89,8 +89,10 @@ def test_a_backup_that_is_stopped_leaves_nothing(host: Host, saved: Containers) 
         where="node",
     )
     host.run("systemctl", "stop", "slipway-backup-stopped.service", limit=300)
+    shown = host.run("systemctl", "show", "-p", "KillMode,Result", "slipway-backup-stopped.service")
     host.run(*schedule, "--remove")
     assert saved.disks() == before
+    assert set(shown.split()) == {"KillMode=mixed", "Result=success"}
     assert host.run("ls", f"{PLACE}/container/saved") == ""
 
 

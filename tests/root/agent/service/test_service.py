@@ -306,11 +306,12 @@ def test_a_repeated_interrupt_does_not_cut_off_the_cleanup():
     assert [task.state for task in files.load_tasks()] == ["cancelled"]
 
 
-def test_an_interrupt_after_the_commit_point_ends_the_caller_after_the_task():
-    plan = (replace(command("sh", "-c", "kill -INT $PPID"), final=True), command("mkdir", WORK))
-    run_interrupted_task(plan)
+@pytest.mark.parametrize(("last", "state"), [("true", "succeeded"), ("false", "failed")])
+def test_an_interrupt_after_the_commit_point_ends_the_caller_after_the_task(last, state):
+    interrupt = replace(command("sh", "-c", "kill -INT $PPID"), final=True)
+    run_interrupted_task((interrupt, command("mkdir", WORK), command(last)))
     assert WORK.exists()
-    assert [task.state for task in files.load_tasks()] == ["succeeded"]
+    assert [task.state for task in files.load_tasks()] == [state]
 
 
 def test_a_killed_task_is_reported_as_interrupted(capsys):
