@@ -22,7 +22,7 @@ TIMER = "slipway-acme.timer"
 # These are always the last steps, because they also end a terminal in the web UI. Without the
 # reset, systemd's limit of five starts in ten seconds could leave Cockpit's units stopped.
 RESTART = (
-    command("systemctl", "reset-failed", "cockpit*"),
+    Command(("systemctl", "reset-failed", "cockpit*"), may_fail=True),
     command("systemctl", "try-restart", "cockpit.service"),
 )
 
