@@ -93,7 +93,15 @@ while kill -0 $! && ! grep 'Configuration successful' /said; do sleep 0.1; done
 grep 'Configuration successful' /said"""
 SUDO = "visudo --check"
 SYSTEMD = 'systemd-analyze verify --man=no --recursive-errors=no "$@"'
-SYSTEMD_ADDED = f'set -- $(for file; do echo "${{file%.d/*}}"; done); {SYSTEMD}'
+# A drop-in for a prefix has no unit of its own, so one is made up.
+SYSTEMD_ADDED = f"""set -- $(for file; do
+    unit=${{file%.d/*}}
+    case $unit in *-.service)
+        unit=/tmp/$(basename "$unit" .service)any.service
+        printf '[Service]\\nExecStart=/bin/true\\n' >"$unit"
+    esac
+    echo "$unit"
+done); {SYSTEMD}"""
 SYSUSERS = 'systemd-sysusers --dry-run "$@"'
 TMPFILES = 'systemd-tmpfiles --dry-run --create "$@"'
 TOML = """python3 -c 'import sys, tomllib
@@ -197,7 +205,8 @@ READ = {
     "package/usr/lib/slipway/ceph-mgr/*": Read(trees.package, PYTHON),
     "package/usr/lib/systemd/system-preset/*": Read(trees.package, PRESET),
     "package/usr/lib/systemd/system/*.d/*": Read(trees.package, SYSTEMD_ADDED),
-    "package/usr/lib/systemd/system/slipway-*": Read(trees.package, SYSTEMD),
+    # This leaves out the drop-ins, which end in .conf.
+    "package/usr/lib/systemd/system/slipway-*[!f]": Read(trees.package, SYSTEMD),
     "package/usr/lib/sysusers.d/*": Read(trees.package, SYSUSERS),
     "package/usr/lib/tmpfiles.d/*": Read(trees.package, TMPFILES),
     "package/usr/lib/udev/rules.d/*": Read(trees.package, UDEV),

@@ -36,6 +36,7 @@ EXPECTED = {
 def test_a_backup_has_every_disk_and_names_what_it_lacks(name, monkeypatch, capsys):
     vm, (disks, lacking) = VMS[name], EXPECTED[name]
     monkeypatch.setattr(hypervisor, "read_definition", lambda *_, **__: vm.xml)
+    monkeypatch.setattr(hypervisor, "list_vms", tuple)
     commands = vms.plan_backup(name, Path("/backups"), TIME)
     assert [Path(each.argv[-1]).name for each in commands[-1].proofs] == [
         f"{disk}.copy.data" for disk in disks
