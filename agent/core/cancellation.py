@@ -43,7 +43,7 @@ def catch_cancellation() -> Iterator[None]:
     signal from both systemd and its client. After a SIGINT, the block ends with KeyboardInterrupt
     whatever the task's outcome, so that the caller does not begin its next task.
     """
-    numbers = [signal.SIGTERM]
+    numbers: list[signal.Signals] = [signal.SIGTERM]
     if signal.getsignal(signal.SIGINT) is signal.default_int_handler:
         numbers.append(signal.SIGINT)
     before = {number: signal.signal(number, _handle_signal) for number in numbers}
