@@ -12,6 +12,7 @@ import pytest
 from agent.core.process import run
 from image.tryout.wait import wait_until
 from tests.cluster.guests import ADDRESS, Shell, blank_host, start_bridge
+from tests.cluster.kits import wait_until_kit_is_closed
 from tests.cluster.laboratory import wait_online
 from tests.cluster.members import (
     NAS,
@@ -87,8 +88,11 @@ def members(lab, tmp_path_factory):
         (node.root / "etc/slipway/storages").mkdir(exist_ok=True)
         (node.root / "etc/slipway/storages/nas.toml").write_text(DECLARED)
         node.boot()
-    lab.form(made, lab.kit(lab.nodes, ha=True))
+    lab.form(made, kit := lab.kit(lab.nodes, ha=True))
     start_hosts(made)
+    # Closing the kit replaces Corosync's key, which can drop a busy member for ten seconds.
+    wait_until_kit_is_closed(made, kit)
+    wait_online(made[0], {node.name for node in made})
     first = made[0]
     initrd = pack_initrd(first.root, tmp_path_factory.mktemp("guest"))
     for node in made:
