@@ -46,6 +46,13 @@ class Switch:
             run(["ip", "-n", namespace, "addr", "add", own, "dev", f"eth{link}", *flags])
             run(["ip", "-n", namespace, "link", "set", f"eth{link}", "up"])
 
+    def unplug(self, namespace: str, number: int) -> None:
+        """Delete a node's namespace, if it has one, so that its number can be plugged in again."""
+        # The kernel deletes a namespace's interfaces later, so their ports would still exist.
+        for link in range(LINKS):
+            run(["ip", "-n", self.name, "link", "delete", f"p{number}-{link}"], check=False)
+        run(["ip", "netns", "delete", namespace], check=False)
+
     def cut(self, number: int, *, connected: bool, links: Iterable[int] = range(LINKS)) -> None:
         """Pull a node's cables, or plug them in again."""
         for link in links:

@@ -138,7 +138,7 @@ class Node:
         self.power_off()
         run(["umount", "--recursive", self.root], check=False)
         shutil.rmtree(self.folder, ignore_errors=True)
-        run(["ip", "netns", "del", self.namespace], check=False)
+        self.switch.unplug(self.namespace, self.number)
 
     def run(
         self,

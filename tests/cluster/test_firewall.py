@@ -179,7 +179,7 @@ def test_a_lockout_through_config_apply_is_reverted(members):
         wait_for(lambda: all(map(reaches, members)), "the rollback")
         assert said(third, "firewall", "show")["settings"]["rule"] == []
     finally:
-        run(["ip", "netns", "delete", first.lab + "-admin"])
+        first.switch.unplug(first.lab + "-admin", 99)
 
 
 def test_rules_follow_a_failover_and_survive_a_reboot(members):
