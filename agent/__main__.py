@@ -117,7 +117,7 @@ def dispatch(
     options = parser.parse_args(arguments)
     with acting_as(identify_process(_describe_command(words, options))), printing_messages():
         try:
-            return run_handler(options)
+            return int(getattr(options, "run_command", run_handler)(options))
         except TaskStarted as started:
             print(started.task_id)
             return 0

@@ -57,6 +57,7 @@ OPERATIONS = (
     "agent.monitoring.inventory.node.operations",
     "agent.monitoring.inventory.offers",
     "agent.monitoring.inventory.operations",
+    "agent.monitoring.inventory.search",
     "agent.monitoring.overview.operations",
     "agent.monitoring.usage.operations",
     "agent.network.firewall.operations",

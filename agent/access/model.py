@@ -10,6 +10,7 @@ from pydantic import AfterValidator, Field, model_validator
 from agent.core.caller import Role
 from agent.core.field_types import invalid_value_error
 from agent.core.model import Model
+from agent.core.request_fields import Option
 
 RoleName = Literal["viewer", "operator", "administrator"]
 
@@ -26,6 +27,7 @@ def _matching(pattern: str, expected: str) -> AfterValidator:
 PoolName = Annotated[
     str, _matching(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,63}", "up to 64 letters, digits and _ . -")
 ]
+NEW_POOL = Option("pool of guests for the new guest; see `slipway pool`", "POOL")
 # The names of a directory may contain spaces.
 AccountName = Annotated[str, _matching(r"[^\s:-][^:]{0,255}", "the name of a user or a group")]
 Comment = Annotated[str, _matching(r".{0,255}", "one line of up to 255 characters")]

@@ -11,7 +11,7 @@ from typing import Annotated
 
 from pydantic import Field, PositiveInt
 
-from agent.access.model import PoolName
+from agent.access.model import NEW_POOL, PoolName
 from agent.access.scopes import SHARED, GuestsScope, ListScope, Visibility
 from agent.backup import disaster_recovery, executor, failures, schedule, status
 from agent.backup.folders import resolve_backup_target
@@ -33,15 +33,19 @@ from agent.core.lock import file_lock
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import report_output, warn
+from agent.core.request_fields import OPEN, Open, Restriction
 from agent.definitions.identity import GuestId, identify
 from agent.definitions.keys import make_guest_key
 from agent.definitions.lxc.model import MIN_DISK_BYTES
 from agent.definitions.owner import locate_guest
-from agent.guests.numbers.model import GuestNumber
+from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
 from agent.runtime.dispatch import router
 
 # A listing spends this long on checking backups. The next one continues the work.
 COUNTING_SECONDS = 20
+
+
+NAMED_TARGET = Restriction("a directory as the backup target", lambda target: "/" in target)
 
 
 class BackupRequest(ChangeRequest):
@@ -56,14 +60,14 @@ class BackupRequest(ChangeRequest):
         notes: The notes for a guest's backup, by its name.
     """
 
-    target: str
-    guests: tuple[str, ...] = ()
-    keep: PositiveInt = DEFAULT_RETENTION
-    all: bool = False
-    cluster: bool = False
-    here: bool = False
-    forward: bool = True
-    notes: dict[str, Annotated[str, Field(max_length=1024)]] = {}
+    target: Annotated[str, NAMED_TARGET]
+    guests: Open[tuple[str, ...]] = ()
+    keep: Open[PositiveInt] = DEFAULT_RETENTION
+    all: Annotated[bool, Restriction("backing up all guests")] = False
+    cluster: Annotated[bool, Restriction("backing up the cluster's settings")] = False
+    here: Open[bool] = False
+    forward: Open[bool] = True
+    notes: Open[dict[str, Annotated[str, Field(max_length=1024)]]] = {}
 
 
 class RestoreRequest(ChangeRequest):
@@ -74,24 +78,26 @@ class RestoreRequest(ChangeRequest):
         size_bytes: The size of a container's root disk.
     """
 
-    guest: str
-    target: str
-    time: str | None = None
-    name: str | None = None
-    storage: str | None = None
-    number: GuestNumber | None = None
-    pool: PoolName | None = None
-    disk_storages: dict[str, str] = {}
-    size_bytes: Annotated[int, Field(ge=MIN_DISK_BYTES, lt=1 << 60, multiple_of=512)] | None = None
+    guest: Open[str]
+    target: Annotated[str, NAMED_TARGET]
+    time: Open[str | None] = None
+    name: Open[str | None] = None
+    storage: Open[str | None] = None
+    number: Annotated[GuestNumber | None, OPEN, NEW_NUMBER] = None
+    pool: Annotated[PoolName | None, OPEN, NEW_POOL] = None
+    disk_storages: Open[dict[str, str]] = {}
+    size_bytes: Open[
+        Annotated[int, Field(ge=MIN_DISK_BYTES, lt=1 << 60, multiple_of=512)] | None
+    ] = None
 
 
 class DeleteRequest(ChangeRequest):
     """One backup. `kind` is needed only if a VM and a container have the name."""
 
-    guest: str
-    target: str
-    time: str
-    kind: BackupKind | None = None
+    guest: Open[str]
+    target: Annotated[str, NAMED_TARGET]
+    time: Open[str]
+    kind: Open[BackupKind | None] = None
 
 
 class TargetRequest(Request):

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import argparse
+import json
+from dataclasses import asdict
 from datetime import timedelta
 from pathlib import Path
 
@@ -13,7 +15,6 @@ from agent.backup.model import DEFAULT_RETENTION
 from agent.backup.replacement.operations import ReplaceRequest, replace_guest
 from agent.commands import backup_contents, backup_repository
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
-from agent.commands.guest_options import add_number_option, add_pool_option
 from agent.commands.input_files import read_pem_file
 from agent.commands.parsers import (
     Subcommands,
@@ -21,6 +22,7 @@ from agent.commands.parsers import (
     add_dry_run_option,
     add_json_option,
 )
+from agent.commands.request_options import add_request_options, read_values
 from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
@@ -57,6 +59,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway backup list --from nas",
     )
     _add_source(parser)
+    add_json_option(parser)
     add_node_option(parser)
     set_handler(parser, show_backups)
 
@@ -159,8 +162,7 @@ def _add_restore(actions: Subcommands) -> None:
         help="size of a container's root disk, such as 16G; default: as saved, or larger if its "
         "files need that",
     )
-    add_number_option(parser)
-    add_pool_option(parser)
+    add_request_options(parser, operations.RestoreRequest)
     add_dry_run_option(parser)
     add_no_wait_option(parser)
     set_handler(
@@ -326,7 +328,11 @@ def print_recovery_commands(options: argparse.Namespace) -> int:
 def show_backups(options: argparse.Namespace) -> int:
     """Show the backups in a target."""
     request = operations.TargetRequest(target=options.place)
-    for backup in call_operation(options, operations.list_target_backups, request):
+    backups = call_operation(options, operations.list_target_backups, request)
+    if getattr(options, "json", False):
+        print(json.dumps(list(map(asdict, backups)), indent=2))
+        return 0
+    for backup in backups:
         remarks = [x for x in ("protected", "damaged", "unchecked") if getattr(backup, x)]
         remarks += [repr(backup.notes)] if backup.notes else []
         print(f"{backup.kind:9}", backup.time, backup.guest, *remarks, sep="  ")
@@ -358,8 +364,7 @@ def restore_guest(options: argparse.Namespace) -> int:
         time=options.time,
         name=options.name,
         storage=options.storage,
-        number=getattr(options, "number", None),
-        pool=getattr(options, "pool", None),
+        **read_values(operations.RestoreRequest, options),
         disk_storages=dict(pairs),
         size_bytes=parse_size(size, MIN_DISK_BYTES) if size else None,
         dry_run=options.explain,

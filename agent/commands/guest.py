@@ -10,8 +10,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from agent.backup.name_problems import find_name_problems
-from agent.commands.calls import add_node_option, call_change, call_operation
+from agent.commands.calls import call_change, call_operation
 from agent.commands.guest_import import add_import_parser
+from agent.commands.guest_selection import add_filter_options, has_filter, show_selected_guests
 from agent.commands.parsers import (
     INTERNAL,
     Subcommands,
@@ -51,12 +52,14 @@ def add_parser(commands: Subcommands) -> None:
         "list",
         "list the guests of this node",
         "List the guests of this node with their state. With --cluster, list the guests of all "
-        "nodes with the node that owns each, but without their state.",
+        "nodes with the node that owns each, but without their state. With a filter, list the "
+        "guests of all nodes as `slipway vm list` does.",
         "slipway guest list --cluster",
+        "slipway guest list --pool shop",
     )
     parser.add_argument("--cluster", action="store_true", help="list the guests of all nodes")
     add_json_option(parser)
-    add_node_option(parser)
+    add_filter_options(parser, None, node_field="target_node")
     set_handler(parser, show_guests)
     parser = add_command(
         actions,
@@ -292,6 +295,8 @@ def _add_handover(actions: Subcommands) -> None:
 
 def show_guests(options: argparse.Namespace) -> int:
     """Print the guests of a node or of the cluster."""
+    if has_filter(options):
+        return show_selected_guests(options)
     result: operations.GuestList | operations.GuestOwnerList
     if options.cluster:
         result = call_operation(options, operations.list_cluster_guests, Request())

@@ -1,63 +1,18 @@
-"""The options and output that VMs and containers share."""
+"""The values of options, and the output, that VMs and containers share."""
 
 from __future__ import annotations
 
-import argparse
 import re
 from collections.abc import Iterable
-from typing import Any
+from pathlib import Path
 
 from agent.commands.input_files import read_text_file
-from agent.core.cli_options import ListOption
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.ssh_keys import check_public_key, list_key_lines
 from agent.definitions.guest_model.metadata import GuestMetadata
 
 MAX_KEY_FILE_BYTES = 256 * 1024
 MAX_PASSWORD_FILE_BYTES = 4096
-
-
-def add_metadata_options(parser: argparse.ArgumentParser) -> None:
-    """Add the options for the fields of agent.guests.metadata.MetadataRequest."""
-    group = parser.add_argument_group("metadata")
-    group.add_argument(
-        "--tags",
-        action=ListOption,
-        type=split_list,
-        metavar="TAG,...",
-        help="replace the tags; an empty value removes them",
-    )
-    group.add_argument("--description", metavar="TEXT", help="notes about the guest")
-    group.add_argument(
-        "--start-order",
-        type=int,
-        metavar="NUMBER",
-        help="guests with lower numbers start earlier at boot; 0 starts after all of those",
-    )
-    group.add_argument(
-        "--start-delay",
-        type=int,
-        metavar="SECONDS",
-        help="time between its start and that of the guests with the next number",
-    )
-    group.add_argument(
-        "--protected",
-        action=argparse.BooleanOptionalAction,
-        help="prevent the deletion of the guest and its disks",
-    )
-
-
-def add_number_option(parser: argparse.ArgumentParser) -> None:
-    """Add the option for a new guest's number."""
-    parser.add_argument(
-        "--number", type=int, help="the new guest's number (its VMID); default: a free one"
-    )
-
-
-def select_metadata(options: argparse.Namespace) -> dict[str, Any]:
-    """Return the values of those options, as arguments of a request."""
-    names = ("tags", "description", "start_order", "start_delay", "protected")
-    return {name: getattr(options, name) for name in names}
 
 
 def describe_metadata(metadata: GuestMetadata) -> dict[str, str]:
@@ -103,8 +58,9 @@ def read_ssh_keys(values: Iterable[str]) -> list[str]:
     return list(dict.fromkeys(keys))
 
 
-def add_pool_option(parser: argparse.ArgumentParser) -> None:
-    """Add the option for a new guest's pool."""
-    parser.add_argument(
-        "--pool", metavar="POOL", help="pool of guests for the new guest; see `slipway pool`"
+def resolve_image(reference: str) -> str:
+    """Make the path of an image absolute. Other references are returned unchanged."""
+    is_path = reference.startswith(("/", "./", "../")) or (
+        "://" not in reference and Path(reference).is_file()
     )
+    return str(Path(reference).resolve()) if is_path else reference

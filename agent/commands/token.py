@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import argparse
 import datetime
+import json
 import time
+from dataclasses import asdict
 
 from agent.cluster import operations
 from agent.commands.calls import call_operation
-from agent.commands.parsers import Subcommands, add_command_group
+from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
@@ -53,6 +55,7 @@ def add_parser(commands: Subcommands) -> None:
         "List the join tokens with their expiry and state, without their secrets.",
         "slipway token list",
     )
+    add_json_option(parser)
     set_handler(parser, show_tokens)
 
     parser = add_command(
@@ -77,8 +80,12 @@ def create_token(options: argparse.Namespace) -> int:
 
 def show_tokens(_options: argparse.Namespace) -> int:
     """Print a table of the tokens."""
+    tokens = call_operation(_options, operations.list_join_tokens, Request())
+    if getattr(_options, "json", False):
+        print(json.dumps(list(map(asdict, tokens)), indent=2))
+        return 0
     print(f"{'ID':16}  {'NODE':20}  {'EXPIRES (UTC)':16}  STATE")
-    for row in call_operation(_options, operations.list_join_tokens, Request()):
+    for row in tokens:
         expires = time.strftime("%Y-%m-%d %H:%M", time.gmtime(row.expires))
         state = row.state + (", replaces" if row.replace else "")
         print(f"{row.id:16}  {row.node:20}  {expires:16}  {state}")

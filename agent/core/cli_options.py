@@ -6,6 +6,8 @@ import argparse
 import sys
 from typing import Any
 
+from agent.core.cli_abbreviations import find_released_meaning
+
 
 class CommandParser(argparse.ArgumentParser):
     """The parser of a program. Its subcommands' parsers have the same class."""
@@ -20,6 +22,14 @@ class CommandParser(argparse.ArgumentParser):
         """Parse a command line, whatever earlier ones have given."""
         self.given = {}
         return super().parse_known_args(args, namespace)
+
+    def _get_option_tuples(self, option_string: str) -> Any:
+        """Return the options that an abbreviation can stand for."""
+        matches = super()._get_option_tuples(option_string)
+        if len(matches) < 2:
+            return matches
+        meant = find_released_meaning(self.prog, option_string.partition("=")[0])
+        return [each for each in matches if each[1] == meant] or matches
 
 
 class SingleOption(argparse.Action):

@@ -23,6 +23,7 @@ from agent.core.command_plan import Command, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel, Model
 from agent.core.process import run
+from agent.core.request_fields import Open
 from agent.core.scope import Scope
 from agent.core.urls import mask_secrets
 from agent.features import OPERATIONS
@@ -65,7 +66,7 @@ class Request(Model):
 class ChangeRequest(Request):
     """The arguments of a change that can return its plan instead of running it."""
 
-    dry_run: bool = False
+    dry_run: Open[bool] = False
 
 
 class Plan(LenientModel):

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
-from typing import Annotated
+from typing import Annotated, ClassVar
 
 from pydantic import AfterValidator, Field
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest
+from agent.core.request_fields import OPEN, Open, Option, Restriction
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.metadata import (
     Definition,
@@ -61,12 +62,29 @@ class MetadataRequest(ChangeRequest):
         spellings: See agent.definitions.guest_model.spellings.with_spellings.
     """
 
-    tags: Tags | None = None
-    description: Description | None = None
-    start_order: Annotated[int, Field(ge=0, le=9999)] | None = None
-    start_delay: Annotated[int, Field(ge=0, le=3600)] | None = None
-    protected: bool | None = None
-    spellings: SpellingChanges = {}
+    OPTION_GROUP: ClassVar[str] = "metadata"
+
+    tags: Annotated[
+        Tags | None,
+        OPEN,
+        Option("replace the tags; an empty value removes them", "TAG,...", empty=("",)),
+    ] = None
+    description: Annotated[Description | None, OPEN, Option("notes about the guest", "TEXT")] = None
+    # The order and the delay hold up the other guests when the node boots.
+    start_order: Annotated[
+        Annotated[int, Field(ge=0, le=9999)] | None,
+        Restriction("a start order"),
+        Option("guests with lower numbers start earlier at boot; 0 starts last", "NUMBER"),
+    ] = None
+    start_delay: Annotated[
+        Annotated[int, Field(ge=0, le=3600)] | None,
+        Restriction("a start delay"),
+        Option("time between its start and that of the guests with the next number", "SECONDS"),
+    ] = None
+    protected: Annotated[
+        bool | None, OPEN, Option("prevent the deletion of the guest and its disks")
+    ] = None
+    spellings: Open[SpellingChanges] = {}
 
     def apply_metadata(self, definition: Definition) -> Definition:
         """Return the definition with the requested metadata."""

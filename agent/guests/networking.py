@@ -7,6 +7,7 @@ from typing import Annotated
 from pydantic import AfterValidator, Field
 
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.request_fields import Option
 from agent.core.ssh_keys import check_public_key
 from agent.definitions.lxc import query
 
@@ -15,6 +16,12 @@ MAX_SSH_KEYS = 32
 SshKeys = Annotated[
     tuple[Annotated[str, AfterValidator(check_public_key)], ...], Field(max_length=MAX_SSH_KEYS)
 ]
+NAME_SERVERS = Option(
+    "DNS server", "ADDRESS", "nameserver", aliases=("nameservers",), empty=("none", "")
+)
+SEARCH_DOMAINS = Option(
+    "DNS search domain", "DOMAIN", "search-domain", aliases=("search-domains",), empty=("none", "")
+)
 
 
 def check_bridge(bridge: str, vlan: int = 0) -> None:

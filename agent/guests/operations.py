@@ -9,6 +9,7 @@ from agent.cluster.names import local_node_name
 from agent.core.caller import Role
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
+from agent.core.request_fields import Open
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.keys import GuestKind, make_guest_key
 from agent.definitions.query import read_active_guests
@@ -54,14 +55,14 @@ class GuestActivity(LenientModel):
 class StartRequest(ChangeRequest):
     """Names a guest. The kind is needed only if a VM and a container have the name."""
 
-    name: GuestName
-    kind: GuestKind | None = None
+    name: Open[GuestName]
+    kind: Open[GuestKind | None] = None
 
 
 class StopRequest(StartRequest):
     """Names a guest to shut down, or with `force` to power off."""
 
-    force: bool = False
+    force: Open[bool] = False
 
 
 class StartCheckRequest(Request):

@@ -13,6 +13,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.status import ClusterState
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
+from agent.core.request_fields import Open
 from agent.definitions import query as definitions
 from agent.definitions.owner import locate_guest
 from agent.definitions.sync import sync_definitions
@@ -28,7 +29,7 @@ Restarts = Annotated[int, Field(ge=0, le=1000)]
 class HaGuestRequest(ChangeRequest):
     """A guest."""
 
-    guest: str
+    guest: Open[str]
 
 
 class AddGuestRequest(HaGuestRequest):
@@ -38,20 +39,20 @@ class AddGuestRequest(HaGuestRequest):
     added even if a node on which it may run lacks one of its networks.
     """
 
-    group: str | None = None
-    failback: bool = False
-    stopped: bool = False
-    ignore_networks: bool = False
-    max_restarts: Restarts | None = None
+    group: Open[str | None] = None
+    failback: Open[bool] = False
+    stopped: Open[bool] = False
+    ignore_networks: Open[bool] = False
+    max_restarts: Open[Restarts | None] = None
 
 
 class SetGuestRequest(HaGuestRequest):
     """New settings of an HA-managed guest. None leaves one unchanged, and "" removes the group."""
 
-    group: str | None = None
-    failback: bool | None = None
-    stopped: bool | None = None
-    max_restarts: Restarts | Literal["unlimited"] | None = None
+    group: Open[str | None] = None
+    failback: Open[bool | None] = None
+    stopped: Open[bool | None] = None
+    max_restarts: Open[Restarts | Literal["unlimited"] | None] = None
 
 
 class GroupRequest(ChangeRequest):

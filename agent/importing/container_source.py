@@ -50,7 +50,7 @@ def read_container_archive(path: Path) -> ContainerSource | None:
     if config is None:
         raise SourceError(
             "the archive is neither an OVA nor a container backup of Proxmox VE",
-            hint="to use a root file system, add it as a template; see docs/guests.md",
+            hint="to use a root file system, add it as a template; see docs/images.md",
         )
     container = describe_container(config, data_bytes)
     container.left_out += ["the firewall rules"] if has_rules else []

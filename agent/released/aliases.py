@@ -357,6 +357,11 @@ MODULES = {
 
 # A current module, and the place of each name that it has lost.
 NAMES = {
+    "agent.access.fields": {
+        "OPEN_FIELDS": "agent.released.field_tables.OPEN_FIELDS",
+        "RESTRICTED_FIELDS": "agent.released.field_tables.RESTRICTED_FIELDS",
+        "find_declaring_class": "agent.released.field_tables.find_declaring_class",
+    },
     "agent.access.plan": {
         "with_renamed_guest": "agent.released.guest_lifecycle.with_renamed_guest",
         "without_guest": "agent.released.guest_lifecycle.without_guest",
@@ -970,6 +975,15 @@ NAMES = {
         "start": "agent.commands.container.power.start_container",
         "stop": "agent.commands.container.power.stop_container",
     },
+    "agent.commands.container.common": {
+        "add_dns_options": "agent.released.command_options.add_dns_options",
+        "add_nic_options": "agent.released.command_options.add_container_nic_options",
+        "select_dns": "agent.released.command_options.select_dns",
+        "select_nic": "agent.released.command_options.select_container_nic",
+    },
+    "agent.commands.container.creation": {
+        "CREATE_DEFAULTS": "agent.released.command_options.CREATE_DEFAULTS",
+    },
     "agent.commands.disk": {
         "make_plan": "agent.lifecycle.disk_replacement.preparation.prepare_replacement_plan",
         "run_replace": "replace_disk",
@@ -993,6 +1007,12 @@ NAMES = {
         "run_shut_down": "shut_down_guests",
         "run_sync": "sync_guests",
         "show": "show_guests",
+    },
+    "agent.commands.guest_options": {
+        "add_metadata_options": "agent.released.command_options.add_metadata_options",
+        "add_number_option": "agent.released.command_options.add_number_option",
+        "add_pool_option": "agent.released.command_options.add_pool_option",
+        "select_metadata": "agent.released.command_options.select_metadata",
     },
     "agent.commands.ha": {
         "Actions": "agent.released.constants.HA_ACTIONS",
@@ -1085,6 +1105,11 @@ NAMES = {
         "run_work": "run_pending_steps",
         "start": "start_upgrade",
         "status": "show_status",
+    },
+    "agent.commands.vm.options": {
+        "add_nic_options": "agent.released.command_options.add_vm_nic_options",
+        "resolve_image": "agent.commands.guest_options.resolve_image",
+        "select_nic": "agent.released.command_options.select_vm_nic",
     },
     "agent.commands.watch": {
         "OLD_SECONDS": "agent.monitoring.health.operations.STALE_AFTER_SECONDS",

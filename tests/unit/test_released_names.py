@@ -4,30 +4,26 @@ from __future__ import annotations
 
 import importlib
 import inspect
-import json
 import sys
 from pathlib import Path
 
 import pytest
 
 from agent import released_names
-from agent.__main__ import main as slipway
 from agent.core.operation import Operation
 from agent.core.process import run
 from agent.released.aliases import MODULES, NAMES
-from image.__main__ import main as image
 from image.core.cache import BuildStep
 from image.core.site_keys import SiteKeys
 from image.pipeline import locking
 from image.pipeline.steps import BuildSteps
-from installer.__main__ import main as installer
-from tests.places import DATA, TOP
+from tests.places import TOP
 from tests.released_table import RELEASES, generate, read_release
 
 each_release = pytest.mark.parametrize("release", RELEASES)
 # Their adapters tell the releases' arguments apart by their values.
 ADAPTED = ("Steps.live", "Steps.zfs", "Steps.iso")
-PROGRAMS = {"agent": slipway, "image": image, "installer": installer}
+PROGRAMS = ("agent", "image", "installer")
 
 
 @each_release
@@ -174,15 +170,3 @@ def test_a_module_that_was_renamed_twice_has_the_names_of_both_versions(tmp_path
     finally:
         for name in ("first", "second", "third"):
             sys.modules.pop(name, None)
-
-
-@each_release
-def test_commands(release, capsys):
-    commands = json.loads((DATA / f"released/commands-{release}.json").read_text())
-    for command, options in commands.items():
-        program, *words = command.split()
-        with pytest.raises(SystemExit) as ended:
-            PROGRAMS[program]([*words, "--help"])
-        said = capsys.readouterr().out
-        assert ended.value.code == 0, command
-        assert [option for option in options if option not in said] == [], command

@@ -14,6 +14,7 @@ from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import API_SPELLINGS
 from agent.core.caller import Role
 from agent.core.operation import Request, operation
+from agent.core.request_fields import Open
 from agent.definitions.keys import GuestKind, make_guest_key
 from agent.guests.model import GuestName
 
@@ -43,9 +44,9 @@ class WriteRequest(Request):
 class WriteGuestRequest(Request):
     """All texts of an HA-managed guest; none deletes its record."""
 
-    kind: GuestKind
-    name: GuestName
-    texts: Texts
+    kind: Open[GuestKind]
+    name: Open[GuestName]
+    texts: Open[Texts]
 
 
 @operation("api.spellings", role=Role.VIEWER, changes=False)

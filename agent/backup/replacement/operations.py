@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from dataclasses import replace
+from typing import Annotated
 
 from agent.access.model import PoolName
 from agent.access.rights import pool_of, read_rights
@@ -14,7 +15,7 @@ from agent.backup.holding import hold_backups
 from agent.backup.labels import BackupLabel, read_label
 from agent.backup.lookup import find_own_backup
 from agent.backup.model import KINDS, NamedBackup
-from agent.backup.operations import RestoreRequest, restore_backup, restore_guest
+from agent.backup.operations import NAMED_TARGET, RestoreRequest, restore_backup, restore_guest
 from agent.backup.replacement.steps import Step, plan_replacement
 from agent.backup.repository import access, editing
 from agent.cluster.names import local_node_name
@@ -23,6 +24,7 @@ from agent.core.cancellation import raise_if_cancelled, uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.core.progress import listening, report_note
+from agent.core.request_fields import Open
 from agent.definitions.identity import GuestId, identify
 from agent.definitions.keys import make_guest_key
 from agent.definitions.names import check_name_free, is_on_this_node
@@ -47,13 +49,13 @@ class ReplaceRequest(ChangeRequest):
         name, pool: The guest's name and pool afterwards, if they change.
     """
 
-    guest: str
-    target: str
-    time: str | None = None
-    storage: str | None = None
-    source: str | None = None
-    name: str | None = None
-    pool: PoolName | None = None
+    guest: Open[str]
+    target: Annotated[str, NAMED_TARGET]
+    time: Open[str | None] = None
+    storage: Open[str | None] = None
+    source: Open[str | None] = None
+    name: Open[str | None] = None
+    pool: Open[PoolName | None] = None
 
 
 def _find_backup(request: ReplaceRequest) -> tuple[NamedBackup, BackupLabel]:

@@ -32,6 +32,7 @@ from agent.core.field_types import Name
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
 from agent.core.progress import report_output
+from agent.core.request_fields import Open
 from agent.node import hypervisor
 from agent.storage import registry
 
@@ -98,12 +99,12 @@ class VerifyRequest(Request):
 class ChangeBackupRequest(Request):
     """A backup in a repository, and its new notes or protection."""
 
-    guest: str
-    target: str
-    time: str
-    kind: BackupKind | None = None
-    notes: Annotated[str, Field(max_length=1024)] | None = None
-    protected: bool | None = None
+    guest: Open[str]
+    target: Open[str]
+    time: Open[str]
+    kind: Open[BackupKind | None] = None
+    notes: Open[Annotated[str, Field(max_length=1024)] | None] = None
+    protected: Open[bool | None] = None
 
 
 class DueWork(LenientModel):

@@ -7,6 +7,7 @@ import argparse
 from agent.commands.calls import add_no_wait_option, call_change
 from agent.commands.container.common import add_container_command, select_container
 from agent.commands.parsers import Subcommands, add_command_group
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_terminal import set_handler
 from agent.guests.container import disks
 from agent.guests.container.model import ContainerRequest
@@ -30,7 +31,7 @@ def add_parsers(container_actions: Subcommands) -> None:
     )
     parser.add_argument("path", metavar="PATH", help="where the container mounts it")
     parser.add_argument("size", metavar="SIZE", help="such as 20G")
-    parser.add_argument("--storage", metavar="STORAGE", help="default: that of the root disk")
+    add_request_options(parser, disks.AddDiskRequest)
     set_handler(parser, add_disk, report="Added volume {path} to container {name}.")
 
     description = "Enlarge a disk and its file system, also while the container runs."
@@ -48,21 +49,14 @@ def add_parsers(container_actions: Subcommands) -> None:
     description = "Copy a stopped container's disk to another storage, and delete the old disk."
     parser = _add_disk_command(actions, "move", "move a disk", description, "rootfs nas")
     parser.add_argument("storage", metavar="STORAGE", help="the new storage")
-    parser.add_argument(
-        "--delete-snapshots", action="store_true", help="delete its snapshots, which cannot move"
-    )
+    add_request_options(parser, disks.MoveRequest)
     add_no_wait_option(parser)
     set_handler(parser, move_disk, report="Moved disk {disk} of container {name} to {storage}.")
 
     description = "Exclude a volume from backups, or include it again. A restore then lacks it."
     summary = "exclude a volume from backups"
     parser = _add_disk_command(actions, "set", summary, description, "/srv --no-backup")
-    parser.add_argument(
-        "--backup",
-        action=argparse.BooleanOptionalAction,
-        required=True,
-        help="whether backups contain the volume",
-    )
+    add_request_options(parser, disks.SetDiskRequest)
     set_handler(parser, change_disk, report="Changed disk {disk} of container {name}.")
 
     description = "Detach a volume from a stopped container. Its data is kept."
@@ -98,9 +92,7 @@ def _add_disk_command(
 
 def add_disk(options: argparse.Namespace) -> int:
     """Add a volume."""
-    request = disks.AddDiskRequest(
-        **select_container(options), path=options.path, size=options.size, storage=options.storage
-    )
+    request = read_request(disks.AddDiskRequest, options, path=options.path, size=options.size)
     return call_change(options, disks.add_disk, request)
 
 
@@ -117,20 +109,13 @@ def trim_disks(options: argparse.Namespace) -> int:
 
 def move_disk(options: argparse.Namespace) -> int:
     """Move a disk to another storage."""
-    request = disks.MoveRequest(
-        **select_container(options),
-        disk=options.disk,
-        storage=options.storage,
-        delete_snapshots=options.delete_snapshots,
-    )
+    request = read_request(disks.MoveRequest, options, disk=options.disk, storage=options.storage)
     return call_change(options, disks.move_disk, request)
 
 
 def change_disk(options: argparse.Namespace) -> int:
     """Exclude a volume from backups, or include it again."""
-    request = disks.SetDiskRequest(
-        **select_container(options), disk=options.disk, backup=options.backup
-    )
+    request = read_request(disks.SetDiskRequest, options, disk=options.disk)
     return call_change(options, disks.change_disk, request)
 
 

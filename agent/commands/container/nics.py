@@ -5,16 +5,11 @@ from __future__ import annotations
 import argparse
 
 from agent.commands.calls import call_change
-from agent.commands.container.common import (
-    add_container_command,
-    add_nic_options,
-    select_container,
-    select_nic,
-)
+from agent.commands.container.common import add_container_command, select_container
 from agent.commands.parsers import Subcommands, add_command_group
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_terminal import set_handler
 from agent.guests.container import nics
-from agent.guests.networking import DEFAULT_BRIDGE
 
 
 def add_parsers(container_actions: Subcommands) -> None:
@@ -31,8 +26,7 @@ def add_parsers(container_actions: Subcommands) -> None:
     parser = add_container_command(
         actions, "add", "add a NIC", description, "nic add web --vlan 20"
     )
-    add_nic_options(parser, DEFAULT_BRIDGE)
-    parser.add_argument("--index", type=int, metavar="N", help="call it netN; default: the lowest")
+    add_request_options(parser, nics.AddNicRequest)
     set_handler(parser, add_nic, report="Added a NIC to container {name}.")
 
     description = (
@@ -41,7 +35,7 @@ def add_parsers(container_actions: Subcommands) -> None:
     example = "nic set web net0 --bridge vmbr1"
     parser = add_container_command(actions, "set", "change a NIC", description, example)
     parser.add_argument("nic", metavar="NIC", help="such as net0")
-    add_nic_options(parser, "unchanged")
+    add_request_options(parser, nics.SetNicRequest)
     set_handler(parser, change_nic, report="Changed {nic} of container {name}.")
 
     description = "Remove a NIC. A running container keeps it until it stops."
@@ -54,17 +48,13 @@ def add_parsers(container_actions: Subcommands) -> None:
 
 def add_nic(options: argparse.Namespace) -> int:
     """Add a NIC."""
-    request = nics.AddNicRequest(
-        **select_container(options), **select_nic(options), index=options.index
-    )
+    request = read_request(nics.AddNicRequest, options)
     return call_change(options, nics.add_nic, request)
 
 
 def change_nic(options: argparse.Namespace) -> int:
     """Change a NIC."""
-    request = nics.SetNicRequest(
-        **select_container(options), **select_nic(options), nic=options.nic
-    )
+    request = read_request(nics.SetNicRequest, options, nic=options.nic)
     return call_change(options, nics.change_nic, request)
 
 

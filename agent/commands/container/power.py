@@ -6,8 +6,10 @@ import argparse
 from pathlib import Path
 
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
-from agent.commands.container.common import add_container_command, select_container
+from agent.commands.container.common import select_container
+from agent.commands.guest_selection import add_guests_arguments
 from agent.commands.parsers import INTERNAL, Subcommands
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.guests.container import disk_hooks as hooks
@@ -18,62 +20,58 @@ from agent.guests.container.migration.operations import migrate_to_node
 
 def add_parsers(actions: Subcommands) -> None:
     """Add `start`, `stop`, `reboot`, `suspend`, `resume`, `migrate`, and the commands of hooks."""
-    description = "Start a container, and wait until it runs."
-    parser = add_container_command(actions, "start", "start a container", description, "start web")
+    parser = _add(
+        actions, "start", "start a container", "Start a container, and wait until it runs."
+    )
     set_handler(parser, start_container, report="Started container {name}.")
 
     description = "Shut down a container. If it is HA-managed, it stays stopped."
-    parser = add_container_command(
-        actions, "stop", "shut down a container", description, "stop web"
-    )
-    parser.add_argument("--force", action="store_true", help="kill its processes immediately")
-    _add_timeout_option(parser)
+    parser = _add(actions, "stop", "shut down a container", description)
+    add_request_options(parser, model.StopRequest)
     parser.add_argument(
-        "--no-kill", action="store_true", help="fail after the timeout, and leave it running"
+        "--force-after-timeout",
+        dest="no_kill",
+        action="store_false",
+        help="kill it after the timeout; this is the default",
     )
     set_handler(parser, stop_container, report="Stopped container {name}.")
 
-    description = "Shut down a container and start it. This applies all pending changes."
-    parser = add_container_command(
-        actions, "reboot", "restart a container", description, "reboot web"
+    description = (
+        "Shut down a container and start it. This applies all pending changes. After the timeout, "
+        "it is killed."
     )
-    _add_timeout_option(parser)
+    parser = _add(actions, "reboot", "restart a container", description)
+    add_request_options(parser, model.RebootRequest)
     set_handler(parser, reboot_container, report="Rebooted container {name}.")
 
     description = "Freeze the processes of a container. They keep their memory."
-    parser = add_container_command(
-        actions, "suspend", "pause a container", description, "suspend web"
-    )
+    parser = _add(actions, "suspend", "pause a container", description)
     set_handler(parser, suspend_container, report="Suspended container {name}.")
 
     description = "Let the processes of a suspended container continue."
-    parser = add_container_command(
-        actions, "resume", "resume a container", description, "resume web"
-    )
+    parser = _add(actions, "resume", "resume a container", description)
     set_handler(parser, resume_container, report="Resumed container {name}.")
 
-    parser = add_container_command(
+    parser = add_command(
         actions,
         "migrate",
         "move a container to another node",
-        "Move a container to another member. A running container is restarted; its local disks "
-        "are copied before it stops. If this fails, it continues on its old node.",
-        "migrate web node2",
+        "Move a container to another member. A running container is restarted, and killed if it "
+        "has not shut down after the timeout. Its local disks are copied before it stops. If this "
+        "fails, it continues on its old node.",
+        "slipway container migrate web node2",
     )
-    parser.add_argument("node", metavar="NODE", help="the destination")
-    parser.add_argument("--storage", metavar="STORAGE", help="the storage there for local disks")
-    parser.add_argument(
-        "--delete-snapshots", action="store_true", help="delete the snapshots of copied disks"
-    )
-    _add_timeout_option(parser)
+    add_guests_arguments(parser, "container", with_destination=True)
+    add_request_options(parser, MigrateRequest)
     add_no_wait_option(parser)
     set_handler(parser, migrate_container, report="Migrated container {name} to {node}.")
     _add_hooks(actions)
 
 
-def _add_timeout_option(parser: argparse.ArgumentParser) -> None:
-    text = "kill it if it has not shut down after this time; default: 60"
-    parser.add_argument("--timeout", type=int, metavar="SECONDS", help=text)
+def _add(actions: Subcommands, verb: str, summary: str, text: str) -> argparse.ArgumentParser:
+    parser = add_command(actions, verb, summary, text, f"slipway container {verb} web")
+    add_guests_arguments(parser, "container")
+    return parser
 
 
 def _add_hooks(actions: Subcommands) -> None:
@@ -108,18 +106,13 @@ def start_container(options: argparse.Namespace) -> int:
 
 def stop_container(options: argparse.Namespace) -> int:
     """Shut down a container."""
-    request = model.StopRequest(
-        **select_container(options),
-        force=options.force,
-        timeout=getattr(options, "timeout", None),
-        no_kill=getattr(options, "no_kill", False),
-    )
+    request = read_request(model.StopRequest, options)
     return call_change(options, operations.shut_down_container, request)
 
 
 def reboot_container(options: argparse.Namespace) -> int:
     """Reboot a container."""
-    request = model.RebootRequest(**select_container(options), timeout=options.timeout)
+    request = read_request(model.RebootRequest, options)
     return call_change(options, operations.reboot_container, request)
 
 
@@ -137,13 +130,7 @@ def resume_container(options: argparse.Namespace) -> int:
 
 def migrate_container(options: argparse.Namespace) -> int:
     """Move a container to another member."""
-    request = MigrateRequest(
-        **select_container(options),
-        node=options.node,
-        storage=options.storage,
-        delete_snapshots=options.delete_snapshots,
-        timeout=options.timeout,
-    )
+    request = read_request(MigrateRequest, options, node=options.node)
     return call_change(options, migrate_to_node, request)
 
 

@@ -5,15 +5,12 @@ from __future__ import annotations
 import argparse
 import json
 
-from agent.commands.calls import add_node_option, call_change, call_operation
-from agent.commands.container.common import (
-    add_container_command,
-    add_dns_options,
-    select_container,
-    select_dns,
-)
-from agent.commands.guest_options import add_metadata_options, describe_metadata, select_metadata
+from agent.commands.calls import call_change, call_operation
+from agent.commands.container.common import add_container_command, select_container
+from agent.commands.guest_options import describe_metadata
+from agent.commands.guest_selection import add_filter_options, has_filter, show_selected_guests
 from agent.commands.parsers import Subcommands, add_json_option
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
@@ -26,11 +23,14 @@ def add_parsers(actions: Subcommands) -> None:
         actions,
         "list",
         "list the containers of this node",
-        "List the containers of this node with their state, limits and IP addresses.",
+        "List the containers of this node with their state, limits and IP addresses. With "
+        "--cluster or a filter, list those of all nodes, as `slipway vm list` does for VMs.",
         "slipway container list",
+        "slipway container list --cluster",
     )
+    parser.add_argument("--cluster", action="store_true", help="list the containers of all nodes")
     add_json_option(parser)
-    add_node_option(parser)
+    add_filter_options(parser, "container", node_field="target_node")
     set_handler(parser, show_containers)
 
     parser = add_command(
@@ -52,19 +52,7 @@ def add_parsers(actions: Subcommands) -> None:
         "once, except a memory limit below what it uses.",
         "set web --memory 2G --cores 2",
     )
-    parser.add_argument("--memory", metavar="SIZE", help="RAM limit")
-    parser.add_argument("--cores", metavar="NUMBER", help="CPU time quota, such as 0.5, or all")
-    parser.add_argument(
-        "--cpu-weight", type=int, metavar="WEIGHT", help="share of contended CPUs; normally 100"
-    )
-    parser.add_argument("--swap", metavar="SIZE", help="swap limit, or 0")
-    parser.add_argument(
-        "--start-at-boot",
-        action=argparse.BooleanOptionalAction,
-        help="start it when the node boots",
-    )
-    add_dns_options(parser)
-    add_metadata_options(parser)
+    add_request_options(parser, model.SetRequest)
     set_handler(parser, change_container, report="Changed container {name}.")
 
     parser = add_container_command(
@@ -79,7 +67,9 @@ def add_parsers(actions: Subcommands) -> None:
 
 
 def show_containers(options: argparse.Namespace) -> int:
-    """Print the containers of a node."""
+    """Print the containers of a node or of the cluster."""
+    if getattr(options, "cluster", False) or has_filter(options):
+        return show_selected_guests(options)
     rows = call_operation(options, operations.list_local_containers, Request())
     if options.json:
         print(json.dumps([row.model_dump(mode="json") for row in rows], indent=2))
@@ -136,16 +126,7 @@ def _format_nic(nic: model.NicDetails) -> str:
 
 def change_container(options: argparse.Namespace) -> int:
     """Change a container's settings."""
-    request = model.SetRequest(
-        **select_container(options),
-        **select_metadata(options),
-        **select_dns(options),
-        memory=options.memory,
-        swap=options.swap,
-        cpu_weight=options.cpu_weight,
-        cores=options.cores,
-        start_at_boot=options.start_at_boot,
-    )
+    request = read_request(model.SetRequest, options)
     return call_change(options, operations.change_settings, request)
 
 

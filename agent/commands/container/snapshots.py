@@ -8,6 +8,7 @@ import json
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
 from agent.commands.container.common import add_container_command, select_container
 from agent.commands.parsers import Subcommands, add_json_option
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_terminal import set_handler
 from agent.guests.container import model, operations
 
@@ -24,7 +25,7 @@ def add_parsers(actions: Subcommands) -> None:
     )
     parser.add_argument("snapshot", nargs="?", metavar="SNAPSHOT", help="name of the snapshot")
     parser.add_argument("--remove", action="store_true", help="delete the snapshot")
-    parser.add_argument("--description", default="", metavar="TEXT", help="notes about it")
+    add_request_options(parser, model.CreateSnapshotRequest)
     add_json_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, manage_snapshots, question=_snapshot_question, report=_snapshot_report)
@@ -38,7 +39,7 @@ def add_parsers(actions: Subcommands) -> None:
         "rollback web before-upgrade",
     )
     parser.add_argument("snapshot", metavar="SNAPSHOT", help="name of the snapshot")
-    parser.add_argument("--force", action="store_true", help="kill a running container first")
+    add_request_options(parser, model.RollbackRequest)
     add_no_wait_option(parser)
     set_handler(
         parser,
@@ -71,15 +72,11 @@ def manage_snapshots(options: argparse.Namespace) -> int:
     named = {**select_container(options), "snapshot": options.snapshot}
     if options.remove:
         return call_change(options, operations.delete_snapshot, model.SnapshotRequest(**named))
-    request = model.CreateSnapshotRequest(**named, description=getattr(options, "description", ""))
+    request = read_request(model.CreateSnapshotRequest, options, snapshot=options.snapshot)
     return call_change(options, operations.create_snapshot, request)
 
 
 def roll_back_container(options: argparse.Namespace) -> int:
     """Roll a container's disk back to a snapshot."""
-    request = model.RollbackRequest(
-        **select_container(options),
-        snapshot=options.snapshot,
-        force=getattr(options, "force", False),
-    )
+    request = read_request(model.RollbackRequest, options, snapshot=options.snapshot)
     return call_change(options, operations.roll_back_to_snapshot, request)

@@ -5,8 +5,9 @@ from __future__ import annotations
 import argparse
 
 from agent.commands.calls import add_no_wait_option, call_change
-from agent.commands.guest_options import add_number_option, add_pool_option
+from agent.commands.guest_selection import add_guests_arguments
 from agent.commands.parsers import Subcommands
+from agent.commands.request_options import add_request_options, read_request
 from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -27,11 +28,7 @@ def add_parsers(actions: Subcommands) -> None:
     )
     add_vm_arguments(parser)
     parser.add_argument("new_name", metavar="NEW", help="name of the clone")
-    choice = parser.add_mutually_exclusive_group()
-    choice.add_argument("--linked", action="store_true", help="share a template's unchanged data")
-    choice.add_argument("--storage", help="storage for the disks; default: that of the original")
-    add_number_option(parser)
-    add_pool_option(parser)
+    add_request_options(parser, operations.CloneRequest, exclusive=("linked", "storage"))
     add_no_wait_option(parser)
     set_handler(parser, clone_vm, report="Cloned VM {name} as {new_name}.")
 
@@ -53,8 +50,7 @@ def add_parsers(actions: Subcommands) -> None:
         "Migrate a running or stopped VM to another node, with its local disks.",
         "slipway vm migrate web node2",
     )
-    add_vm_arguments(parser)
-    parser.add_argument("node", metavar="NODE", help="the destination node")
+    add_guests_arguments(parser, "vm", with_destination=True)
     add_no_wait_option(parser)
     set_handler(parser, migrate, report="Migrated VM {name} to {node}.")
 
@@ -65,14 +61,7 @@ def _choose_report(options: argparse.Namespace) -> str:
 
 def clone_vm(options: argparse.Namespace) -> int:
     """Clone a VM."""
-    request = operations.CloneRequest(
-        **select_vm(options),
-        new_name=options.new_name,
-        linked=options.linked,
-        storage=options.storage,
-        number=options.number,
-        pool=options.pool,
-    )
+    request = read_request(operations.CloneRequest, options, new_name=options.new_name)
     return call_change(options, operations.clone_vm, request)
 
 

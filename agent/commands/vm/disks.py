@@ -4,19 +4,21 @@ from __future__ import annotations
 
 import argparse
 import json
-from typing import get_args
 
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
+from agent.commands.request_options import add_request_options, read_request, read_values
 from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import format_bytes
 from agent.core.sizes import parse_size
-from agent.definitions.guest_model.disks import Bus
+from agent.definitions.guest_model.drives import DriveOptions
 from agent.guests.vm.disks import model, operations
-from agent.guests.vm.model import VmQuery
-from agent.storage.volumes.model import MIB, QCOW2, RAW
+from agent.guests.vm.model import SetRequest, VmQuery
+from agent.guests.vm.operations import change_vm_settings, read_vm_configuration
+from agent.storage.volumes.model import MIB
 
 
 def add_parsers(commands: Subcommands) -> None:
@@ -53,10 +55,7 @@ def _add_attaching(actions: Subcommands) -> None:
     )
     add_vm_arguments(parser)
     parser.add_argument("size", metavar="SIZE", help="size, such as 50G")
-    parser.add_argument("--storage", help="default: the storage of the VM's first disk")
-    parser.add_argument("--image", metavar="STORAGE:NAME", help="stored cloud image to copy")
-    parser.add_argument("--format", choices=(RAW, QCOW2), help="default for a file: qcow2")
-    _add_bus_option(parser)
+    add_request_options(parser, model.AddRequest)
     add_no_wait_option(parser)
     set_handler(parser, add_disk, report="Added a disk to VM {name}.")
 
@@ -70,10 +69,7 @@ def _add_attaching(actions: Subcommands) -> None:
     )
     add_vm_arguments(parser)
     parser.add_argument("volume", metavar="VOLUME", help="STORAGE/NAME; see virsh vol-list STORAGE")
-    _add_bus_option(parser)
-    parser.add_argument(
-        "--format", choices=(RAW, QCOW2), help="default: qcow2 if the name ends so, otherwise raw"
-    )
+    add_request_options(parser, model.AttachRequest)
     set_handler(parser, attach_disk, report="Attached {volume} to VM {name}.")
 
     parser = add_command(
@@ -86,7 +82,7 @@ def _add_attaching(actions: Subcommands) -> None:
     add_vm_arguments(parser)
     parser.add_argument("volume", metavar="VOLUME", help="the volume, as the list shows it")
     parser.add_argument("to", metavar="NEW_VM", help="the VM that gets the disk")
-    _add_bus_option(parser)
+    add_request_options(parser, model.ReassignRequest)
     set_handler(parser, reassign_disk, report="Gave {volume} to VM {to}.")
 
 
@@ -111,26 +107,21 @@ def _add_changing(actions: Subcommands) -> None:
     )
     _add_disk_arguments(parser)
     parser.add_argument("storage", metavar="STORAGE", help="the new storage")
-    parser.add_argument(
-        "--keep-source", action="store_true", help="keep the old volume as a detached disk"
-    )
+    add_request_options(parser, model.MoveRequest)
     set_handler(parser, move_disk, report="Moved {disk} of VM {name} to {storage}.")
 
     parser = add_command(
         actions,
         "set",
-        "exclude a disk from backups",
-        "Exclude a disk from backups, or include it again. A restored VM lacks an excluded disk.",
+        "change the options of a disk",
+        "Change how the VM sees a disk, from its next start, or whether backups contain the disk. "
+        "A restored VM lacks an excluded disk.",
+        "slipway vm disk set web vda --cache writeback --ssd --limits total_iops_sec=500",
         "slipway vm disk set web vdb --no-backup",
     )
     add_vm_arguments(parser)
     parser.add_argument("disk", metavar="DISK", help="the disk's target, such as vdb")
-    parser.add_argument(
-        "--backup",
-        action=argparse.BooleanOptionalAction,
-        required=True,
-        help="whether backups contain the disk",
-    )
+    add_request_options(parser, DriveOptions)
     set_handler(parser, change_disk, report="Changed {disk} of VM {name}.")
 
 
@@ -169,10 +160,6 @@ def _add_disk_arguments(parser: argparse.ArgumentParser) -> None:
     add_no_wait_option(parser)
 
 
-def _add_bus_option(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--bus", choices=get_args(Bus), help="default: that of the first disk")
-
-
 def list_disks(options: argparse.Namespace) -> int:
     """Print the disks of a VM."""
     rows = call_operation(options, operations.list_vm_disks, VmQuery(name=options.name))
@@ -191,30 +178,19 @@ def list_disks(options: argparse.Namespace) -> int:
 
 def add_disk(options: argparse.Namespace) -> int:
     """Add a new disk."""
-    request = model.AddRequest(
-        **select_vm(options),
-        size_bytes=parse_size(options.size, MIB),
-        storage=options.storage,
-        image=options.image,
-        format=options.format,
-        bus=options.bus,
-    )
+    request = read_request(model.AddRequest, options, size_bytes=parse_size(options.size, MIB))
     return call_change(options, operations.add_disk, request)
 
 
 def attach_disk(options: argparse.Namespace) -> int:
     """Attach an existing volume."""
-    request = model.AttachRequest(
-        **select_vm(options), volume=options.volume, bus=options.bus, format=options.format
-    )
+    request = read_request(model.AttachRequest, options, volume=options.volume)
     return call_change(options, operations.attach_disk, request)
 
 
 def reassign_disk(options: argparse.Namespace) -> int:
     """Give a detached disk to another VM."""
-    request = model.ReassignRequest(
-        **select_vm(options), volume=options.volume, to=options.to, bus=options.bus
-    )
+    request = read_request(model.ReassignRequest, options, volume=options.volume, to=options.to)
     return call_change(options, operations.reassign_disk, request)
 
 
@@ -230,19 +206,29 @@ def resize_disk(options: argparse.Namespace) -> int:
 
 
 def change_disk(options: argparse.Namespace) -> int:
-    """Exclude a disk from backups, or include it again."""
-    request = model.SetDiskRequest(**select_vm(options), disk=options.disk, backup=options.backup)
-    return call_change(options, operations.change_disk, request)
+    """Change the given options of a disk, and keep its others. Raises SlipwayError."""
+    values = read_values(DriveOptions, options)
+    if not values:
+        raise SlipwayError("give an option to change, such as --no-backup", code=ErrorCode.INVALID)
+    if values.keys() == {"backup"}:
+        request = read_request(model.SetDiskRequest, options, disk=options.disk, **values)
+        return call_change(options, operations.change_disk, request)
+    vm = call_operation(options, read_vm_configuration, VmQuery(name=options.name))
+    drive = next((x for x in vm.next.drives.values() if x.target == options.disk), None)
+    if drive is None:
+        raise SlipwayError(
+            f"the VM {vm.name} has no disk {options.disk}",
+            hint=f"To list its disks, run: slipway vm disk list {vm.name}",
+            code=ErrorCode.NOT_FOUND,
+        )
+    drives = {drive.slot: {"options": drive.options.model_dump() | values}}
+    change = SetRequest(**select_vm(options), drives=drives, revision=vm.revision)
+    return call_change(options, change_vm_settings, change)
 
 
 def move_disk(options: argparse.Namespace) -> int:
     """Move a disk to another storage."""
-    request = model.MoveRequest(
-        **select_vm(options),
-        disk=options.disk,
-        storage=options.storage,
-        keep_source=options.keep_source,
-    )
+    request = read_request(model.MoveRequest, options, disk=options.disk, storage=options.storage)
     return call_change(options, operations.move_vm_disk, request)
 
 

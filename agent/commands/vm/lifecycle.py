@@ -5,14 +5,12 @@ from __future__ import annotations
 import argparse
 
 from agent.commands.calls import add_no_wait_option, call_change
-from agent.commands.guest_options import add_number_option, add_pool_option
 from agent.commands.parsers import Subcommands
+from agent.commands.request_options import make_request
 from agent.commands.vm.common import add_vm_arguments, select_vm
-from agent.commands.vm.options import NONE, add_settings_options, resolve_image, select_settings
+from agent.commands.vm.options import add_settings_options, select_settings
 from agent.core.cli_help import add_command
-from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
-from agent.core.sizes import parse_size
 from agent.guests.vm import model, operations
 
 
@@ -77,50 +75,24 @@ def _add_create(actions: Subcommands) -> None:
         "slipway vm create office --iso windows.iso --os win11 --memory 8G",
     )
     add_vm_arguments(parser)
-    add = parser.add_argument
-    add("--image", metavar="IMAGE", help="cloud image: debian/13, [STORAGE:]NAME, a URL or a path")
-    add("--checksum", default="", metavar="DIGEST", help="the image's checksum; needed for a URL")
-    add(
-        "--disk",
-        action=ListOption,
-        type=split_commas,
-        metavar="SIZE",
-        help="size of a disk; repeatable, or none",
+    parser.add_argument(
+        "--node", dest="target_node", metavar="NODE", help="default: the member with most room"
     )
-    add("--storage", default="local", metavar="STORAGE", help="for its disks; default: local")
-    add("--bus", choices=("virtio", "scsi", "sata"), help="bus of its disks")
-    add("--os", metavar="ID", help="its operating system, as in `virt-install --osinfo list`")
-    add("--firmware", choices=("bios", "uefi"), help="default: what the image or system needs")
-    add("--secure-boot", action=argparse.BooleanOptionalAction, help="default: only for Windows")
-    add("--tpm", action=argparse.BooleanOptionalAction, help="default: only for Windows")
-    add("--no-kvm", dest="kvm", action="store_false", help="emulate the CPU, which is slow")
-    add_number_option(parser)
-    add_pool_option(parser)
-    add("--start", action=argparse.BooleanOptionalAction, help="default: with an image or an ISO")
-    add("--node", dest="target_node", metavar="NODE", help="default: the member with most room")
     add_no_wait_option(parser)
-    add_settings_options(parser)
+    add_settings_options(parser, model.CreateRequest)
     parser.set_defaults(takes_secret=True)
     set_handler(parser, create_vm, report="Created VM {name}.")
 
 
 def create_vm(options: argparse.Namespace) -> int:
     """Create a VM."""
-    names = ("checksum", "storage", "bus", "os", "firmware", "secure_boot", "tpm", "kvm", "start")
-    request = model.CreateRequest(
-        **select_settings(options),
-        **{name: getattr(options, name) for name in names},
-        number=options.number,
-        pool=options.pool,
-        image=options.image and resolve_image(options.image),
-        disks=options.disk and [parse_size(each, 1) for each in options.disk if each != NONE],
-    )
+    request = make_request(model.CreateRequest, select_settings(options, model.CreateRequest))
     return call_change(options, operations.create_new_vm, request)
 
 
 def set_vm(options: argparse.Namespace) -> int:
     """Change a VM's settings."""
-    request = model.SetRequest(**select_settings(options))
+    request = make_request(model.SetRequest, select_settings(options))
     return call_change(options, operations.change_vm_settings, request)
 
 

@@ -6,8 +6,8 @@ import argparse
 
 from agent.commands.calls import call_change
 from agent.commands.parsers import Subcommands, add_command_group
+from agent.commands.request_options import add_request_options, read_request
 from agent.commands.vm.common import add_vm_arguments, select_vm
-from agent.commands.vm.options import add_nic_options, select_nic
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.guests.vm import model, operations
@@ -22,7 +22,7 @@ def add_parsers(actions: Subcommands) -> None:
     nic = add_command_group(actions, "nic", summary, "Manage the NICs of a VM.", example)
     parser = add_command(nic, "add", "add a NIC", "Add a NIC to a VM, also while it runs.", example)
     add_vm_arguments(parser)
-    add_nic_options(parser)
+    add_request_options(parser, model.NicSettings)
     set_handler(parser, add_nic, report="Added a NIC to VM {name}.")
 
     parser = add_command(
@@ -34,7 +34,7 @@ def add_parsers(actions: Subcommands) -> None:
     )
     add_vm_arguments(parser)
     parser.add_argument("nic", metavar="NIC", help=NIC_HELP)
-    add_nic_options(parser)
+    add_request_options(parser, model.NicSettings)
     set_handler(parser, set_nic, report="Changed NIC {nic} of VM {name}.")
 
     parser = add_command(
@@ -51,15 +51,13 @@ def add_parsers(actions: Subcommands) -> None:
 
 def add_nic(options: argparse.Namespace) -> int:
     """Add a NIC."""
-    request = model.AddNicRequest(**select_vm(options), settings=select_nic(options))
+    request = read_request(model.AddNicRequest, options)
     return call_change(options, operations.add_vm_nic, request)
 
 
 def set_nic(options: argparse.Namespace) -> int:
     """Change a NIC."""
-    request = model.SetNicRequest(
-        **select_vm(options), nic=options.nic, settings=select_nic(options)
-    )
+    request = read_request(model.SetNicRequest, options, nic=options.nic)
     return call_change(options, operations.change_vm_nic, request)
 
 

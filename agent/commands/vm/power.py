@@ -7,8 +7,10 @@ import os
 
 from agent.cluster.names import local_node_name
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
+from agent.commands.guest_selection import add_guests_arguments
 from agent.commands.parsers import Subcommands
-from agent.commands.vm.common import add_vm_arguments, select_vm
+from agent.commands.request_options import add_request_options, read_request
+from agent.commands.vm.common import select_vm
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
@@ -30,10 +32,12 @@ def add_parsers(actions: Subcommands) -> None:
         "Shut down a VM, and wait until it is off. Pacemaker powers off an HA-managed VM that has "
         "not shut down after 5 minutes.",
     )
-    parser.add_argument("--force", action="store_true", help="power it off immediately")
-    _add_timeout_option(parser)
+    add_request_options(parser, model.StopRequest)
     parser.add_argument(
-        "--force-after-timeout", action="store_true", help="power it off instead of failing"
+        "--no-kill",
+        dest="force_after_timeout",
+        action="store_false",
+        help="fail after the timeout, and leave it running; this is the default",
     )
     add_no_wait_option(parser)
     set_handler(parser, stop_vm, report="Stopped VM {name}.")
@@ -44,8 +48,7 @@ def add_parsers(actions: Subcommands) -> None:
         "reboot a VM",
         "Ask a VM to reboot. If changes wait for a restart, shut it down and start it instead.",
     )
-    parser.add_argument("--force", action="store_true", help="reset it immediately")
-    _add_timeout_option(parser)
+    add_request_options(parser, model.RebootRequest)
     add_no_wait_option(parser)
     set_handler(parser, reboot_vm, report="VM {name} is rebooting.")
 
@@ -69,18 +72,8 @@ def add_parsers(actions: Subcommands) -> None:
 
 def _add(actions: Subcommands, verb: str, summary: str, text: str) -> argparse.ArgumentParser:
     parser = add_command(actions, verb, summary, text, f"slipway vm {verb} web")
-    add_vm_arguments(parser)
+    add_guests_arguments(parser, "vm")
     return parser
-
-
-def _add_timeout_option(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument(
-        "--timeout",
-        type=int,
-        default=model.STOP_SECONDS,
-        metavar="SECONDS",
-        help="fail if it has not shut down after this time; default: %(default)s",
-    )
 
 
 def start_vm(options: argparse.Namespace) -> int:
@@ -90,20 +83,13 @@ def start_vm(options: argparse.Namespace) -> int:
 
 def stop_vm(options: argparse.Namespace) -> int:
     """Stop a VM."""
-    request = model.StopRequest(
-        **select_vm(options),
-        force=options.force,
-        timeout=options.timeout,
-        force_after_timeout=options.force_after_timeout,
-    )
+    request = read_request(model.StopRequest, options)
     return call_change(options, operations.shut_down_vm, request)
 
 
 def reboot_vm(options: argparse.Namespace) -> int:
     """Reboot a VM."""
-    request = model.RebootRequest(
-        **select_vm(options), force=options.force, timeout=options.timeout
-    )
+    request = read_request(model.RebootRequest, options)
     return call_change(options, operations.reboot_running_vm, request)
 
 

@@ -1,4 +1,4 @@
-"""`slipway vm show`."""
+"""`slipway vm list` and `slipway vm show`."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 from agent.commands.calls import call_operation
 from agent.commands.guest_options import describe_metadata
+from agent.commands.guest_selection import add_filter_options, show_selected_guests
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -21,7 +22,19 @@ LABEL_WIDTH = 15
 
 
 def add_parsers(actions: Subcommands) -> None:
-    """Add the subcommand."""
+    """Add the subcommands."""
+    parser = add_command(
+        actions,
+        "list",
+        "list the VMs of all nodes",
+        "List the VMs of all nodes with their numbers, states, sizes, pools and tags.",
+        "slipway vm list",
+        "slipway vm list --tag web --state running",
+    )
+    add_json_option(parser)
+    add_filter_options(parser, "vm")
+    set_handler(parser, show_selected_guests)
+
     parser = add_command(
         actions,
         "show",

@@ -8,6 +8,7 @@ import time
 
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
 from agent.commands.parsers import Subcommands, add_json_option
+from agent.commands.request_options import add_request_options, read_request
 from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -29,15 +30,9 @@ def add_parsers(actions: Subcommands) -> None:
     )
     add_vm_arguments(parser)
     parser.add_argument("snapshot", metavar="SNAPSHOT", nargs="?", help="name of the snapshot")
-    choice = parser.add_mutually_exclusive_group()
-    choice.add_argument("--memory", action="store_true", help="also save a running VM's memory")
+    add_request_options(parser, model.CreateRequest, exclusive=("memory",))
+    (choice,) = parser._mutually_exclusive_groups
     choice.add_argument("--remove", action="store_true", help="delete the snapshot")
-    parser.add_argument("--description", default="", metavar="TEXT", help="what it is for")
-    parser.add_argument(
-        "--state-storage",
-        metavar="STORAGE",
-        help="storage for the memory, definition and firmware state; default: that of the disks",
-    )
     add_json_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, run_snapshot, question=_choose_question, report=_choose_report)
@@ -52,12 +47,7 @@ def add_parsers(actions: Subcommands) -> None:
     )
     add_vm_arguments(parser)
     parser.add_argument("snapshot", metavar="SNAPSHOT", help="name of the snapshot")
-    parser.add_argument("--start", action="store_true", help="start the VM afterwards")
-    parser.add_argument(
-        "--disks-only",
-        action="store_true",
-        help="keep the current definition and firmware state, and restore no memory",
-    )
+    add_request_options(parser, model.RollbackRequest)
     add_no_wait_option(parser)
     set_handler(
         parser,
@@ -85,12 +75,7 @@ def run_snapshot(options: argparse.Namespace) -> int:
     named = {**select_vm(options), "snapshot": options.snapshot}
     if options.remove:
         return call_change(options, operations.remove_snapshot, model.SnapshotRequest(**named))
-    request = model.CreateRequest(
-        **named,
-        memory=options.memory,
-        description=options.description,
-        state_storage=options.state_storage,
-    )
+    request = read_request(model.CreateRequest, options, snapshot=options.snapshot)
     return call_change(options, operations.take_snapshot, request)
 
 
@@ -110,10 +95,5 @@ def _list_snapshots(options: argparse.Namespace) -> int:
 
 def roll_back(options: argparse.Namespace) -> int:
     """Roll a VM back to a snapshot."""
-    request = model.RollbackRequest(
-        **select_vm(options),
-        snapshot=options.snapshot,
-        start=options.start,
-        disks_only=options.disks_only,
-    )
+    request = read_request(model.RollbackRequest, options, snapshot=options.snapshot)
     return call_change(options, operations.roll_back_vm, request)

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, ClassVar, Literal
 from xml.etree.ElementTree import Element, SubElement
 
 from pydantic import Field
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import Model
+from agent.core.request_fields import NONE, OPEN, Option, Restriction
 from agent.definitions.guest_model.cd_drives import with_new_seed_drive
 from agent.definitions.guest_model.devices import (
     AGENT_CHANNEL,
@@ -32,35 +33,111 @@ from agent.definitions.guest_model.vm import Vm
 CpuFlag = Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9_.-]{0,31}$")]
 SmbiosEntry = Literal["manufacturer", "product", "version", "serial", "sku", "family"]
 SmbiosText = Annotated[str, Field(pattern=r"^[ -~]{1,255}$")]
+USUAL_CPU_WEIGHT = Restriction("a CPU weight above that of other guests", lambda x: x > 100)
 
 
 class DeviceChange(Model):
     """New values for the fields of Devices. None leaves a field unchanged."""
 
-    chipset: Literal["q35", "i440fx"] | None = None
-    machine_version: Annotated[str, Field(pattern=r"^([0-9]{1,2}\.[0-9]{1,2})?$")] | None = None
-    uefi: bool | None = None
-    secure_boot: bool | None = None
-    tpm: Literal["", "1.2", "2.0"] | None = None
-    kvm: bool | None = None
-    acpi: bool | None = None
-    local_time: bool | None = None
-    cpu_flags: Annotated[dict[CpuFlag, bool], Field(max_length=256)] | None = None
-    cpu_limit: Annotated[float, Field(ge=0, le=255)] | None = None
-    cpu_weight: Annotated[int, Field(ge=0, le=10000)] | None = None
-    agent: bool | None = None
-    tablet: bool | None = None
-    keymap: Annotated[str, Field(pattern=r"^([a-z]{2}(-[a-z]{2})?)?$")] | None = None
-    video: Literal["vga", "cirrus", "vmvga", "qxl", "virtio", "none"] | None = None
-    video_mib: Annotated[int, Field(ge=4, le=512)] | None = None
-    serial_ports: tuple[Annotated[int, Field(ge=0, le=3)], ...] | None = None
-    rng_source: Literal["", "/dev/urandom", "/dev/random"] | None = None
-    rng_bytes: Annotated[int, Field(ge=0, lt=1 << 31)] | None = None
-    rng_period: Annotated[int, Field(ge=1, lt=1 << 31)] | None = None
-    watchdog: Literal["", "i6300esb", "ib700"] | None = None
-    watchdog_action: Literal["", "reset", "shutdown", "poweroff", "pause", "none"] | None = None
-    scsi_controller: Literal["virtio-scsi", "lsilogic", "lsisas1078", "vmpvscsi"] | None = None
-    smbios: dict[SmbiosEntry, SmbiosText] | None = None
+    OPTION_GROUP: ClassVar[str] = "devices and limits"
+
+    chipset: Annotated[
+        Literal["q35", "i440fx"] | None, OPEN, Option("chipset; only i440fx has IDE")
+    ] = None
+    machine_version: Annotated[
+        Annotated[str, Field(pattern=r"^([0-9]{1,2}\.[0-9]{1,2})?$")] | None,
+        OPEN,
+        Option("QEMU release whose machine type it has, such as 10.0", "VERSION"),
+    ] = None
+    uefi: Annotated[bool | None, OPEN, Option("boot with UEFI instead of a BIOS")] = None
+    secure_boot: Annotated[
+        bool | None,
+        OPEN,
+        Option("enrol the keys of Secure Boot; only before its first start with UEFI"),
+    ] = None
+    tpm: Annotated[
+        Literal["", "1.2", "2.0"] | None,
+        OPEN,
+        Option("version of its TPM", name="tpm-version", empty=NONE),
+    ] = None
+    kvm: Annotated[bool | None, OPEN, Option("use KVM instead of emulating the CPU")] = None
+    acpi: Annotated[bool | None, OPEN, Option("give it ACPI")] = None
+    local_time: Annotated[
+        bool | None, OPEN, Option("keep its clock in local time instead of UTC")
+    ] = None
+    cpu_flags: Annotated[
+        Annotated[dict[CpuFlag, bool], Field(max_length=256)] | None,
+        OPEN,
+        Option("feature to add to or remove from the CPU model", "FLAG=on/off", empty=NONE),
+    ] = None
+    cpu_limit: Annotated[
+        Annotated[float, Field(ge=0, le=255)] | None,
+        OPEN,
+        Option("CPU time that it may use; 0 for all", "CPUS"),
+    ] = None
+    cpu_weight: Annotated[
+        Annotated[int, Field(ge=0, le=10000)] | None,
+        USUAL_CPU_WEIGHT,
+        Option("share of contended CPUs; normally 100", "WEIGHT"),
+    ] = None
+    agent: Annotated[bool | None, OPEN, Option("give it the channel of the guest agent")] = None
+    tablet: Annotated[bool | None, OPEN, Option("give it a USB tablet as its pointer")] = None
+    keymap: Annotated[
+        Annotated[str, Field(pattern=r"^([a-z]{2}(-[a-z]{2})?)?$")] | None,
+        OPEN,
+        Option("keyboard layout of its screen, such as de", "LAYOUT", empty=NONE),
+    ] = None
+    video: Annotated[
+        Literal["vga", "cirrus", "vmvga", "qxl", "virtio", "none"] | None,
+        OPEN,
+        Option("display adapter", "MODEL"),
+    ] = None
+    video_mib: Annotated[
+        Annotated[int, Field(ge=4, le=512)] | None,
+        OPEN,
+        Option("RAM of the display adapter", "MIB"),
+    ] = None
+    serial_ports: Annotated[
+        tuple[Annotated[int, Field(ge=0, le=3)], ...] | None,
+        OPEN,
+        Option("number of a serial port, from 0 to 3", "NUMBER", empty=NONE),
+    ] = None
+    # Neither device reveals anything about the node.
+    rng_source: Annotated[
+        Literal["", "/dev/urandom", "/dev/random"] | None,
+        OPEN,
+        Option("the node's device behind its random number generator", empty=NONE),
+    ] = None
+    rng_bytes: Annotated[
+        Annotated[int, Field(ge=0, lt=1 << 31)] | None,
+        OPEN,
+        Option("random data that it may read in each period; 0 for no limit", "BYTES"),
+    ] = None
+    rng_period: Annotated[
+        Annotated[int, Field(ge=1, lt=1 << 31)] | None,
+        OPEN,
+        Option("length of that period", "MILLISECONDS"),
+    ] = None
+    watchdog: Annotated[
+        Literal["", "i6300esb", "ib700"] | None,
+        OPEN,
+        Option("model of its watchdog", name="watchdog-model", empty=NONE),
+    ] = None
+    watchdog_action: Annotated[
+        Literal["", "reset", "shutdown", "poweroff", "pause", "none"] | None,
+        OPEN,
+        Option("what an expired watchdog does", empty=("default",)),
+    ] = None
+    scsi_controller: Annotated[
+        Literal["virtio-scsi", "lsilogic", "lsisas1078", "vmpvscsi"] | None,
+        OPEN,
+        Option("model of its first SCSI controller"),
+    ] = None
+    smbios: Annotated[
+        dict[SmbiosEntry, SmbiosText] | None,
+        OPEN,
+        Option("entry of the SMBIOS table, such as serial=A1", "KEY=TEXT", empty=NONE),
+    ] = None
 
 
 def with_devices(vm: Vm, change: DeviceChange) -> Vm:

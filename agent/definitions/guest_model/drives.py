@@ -10,13 +10,14 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 from itertools import count
 from string import ascii_lowercase
-from typing import Annotated, Literal, cast
+from typing import Annotated, ClassVar, Literal, cast
 from xml.etree.ElementTree import Element, SubElement
 
 from pydantic import Field
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
+from agent.core.request_fields import NONE, OPEN, Option
 from agent.definitions.guest_model.cd_drives import is_seed
 from agent.definitions.guest_model.devices import read_chipset
 from agent.definitions.guest_model.disks import TARGET_PREFIXES, Bus, find_free_target, list_targets
@@ -44,26 +45,54 @@ _DRIVER_OPTIONS = ("cache", "io", "error_policy", "rerror_policy")
 
 
 class DriveOptions(LenientModel):
-    """How QEMU presents a drive. An empty text selects QEMU's default.
+    """How QEMU presents a drive. An empty text selects QEMU's default."""
 
-    Attributes:
-        io_thread: The VM's I/O thread serves the drive. SCSI drives share that of their controller.
-        limits: The values in libvirt's <iotune>.
-        backup: Backups contain the disk.
-    """
+    OPTION_GROUP: ClassVar[str] = "drive"
 
-    cache: Literal["", "none", "writethrough", "writeback", "directsync", "unsafe"] = ""
-    io: Literal["", "threads", "native", "io_uring"] = ""
-    error_policy: Literal["", "stop", "report", "ignore", "enospace"] = ""
-    rerror_policy: Literal["", "stop", "report", "ignore"] = ""
-    discard: bool = False
-    ssd: bool = False
-    io_thread: bool = False
-    read_only: bool = False
-    serial: Annotated[str, Field(pattern=r"^[A-Za-z0-9_.+ -]{0,255}$")] = ""
-    wwn: Annotated[str, Field(pattern=r"^((0x)?[0-9a-fA-F]{16})?$")] = ""
-    limits: dict[Limit, Annotated[int, Field(ge=0, le=10**15)]] = {}
-    backup: bool = True
+    cache: Annotated[
+        Literal["", "none", "writethrough", "writeback", "directsync", "unsafe"],
+        OPEN,
+        Option("cache mode", empty=("default",)),
+    ] = ""
+    io: Annotated[
+        Literal["", "threads", "native", "io_uring"],
+        OPEN,
+        Option("how QEMU performs I/O", empty=("default",)),
+    ] = ""
+    error_policy: Annotated[
+        Literal["", "stop", "report", "ignore", "enospace"],
+        OPEN,
+        Option("what a failed write does", empty=("default",)),
+    ] = ""
+    rerror_policy: Annotated[
+        Literal["", "stop", "report", "ignore"],
+        OPEN,
+        Option("what a failed read does", name="read-error-policy", empty=("default",)),
+    ] = ""
+    discard: Annotated[bool, OPEN, Option("pass discards on to the storage")] = False
+    ssd: Annotated[bool, OPEN, Option("present it as an SSD")] = False
+    io_thread: Annotated[bool, OPEN, Option("serve it in an I/O thread; SCSI drives share one")] = (
+        False
+    )
+    read_only: Annotated[bool, OPEN, Option("refuse writes")] = False
+    serial: Annotated[
+        str,
+        Field(pattern=r"^[A-Za-z0-9_.+ -]{0,255}$"),
+        OPEN,
+        Option("serial number", "TEXT", empty=NONE),
+    ] = ""
+    wwn: Annotated[
+        str,
+        Field(pattern=r"^((0x)?[0-9a-fA-F]{16})?$"),
+        OPEN,
+        Option("World Wide Name", "HEX", empty=NONE),
+    ] = ""
+    limits: Annotated[
+        dict[Limit, Annotated[int, Field(ge=0, le=10**15)]],
+        OPEN,
+        Option("I/O limit of libvirt, such as total_iops_sec=500", "LIMIT=NUMBER", empty=NONE),
+    ] = {}
+    backup: Annotated[bool, OPEN, Option("include it in backups")] = True
 
 
 class Drive(LenientModel):

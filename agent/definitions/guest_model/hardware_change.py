@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from copy import deepcopy
-from typing import Annotated, Literal
+from typing import Annotated, ClassVar, Literal
 from xml.etree.ElementTree import Element, SubElement
 
 from pydantic import AfterValidator, Field
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import Model
+from agent.core.request_fields import NONE, OPEN, Option, Restriction
 from agent.definitions.guest_model.document import ensure_child, parse, remove_children, serialize
 from agent.definitions.guest_model.hardware import (
     BOOT_DEVICES,
@@ -47,31 +48,69 @@ UsbIds = Annotated[
 
 
 class HardwareChange(Model):
-    """New values for the fields of Hardware. None leaves a field unchanged.
+    """New values for the fields of Hardware. None leaves a field unchanged."""
 
-    Attributes:
-        cpu: A CPU model, PORTABLE_CPU, one of HOST_CPU_MODES, or "cluster" for the best model that
-            all members have.
-        numa: Give the guest one NUMA node for each socket.
-    """
+    OPTION_GROUP: ClassVar[str] = "hardware"
 
-    memory_bytes: Annotated[int, Field(ge=MIN_MEMORY_BYTES, le=1 << 46)] | None = None
-    balloon_bytes: Annotated[int, Field(ge=0)] | None = None
-    cores: Cores | None = None
-    max_cores: Cores | None = None
-    sockets: Cores | None = None
-    cpu: Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$")] | None = None
-    nested: bool | None = None
-    numa: bool | None = None
-    pinning: NumberSet | None = None
-    numa_nodes: NumberSet | None = None
-    hugepages: Literal["2M", "1G", "none"] | None = None
-    display: Literal["vnc", "spice", "none"] | None = None
-    boot: Annotated[tuple[Literal["disk", "cdrom", "network"], ...], Field(min_length=1)] | None = (
-        None
-    )
-    pci: Annotated[tuple[PciAddress, ...], Field(max_length=16)] | None = None
-    usb: Annotated[tuple[UsbIds, ...], Field(max_length=15)] | None = None
+    memory_bytes: Annotated[
+        Annotated[int, Field(ge=MIN_MEMORY_BYTES, le=1 << 46)] | None,
+        OPEN,
+        Option("RAM, such as 512M or 4G", "SIZE", name="memory"),
+    ] = None
+    balloon_bytes: Annotated[
+        Annotated[int, Field(ge=0)] | None,
+        OPEN,
+        Option("RAM that the balloon leaves to the guest", "SIZE", name="balloon", empty=NONE),
+    ] = None
+    cores: Annotated[Cores | None, OPEN, Option("number of vCPUs", "NUMBER")] = None
+    max_cores: Annotated[
+        Cores | None, OPEN, Option("limit for adding vCPUs while it runs", "NUMBER")
+    ] = None
+    sockets: Annotated[Cores | None, OPEN, Option("number of CPU sockets", "NUMBER")] = None
+    cpu: Annotated[
+        Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$")] | None,
+        OPEN,
+        Option(
+            f"cluster (the best that all members have), {PORTABLE_CPU}, host-model, "
+            "host-passthrough, or a model of QEMU",
+            "MODEL",
+        ),
+    ] = None
+    nested: Annotated[bool | None, OPEN, Option("let the guest run VMs")] = None
+    numa: Annotated[bool | None, OPEN, Option("give it one NUMA node for each socket")] = None
+    pinning: Annotated[
+        NumberSet | None,
+        Restriction("pinning a VM to CPUs of the node"),
+        Option("host CPUs for its vCPUs, such as 0-3,8", "CPU,...", name="pin", empty=NONE),
+    ] = None
+    numa_nodes: Annotated[
+        NumberSet | None,
+        Restriction("pinning a VM to NUMA nodes"),
+        Option("host NUMA nodes for its RAM, such as 0", "NODE,...", empty=NONE),
+    ] = None
+    hugepages: Annotated[
+        Literal["2M", "1G", "none"] | None,
+        Restriction("using the node's hugepages", lambda size: size != "none"),
+        Option("back its RAM with reserved hugepages"),
+    ] = None
+    display: Annotated[
+        Literal["vnc", "spice", "none"] | None, OPEN, Option("protocol of its screen")
+    ] = None
+    boot: Annotated[
+        Annotated[tuple[Literal["disk", "cdrom", "network"], ...], Field(min_length=1)] | None,
+        OPEN,
+        Option("boot order", "KIND,...", empty=("",)),
+    ] = None
+    pci: Annotated[
+        Annotated[tuple[PciAddress, ...], Field(max_length=16)] | None,
+        Restriction("passing through a PCI device"),
+        Option("PCI device to pass through, such as 3b:00.0", "ADDRESS", empty=NONE),
+    ] = None
+    usb: Annotated[
+        Annotated[tuple[UsbIds, ...], Field(max_length=15)] | None,
+        Restriction("passing through a USB device"),
+        Option("USB device to pass through, such as 046d:c52b", "VENDOR:PRODUCT", empty=NONE),
+    ] = None
 
 
 def with_hardware(vm: Vm, change: HardwareChange, cpu: str = "", flag: str = "vmx") -> Vm:

@@ -10,13 +10,14 @@ import re
 from collections.abc import Collection
 from dataclasses import dataclass
 from itertools import count
-from typing import Annotated, Literal
+from typing import Annotated, ClassVar, Literal
 from xml.etree.ElementTree import Element, SubElement
 
 from pydantic import AfterValidator, Field
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel, Model
+from agent.core.request_fields import OPEN, Option
 from agent.definitions.guest_model.document import (
     ensure_child,
     get_attribute,
@@ -53,15 +54,43 @@ class Nic(LenientModel):
 class NicChange(Model):
     """New values for the fields of Nic; None leaves one unchanged. `rate` is in Mbit/s."""
 
-    mac: Annotated[str, AfterValidator(_check_mac)] | None = None
-    bridge: Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,14}$")] | None = None
-    model: Literal["virtio", "e1000e", "e1000", "rtl8139", "vmxnet3"] | None = None
-    vlan: Annotated[int, Field(ge=0, le=4094)] | None = None
+    OPTION_GROUP: ClassVar[str] = "NIC"
+
+    mac: Annotated[
+        Annotated[str, AfterValidator(_check_mac)] | None, OPEN, Option("MAC address", "ADDRESS")
+    ] = None
+    bridge: Annotated[
+        Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,14}$")] | None,
+        OPEN,
+        Option("bridge to connect to; a new NIC gets vmbr0", "BRIDGE"),
+    ] = None
+    model: Annotated[
+        Literal["virtio", "e1000e", "e1000", "rtl8139", "vmxnet3"] | None,
+        OPEN,
+        Option("model of the NIC", "MODEL"),
+    ] = None
+    vlan: Annotated[
+        Annotated[int, Field(ge=0, le=4094)] | None,
+        OPEN,
+        Option("VLAN on a VLAN-aware bridge; 0 for none", "ID"),
+    ] = None
     # libvirt accepts at most 4 GB/s.
-    rate: Annotated[float, Field(ge=0, le=32000)] | None = None
-    mtu: Annotated[int, Field(ge=0, le=65520)] | None = None
-    connected: bool | None = None
-    queues: Annotated[int, Field(ge=0, le=64)] | None = None
+    rate: Annotated[
+        Annotated[float, Field(ge=0, le=32000)] | None,
+        OPEN,
+        Option("limit in Mbit/s for each direction; 0 for none", "MBITS"),
+    ] = None
+    mtu: Annotated[
+        Annotated[int, Field(ge=0, le=65520)] | None,
+        OPEN,
+        Option("MTU; 0 for that of the bridge", "BYTES"),
+    ] = None
+    connected: Annotated[bool | None, OPEN, Option("whether its link is up")] = None
+    queues: Annotated[
+        Annotated[int, Field(ge=0, le=64)] | None,
+        OPEN,
+        Option("queues of a virtio NIC; 0 for one", "NUMBER"),
+    ] = None
 
 
 def list_interfaces(root: Element) -> dict[str, Element]:

@@ -6,6 +6,7 @@ from typing import Literal
 
 from agent.core.model import LenientModel
 from agent.core.operation import Request
+from agent.core.request_fields import Open
 from agent.definitions.keys import GuestKind
 from agent.guests.model import GuestName
 
@@ -15,15 +16,15 @@ ConsoleType = Literal["vnc", "serial", "shell"]
 class ConsolesQuery(Request):
     """Names a guest."""
 
-    kind: GuestKind
-    name: GuestName
+    kind: Open[GuestKind]
+    name: Open[GuestName]
 
 
 class ConsoleRequest(ConsolesQuery):
     """Names a guest's console. `force` disconnects another session from a serial console."""
 
-    type: ConsoleType
-    force: bool = False
+    type: Open[ConsoleType]
+    force: Open[bool] = False
 
 
 class GuestConsoles(LenientModel):

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import replace
+from typing import Annotated
 
 from agent.access.scopes import CONTAINER
 from agent.cluster import local_daemons
@@ -17,6 +18,7 @@ from agent.core.caller import Role
 from agent.core.command_plan import Command
 from agent.core.errors import ContainerError, ErrorCode
 from agent.core.operation import Plan, apply_plan, operation
+from agent.core.request_fields import OPEN, Open, Option
 from agent.core.sizes import parse_size
 from agent.definitions.lxc import model, query
 from agent.definitions.lxc.model import ROOT_PATH, ContainerDisk, MountPath
@@ -49,32 +51,34 @@ class AddDiskRequest(ContainerRequest, VolumeSettings):
 class DiskRequest(ContainerRequest):
     """Names a disk: "rootfs", a volume's path, or the id of a detached disk."""
 
-    disk: str
+    disk: Open[str]
 
 
 class ResizeRequest(DiskRequest):
     """A disk's new size, or with a leading + its growth."""
 
-    size: str
+    size: Open[str]
 
 
 class MoveRequest(DiskRequest):
     """A disk's new storage. Snapshots cannot move, so deleting them needs consent."""
 
-    storage: str
-    delete_snapshots: bool = False
+    storage: Open[str]
+    delete_snapshots: Annotated[bool, OPEN, Option("delete its snapshots, which cannot move")] = (
+        False
+    )
 
 
 class SetDiskRequest(DiskRequest):
     """Whether backups contain a volume."""
 
-    backup: bool
+    backup: Annotated[bool, OPEN, Option("whether backups contain the volume")]
 
 
 class AttachRequest(DiskRequest):
     """A detached disk, and where the container mounts it."""
 
-    path: MountPath
+    path: Open[MountPath]
 
 
 @operation(

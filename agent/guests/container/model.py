@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, ClassVar, Literal
 
 from pydantic import Field, SecretStr
 
-from agent.access.model import PoolName
+from agent.access.model import NEW_POOL, PoolName
 from agent.core.model import LenientModel, Model
 from agent.core.operation import ChangeRequest, Request, Secret
+from agent.core.request_fields import OPEN, Open, Option
 from agent.definitions.guest_model.container import ContainerConfig
+from agent.definitions.guest_model.device_change import USUAL_CPU_WEIGHT
 from agent.definitions.guest_model.metadata import GuestMetadata
 from agent.definitions.lxc import config as lxc
 from agent.definitions.lxc.model import MAX_NICS, MAX_VOLUMES, MountPath
@@ -17,29 +19,36 @@ from agent.guests.container.dns import DnsSettings, NameServers, SearchDomains
 from agent.guests.container.interfaces import Interface
 from agent.guests.metadata import Description, MetadataRequest
 from agent.guests.model import GuestName
-from agent.guests.networking import DEFAULT_BRIDGE, SshKeys
-from agent.guests.numbers.model import GuestNumber
+from agent.guests.networking import DEFAULT_BRIDGE, NAME_SERVERS, SEARCH_DOMAINS, SshKeys
+from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
 from agent.guests.vm.snapshots.model import MAX_DESCRIPTION_CHARACTERS
 
 InterfaceName = Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_-]{1,14}$")]
+_MEMORY = Option("RAM limit", "SIZE")
+_SWAP = Option("swap limit, or 0", "SIZE")
+_CORES = Option("CPU time quota, such as 0.5, or all", "NUMBER")
 
 
 class ContainerQuery(Request):
     """Names a container to read."""
 
-    name: GuestName
+    name: Open[GuestName]
 
 
 class ContainerRequest(ChangeRequest):
     """Names a container to change."""
 
-    name: GuestName
+    name: Open[GuestName]
 
 
 class RebootRequest(ContainerRequest):
     """Names a container to reboot. `timeout` is its time to shut down, unless it has the usual."""
 
-    timeout: Annotated[int, Field(ge=1, le=86400)] | None = None
+    timeout: Annotated[
+        Annotated[int, Field(ge=1, le=86400)] | None,
+        OPEN,
+        Option("time that it has to shut down; default: 60", "SECONDS"),
+    ] = None
 
 
 class StopRequest(RebootRequest):
@@ -49,26 +58,31 @@ class StopRequest(RebootRequest):
     Pacemaker kills it.
     """
 
-    force: bool = False
-    no_kill: bool = False
+    force: Annotated[bool, OPEN, Option("kill its processes immediately")] = False
+    no_kill: Annotated[bool, OPEN, Option("fail after the timeout, and leave it running")] = False
 
 
 class SnapshotRequest(ContainerRequest):
     """Names a container's snapshot."""
 
-    snapshot: str
+    snapshot: Open[str]
 
 
 class CreateSnapshotRequest(SnapshotRequest):
     """A new snapshot."""
 
-    description: Annotated[Description, Field(max_length=MAX_DESCRIPTION_CHARACTERS)] = ""
+    description: Annotated[
+        Description,
+        Field(max_length=MAX_DESCRIPTION_CHARACTERS),
+        OPEN,
+        Option("notes about it", "TEXT"),
+    ] = ""
 
 
 class RollbackRequest(SnapshotRequest):
     """A rollback. With `force`, a running container is killed first."""
 
-    force: bool = False
+    force: Annotated[bool, OPEN, Option("kill a running container first")] = False
 
 
 class SnapshotDetails(LenientModel):
@@ -83,33 +97,70 @@ class NicSettings(Model):
     """The settings of a NIC. None is the default for a new NIC, and otherwise changes nothing.
 
     Attributes:
-        vlan, rate: The VLAN tag, and the limit in Mbit/s. 0 means none.
-        interface: Its name inside the container; by default, ethN for netN.
-        mtu: 0 means that of the bridge.
         addresses: With prefix lengths, or "dhcp". Giving them also replaces the gateways.
     """
 
-    bridge: str | None = None
-    vlan: Annotated[int, Field(ge=0, le=4094)] | None = None
-    rate: Annotated[int, Field(ge=0, le=1_000_000)] | None = None
-    mac: str | None = None
-    addresses: tuple[str, ...] = ()
-    gateways: tuple[str, ...] = ()
-    interface: InterfaceName | None = None
-    mtu: Literal[0] | Annotated[int, Field(ge=576, le=65535)] | None = None
+    OPTION_GROUP: ClassVar[str] = "NIC"
+
+    bridge: Annotated[
+        str | None,
+        OPEN,
+        Option(
+            "bridge to connect to; a new NIC gets vmbr0, and a clone that of its source", "BRIDGE"
+        ),
+    ] = None
+    vlan: Annotated[
+        Annotated[int, Field(ge=0, le=4094)] | None,
+        OPEN,
+        Option("VLAN on a VLAN-aware bridge; 0 for none", "ID"),
+    ] = None
+    rate: Annotated[
+        Annotated[int, Field(ge=0, le=1_000_000)] | None,
+        OPEN,
+        Option("limit in Mbit/s for each direction; 0 for none", "MBITS"),
+    ] = None
+    mac: Annotated[str | None, OPEN, Option("MAC address", "ADDRESS")] = None
+    addresses: Annotated[
+        tuple[str, ...],
+        OPEN,
+        Option(
+            "ADDRESS/PREFIX, once each for IPv4 and IPv6; a new NIC uses dhcp", "ADDRESS", name="ip"
+        ),
+    ] = ()
+    gateways: Annotated[
+        tuple[str, ...],
+        OPEN,
+        Option("default gateway, once each for IPv4 and IPv6", "ADDRESS", name="gateway"),
+    ] = ()
+    interface: Annotated[
+        InterfaceName | None,
+        OPEN,
+        Option("the NIC's name in the container; default: ethN for netN", "NAME"),
+    ] = None
+    mtu: Annotated[
+        Literal[0] | Annotated[int, Field(ge=576, le=65535)] | None,
+        OPEN,
+        Option("MTU; 0 for that of the bridge", "BYTES"),
+    ] = None
 
 
 class NewNic(NicSettings):
     """A further NIC. `index` is the N of netN; by default, the lowest that is free."""
 
-    index: Annotated[int, Field(ge=0, lt=MAX_NICS)] | None = None
+    index: Annotated[
+        Annotated[int, Field(ge=0, lt=MAX_NICS)] | None,
+        OPEN,
+        Option("call it netN; default: the lowest that is free", "N"),
+    ] = None
 
 
 class DnsRequest(Model):
     """New DNS settings. None leaves a setting unchanged."""
 
-    nameservers: NameServers | None = None
-    search_domains: SearchDomains | None = None
+    OPTION_GROUP: ClassVar[str] = "DNS"
+
+    nameservers: Annotated[NameServers | None, OPEN, NAME_SERVERS] = None
+    search_domains: Annotated[SearchDomains | None, OPEN, SEARCH_DOMAINS] = None
 
     def apply_dns(self, dns: DnsSettings) -> DnsSettings:
         """Return the settings with the requested values."""
@@ -120,7 +171,11 @@ class DnsRequest(Model):
 class WeightRequest(Model):
     """A new share of contended CPUs, which is normally 100. None leaves it unchanged."""
 
-    cpu_weight: Annotated[int, Field(ge=1, le=10_000)] | None = None
+    cpu_weight: Annotated[
+        Annotated[int, Field(ge=1, le=10_000)] | None,
+        USUAL_CPU_WEIGHT,
+        Option("share of contended CPUs; normally 100", "WEIGHT"),
+    ] = None
 
     def apply_weight(self, config: ContainerConfig) -> ContainerConfig:
         """Return the configuration with the requested weight."""
@@ -132,9 +187,9 @@ class WeightRequest(Model):
 class VolumeSettings(Model):
     """A new volume. By default, it is on the storage of the root disk."""
 
-    path: MountPath
-    size: str
-    storage: str | None = None
+    path: Open[MountPath]
+    size: Open[str]
+    storage: Annotated[str | None, OPEN, Option("default: that of the root disk", "STORAGE")] = None
 
 
 class CreateRequest(MetadataRequest, DnsRequest, WeightRequest, NicSettings):
@@ -142,42 +197,59 @@ class CreateRequest(MetadataRequest, DnsRequest, WeightRequest, NicSettings):
 
     Attributes:
         nics: The NICs after the first, whose settings are the request's own.
-        no_default_nic: The container has only the NICs in `nics`.
-        cores: A CPU time quota, or "all".
-        any_node: Choose the member with the most room, even if the storage is not shared.
-        number: The new guest's number. By default, it gets a free one when one is needed.
     """
 
-    name: str
-    template: str
-    bridge: str | None = DEFAULT_BRIDGE
-    memory: str = "512M"
-    swap: str = "0"
-    cores: str = "1"
-    disk: str = "4G"
-    storage: str | None = None
-    start_at_boot: bool = False
-    nics: Annotated[tuple[NewNic, ...], Field(max_length=MAX_NICS)] = ()
-    no_default_nic: bool = False
-    volumes: Annotated[tuple[VolumeSettings, ...], Field(max_length=MAX_VOLUMES)] = ()
-    password: Secret = SecretStr("")
-    ssh_keys: SshKeys = ()
-    start: bool = False
-    any_node: bool = False
-    number: GuestNumber | None = None
-    pool: PoolName | None = None
+    name: Open[str]
+    template: Annotated[str, OPEN, Option("such as debian/13/amd64", "TEMPLATE")]
+    bridge: Annotated[str | None, OPEN, Option("bridge to connect to", "BRIDGE")] = DEFAULT_BRIDGE
+    memory: Annotated[str, OPEN, _MEMORY] = "512M"
+    swap: Annotated[str, OPEN, _SWAP] = "0"
+    cores: Annotated[str, OPEN, _CORES] = "1"
+    disk: Annotated[str, OPEN, Option("size of the root disk", "SIZE")] = "4G"
+    storage: Annotated[
+        str | None, OPEN, Option("storage for the root disk; default: the node's own", "STORAGE")
+    ] = None
+    start_at_boot: Annotated[bool, OPEN, Option("start it when its node boots")] = False
+    nics: Annotated[tuple[NewNic, ...], Field(max_length=MAX_NICS), OPEN] = ()
+    no_default_nic: Annotated[bool, OPEN, Option("add only the NICs of --nic")] = False
+    volumes: Annotated[tuple[VolumeSettings, ...], Field(max_length=MAX_VOLUMES), OPEN] = ()
+    password: Annotated[
+        Secret,
+        OPEN,
+        Option(
+            "file with root's password; - is standard input",
+            "FILE",
+            name="password-file",
+            read="password",
+        ),
+    ] = SecretStr("")
+    ssh_keys: Annotated[
+        SshKeys,
+        OPEN,
+        Option("root's SSH public key, or a file of keys", "KEY", name="ssh-key", read="ssh-keys"),
+    ] = ()
+    start: Annotated[bool, OPEN, Option("start it now")] = False
+    any_node: Annotated[
+        bool, OPEN, Option("choose the member with the most free memory, even for a local storage")
+    ] = False
+    number: Annotated[GuestNumber | None, OPEN, NEW_NUMBER] = None
+    pool: Annotated[PoolName | None, OPEN, NEW_POOL] = None
 
 
 class CloneRequest(ChangeRequest, NicSettings):
     """Names a container and its clone. Bridge, VLAN, rate and storage default to the source's."""
 
-    name: GuestName
-    new: str
-    linked: bool = False
-    description: Description | None = None
-    storage: str | None = None
-    number: GuestNumber | None = None
-    pool: PoolName | None = None
+    name: Open[GuestName]
+    new: Open[str]
+    linked: Annotated[bool, OPEN, Option("share unchanged data instead of copying it")] = False
+    description: Annotated[
+        Description | None, OPEN, Option("default: that of the source", "TEXT")
+    ] = None
+    storage: Annotated[
+        str | None, OPEN, Option("storage for its disks; default: those of the source", "STORAGE")
+    ] = None
+    number: Annotated[GuestNumber | None, OPEN, NEW_NUMBER] = None
+    pool: Annotated[PoolName | None, OPEN, NEW_POOL] = None
 
 
 class SetRequest(ContainerRequest, MetadataRequest, DnsRequest, WeightRequest):
@@ -186,23 +258,23 @@ class SetRequest(ContainerRequest, MetadataRequest, DnsRequest, WeightRequest):
     With `revision`, from ContainerDetails, the change is refused if another has been made since.
     """
 
-    revision: str = ""
-    memory: str | None = None
-    swap: str | None = None
-    cores: str | None = None
-    start_at_boot: bool | None = None
+    revision: Open[str] = ""
+    memory: Annotated[str | None, OPEN, _MEMORY] = None
+    swap: Annotated[str | None, OPEN, _SWAP] = None
+    cores: Annotated[str | None, OPEN, _CORES] = None
+    start_at_boot: Annotated[bool | None, OPEN, Option("start it when its node boots")] = None
 
 
 class RenameRequest(ContainerRequest):
     """Names a container and its new name."""
 
-    new: str
+    new: Open[str]
 
 
 class TemplateRequest(ContainerRequest):
     """Names a container that becomes a template, or with `undo` an ordinary container again."""
 
-    undo: bool = False
+    undo: Annotated[bool, OPEN, Option("make it an ordinary container again")] = False
 
 
 class NicDetails(LenientModel):

@@ -10,6 +10,7 @@ from agent.access.scopes import CONTAINER
 from agent.core.caller import Role
 from agent.core.errors import ContainerError, ErrorCode
 from agent.core.operation import Plan, apply_plan, operation
+from agent.core.request_fields import OPEN
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.lxc import nics
 from agent.definitions.lxc.model import ContainerNetwork
@@ -31,7 +32,7 @@ class AddNicRequest(ContainerRequest, NewNic):
 class NicRequest(ContainerRequest):
     """Names a NIC, such as net0."""
 
-    nic: Annotated[str, Field(pattern=r"^net[0-9]{1,4}$")]
+    nic: Annotated[str, Field(pattern=r"^net[0-9]{1,4}$"), OPEN]
 
 
 class SetNicRequest(NicRequest, NicSettings):

@@ -11,6 +11,7 @@ from agent.access.scopes import CONTAINER
 from agent.core.caller import Role, current_caller
 from agent.core.model import LenientModel
 from agent.core.operation import operation
+from agent.core.request_fields import Open
 from agent.definitions.lxc.state import RUNNING
 from agent.guests.container import power
 from agent.guests.container.definition import locate_container, read_container
@@ -25,13 +26,13 @@ ATTACH_OPTIONS = ("--clear-env", "--keep-var", "TERM", "--set-var", "HOME=/root"
 class ConsoleRequest(ContainerRequest):
     """Names a container, and holds the client's key for this session."""
 
-    key: PublicKey
+    key: Open[PublicKey]
 
 
 class ExecRequest(ConsoleRequest):
     """Also holds the command. Without one, root's shell runs."""
 
-    command: tuple[Annotated[str, Field(pattern=r"^[^\x00]*$")], ...] = ()
+    command: Open[tuple[Annotated[str, Field(pattern=r"^[^\x00]*$")], ...]] = ()
 
 
 class Session(LenientModel):

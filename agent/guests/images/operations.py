@@ -17,6 +17,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.preconditions import require_output
 from agent.core.progress import report_output
+from agent.core.request_fields import Open
 from agent.core.urls import mask_secrets
 from agent.definitions.disk_dependencies import list_dependent_guests
 from agent.guests.images import store, transfer
@@ -33,7 +34,7 @@ class ImageList(LenientModel):
 class ListRequest(Request):
     """Names the only storage to list; by default, all are listed."""
 
-    storage: str = ""
+    storage: Open[str] = ""
 
 
 class AddRequest(ChangeRequest):

@@ -10,10 +10,12 @@ from pydantic import Field
 
 from agent.cluster.store.registry import GUEST_NUMBERS
 from agent.core.model import LenientModel
+from agent.core.request_fields import Option
 from agent.definitions.keys import GuestKind, parse_guest_key
 
 MIN_NUMBER, MAX_NUMBER = 100, 999_999_999
 GuestNumber = Annotated[int, Field(ge=MIN_NUMBER, le=MAX_NUMBER)]
+NEW_NUMBER = Option("the new guest's number (its VMID); default: a free one", "NUMBER")
 _ENTRY = re.compile(r"([0-9]{3,9}):([\w.-]+):([0-9a-f]*)(?::([\w.-]+):([\w.-]*))?")
 
 

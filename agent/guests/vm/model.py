@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal, Self
+import re
+from typing import Annotated, ClassVar, Literal, Self
 
 from pydantic import AfterValidator, Field, model_validator
 
-from agent.access.model import PoolName
+from agent.access.model import NEW_POOL, PoolName
 from agent.core.field_types import check_domain, parse_address
 from agent.core.model import Model
 from agent.core.operation import ChangeRequest, Request, Secret
+from agent.core.request_fields import NONE, OPEN, Open, Option, Restriction
 from agent.definitions.guest_model.device_change import DeviceChange
 from agent.definitions.guest_model.drives import DriveOptions, Slot
 from agent.definitions.guest_model.hardware_change import HardwareChange
@@ -18,8 +20,8 @@ from agent.definitions.owner import locate_guest
 from agent.guests.images.store import FILE_NAME
 from agent.guests.metadata import MetadataRequest
 from agent.guests.model import GuestName
-from agent.guests.networking import SshKeys
-from agent.guests.numbers.model import GuestNumber
+from agent.guests.networking import NAME_SERVERS, SEARCH_DOMAINS, SshKeys
+from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
 
 STOP_SECONDS = 180
 # ZFS, Ceph and qcow2 all support a volume of this size.
@@ -50,16 +52,21 @@ AgentQueryName = Literal[
 ]
 
 
+def _is_path_or_url(image: Secret) -> bool:
+    """A stored image is [STORAGE:]NAME, and one of the template sources is named like debian/13."""
+    return not re.fullmatch(r"[^/]+|\w[\w.+-]*(/\w[\w.+-]*)+", image.get_secret_value())
+
+
 class VmQuery(Request):
     """Names a VM to read."""
 
-    name: GuestName
+    name: Open[GuestName]
 
 
 class VmRequest(ChangeRequest):
     """Names a VM to change."""
 
-    name: GuestName
+    name: Open[GuestName]
 
 
 class StopRequest(VmRequest):
@@ -68,41 +75,62 @@ class StopRequest(VmRequest):
     With `force_after_timeout`, a VM that does not shut down is powered off.
     """
 
-    force: bool = False
-    force_after_timeout: bool = False
-    timeout: Annotated[int, Field(ge=1, le=86400)] = STOP_SECONDS
+    force: Annotated[bool, OPEN, Option("power it off immediately")] = False
+    force_after_timeout: Annotated[
+        bool, OPEN, Option("power it off after the timeout instead of failing")
+    ] = False
+    timeout: Annotated[
+        int, Field(ge=1, le=86400), OPEN, Option("time that it has to shut down", "SECONDS")
+    ] = STOP_SECONDS
 
 
 class RebootRequest(VmRequest):
     """Names a VM to reboot, or with `force` to reset. `timeout` applies if it must shut down."""
 
-    force: bool = False
-    timeout: Annotated[int, Field(ge=1, le=86400)] = STOP_SECONDS
+    force: Annotated[bool, OPEN, Option("reset it immediately")] = False
+    timeout: Annotated[
+        int,
+        Field(ge=1, le=86400),
+        OPEN,
+        Option("time that it has to shut down, if it must", "SECONDS"),
+    ] = STOP_SECONDS
 
 
 class RenameRequest(VmRequest):
     """Names a VM, and its new name."""
 
-    new: NewName
+    new: Open[NewName]
 
 
 class AgentQuery(VmQuery):
     """A query of the guest agent's protocol, without its prefix "guest-"."""
 
-    query: AgentQueryName
+    query: Open[AgentQueryName]
 
 
 class KeysRequest(VmRequest):
     """Keys to press together, such as "ctrl-alt-delete"."""
 
-    keys: Secret
+    keys: Open[Secret]
 
 
 class AddressChange(Model):
     """New values for the fields of NicAddresses. None leaves one unchanged."""
 
-    addresses: Addresses | None = None
-    gateways: Addresses | None = None
+    OPTION_GROUP: ClassVar[str] = "NIC"
+
+    addresses: Annotated[
+        Addresses | None,
+        OPEN,
+        Option(
+            "for cloud-init: ADDRESS/PREFIX, dhcp, dhcp6 or slaac", "ADDRESS", name="ip", empty=NONE
+        ),
+    ] = None
+    gateways: Annotated[
+        Addresses | None,
+        OPEN,
+        Option("for cloud-init: default gateway", "ADDRESS", name="gateway", empty=NONE),
+    ] = None
 
 
 class NicSettings(AddressChange, NicChange):
@@ -118,9 +146,9 @@ class DriveChange(Model):
         options: All of its options.
     """
 
-    iso: Annotated[str, Field(pattern=f"^({_STORED_IMAGE})?$")] | None = None
-    seed: bool = False
-    options: DriveOptions | None = None
+    iso: Open[Annotated[str, Field(pattern=f"^({_STORED_IMAGE})?$")] | None] = None
+    seed: Open[bool] = False
+    options: Open[DriveOptions | None] = None
 
 
 class VolumeNaming(Model):
@@ -128,20 +156,27 @@ class VolumeNaming(Model):
 
     Attributes:
         volume_prefix: They are named PREFIX-0, PREFIX-1 and so on, and not after the VM.
-        format: By default, a file is a qcow2 image. Other volumes are always raw.
     """
 
-    volume_prefix: NewName | None = None
-    format: Literal["raw", "qcow2"] | None = None
+    volume_prefix: Open[NewName | None] = None
+    format: Annotated[
+        Literal["raw", "qcow2"] | None, OPEN, Option("format of a new file; default: qcow2")
+    ] = None
 
 
 class NewDisk(VolumeNaming):
     """A new disk. With a cloud image, it is a copy of that image, of at least the given size."""
 
-    size_bytes: DiskBytes | None = None
-    storage: StorageName | None = None
-    image: Annotated[str, Field(pattern=f"^{_STORED_IMAGE}$")] | None = None
-    options: DriveOptions | None = None
+    size_bytes: Open[DiskBytes | None] = None
+    storage: Annotated[
+        StorageName | None, OPEN, Option("default: the storage of the VM's first disk", "STORAGE")
+    ] = None
+    image: Annotated[
+        Annotated[str, Field(pattern=f"^{_STORED_IMAGE}$")] | None,
+        OPEN,
+        Option("stored cloud image to copy", "STORAGE:NAME"),
+    ] = None
+    options: Open[DriveOptions | None] = None
 
     @model_validator(mode="after")
     def _check_size(self) -> Self:
@@ -153,19 +188,19 @@ class NewDisk(VolumeNaming):
 class NicRequest(VmRequest):
     """Names a VM's NIC."""
 
-    nic: NicName
+    nic: Open[NicName]
 
 
 class SetNicRequest(NicRequest):
     """New settings for a NIC."""
 
-    settings: NicSettings
+    settings: Open[NicSettings]
 
 
 class AddNicRequest(VmRequest):
     """A new NIC."""
 
-    settings: NicSettings = Field(default_factory=NicSettings)
+    settings: Open[NicSettings] = Field(default_factory=NicSettings)
 
 
 class CloudInitChange(Model):
@@ -173,27 +208,76 @@ class CloudInitChange(Model):
 
     Attributes:
         enabled: False removes cloud-init from the VM. Any other field implies True.
-        password_hash: The password in the form of /etc/shadow, instead of `password`.
         networks: The IP configuration of NICs, which need not exist yet.
     """
 
-    enabled: bool | None = None
-    user: Annotated[str, Field(pattern=r"^([A-Za-z_][A-Za-z0-9_.-]{0,31})?$")] | None = None
-    password: Secret | None = None
-    ssh_keys: SshKeys | None = None
-    nameservers: Annotated[tuple[NameServer, ...], Field(max_length=8)] | None = None
-    search_domains: Annotated[tuple[SearchDomain, ...], Field(max_length=8)] | None = None
-    user_data: Secret | None = None
-    password_hash: Secret | None = None
-    upgrade: bool | None = None
-    networks: dict[NicName, AddressChange] | None = None
+    OPTION_GROUP: ClassVar[str] = "cloud-init"
+
+    enabled: Annotated[
+        bool | None,
+        OPEN,
+        Option(
+            "give it a cloud-init drive; an image and the options below imply this",
+            name="cloud-init",
+        ),
+    ] = None
+    user: Annotated[
+        Annotated[str, Field(pattern=r"^([A-Za-z_][A-Za-z0-9_.-]{0,31})?$")] | None,
+        OPEN,
+        Option("user to create instead of the image's default user", "NAME"),
+    ] = None
+    password: Annotated[
+        Secret | None,
+        OPEN,
+        Option(
+            "file with the user's password; - is standard input",
+            "FILE",
+            name="password-file",
+            empty=NONE,
+            read="password",
+        ),
+    ] = None
+    ssh_keys: Annotated[
+        SshKeys | None,
+        OPEN,
+        Option(
+            "SSH public key, or a file of keys", "KEY", name="ssh-key", empty=NONE, read="ssh-keys"
+        ),
+    ] = None
+    nameservers: Annotated[
+        Annotated[tuple[NameServer, ...], Field(max_length=8)] | None, OPEN, NAME_SERVERS
+    ] = None
+    search_domains: Annotated[
+        Annotated[tuple[SearchDomain, ...], Field(max_length=8)] | None, OPEN, SEARCH_DOMAINS
+    ] = None
+    user_data: Annotated[
+        Secret | None,
+        OPEN,
+        Option(
+            "file with your own user-data; - is standard input", "FILE", empty=NONE, read="text"
+        ),
+    ] = None
+    password_hash: Annotated[
+        Secret | None,
+        OPEN,
+        Option(
+            "file with the password in the form of /etc/shadow",
+            "FILE",
+            name="password-hash-file",
+            empty=NONE,
+            read="password",
+        ),
+    ] = None
+    upgrade: Annotated[
+        bool | None, OPEN, Option("upgrade the guest's packages when cloud-init runs")
+    ] = None
+    networks: Open[dict[NicName, AddressChange] | None] = None
 
 
 class SetRequest(VmRequest, MetadataRequest):
     """New settings for a VM.
 
     Attributes:
-        isos: The media of its CD drives, each [STORAGE:]NAME or a path.
         nic: Settings for its first NIC.
         nics: NICs to change or add; None removes one.
         drives: Drives to change, by slot; None removes a CD drive, or the seed with its settings.
@@ -201,16 +285,30 @@ class SetRequest(VmRequest, MetadataRequest):
         revision: Refuse the change unless the definition still has this revision.
     """
 
-    hardware: HardwareChange = Field(default_factory=HardwareChange)
-    isos: Annotated[tuple[str, ...], Field(max_length=3)] | None = None
-    nic: NicSettings = Field(default_factory=NicSettings)
-    cloud_init: CloudInitChange = Field(default_factory=CloudInitChange)
-    start_at_boot: bool | None = None
-    devices: DeviceChange = Field(default_factory=DeviceChange)
-    nics: dict[NicName, NicSettings | None] = {}
-    drives: dict[Slot, DriveChange | None] = {}
-    boot_order: Annotated[tuple[Slot | NicName, ...], Field(max_length=100)] | None = None
-    revision: str = ""
+    hardware: Open[HardwareChange] = Field(default_factory=HardwareChange)
+    isos: Annotated[
+        Annotated[tuple[str, ...], Field(max_length=3)] | None,
+        Restriction("a path as an ISO", lambda names: any("/" in x for x in names)),
+        Option(
+            "medium of a CD drive: [STORAGE:]NAME or a path",
+            "ISO",
+            name="iso",
+            empty=NONE,
+            read="image",
+        ),
+    ] = None
+    nic: Open[NicSettings] = Field(default_factory=NicSettings)
+    cloud_init: Open[CloudInitChange] = Field(default_factory=CloudInitChange)
+    start_at_boot: Annotated[bool | None, OPEN, Option("start it when its node boots")] = None
+    devices: Open[DeviceChange] = Field(default_factory=DeviceChange)
+    nics: Open[dict[NicName, NicSettings | None]] = {}
+    drives: Open[dict[Slot, DriveChange | None]] = {}
+    boot_order: Annotated[
+        Annotated[tuple[Slot | NicName, ...], Field(max_length=100)] | None,
+        OPEN,
+        Option("boot order of single drives and NICs, such as scsi0,net0", "SLOT,..."),
+    ] = None
+    revision: Open[str] = ""
 
 
 class CreateRequest(SetRequest):
@@ -219,31 +317,47 @@ class CreateRequest(SetRequest):
     Attributes:
         image: The cloud image for the first disk; see agent.guests.images.lookup. A URL may hold a
             password.
-        disks: The sizes of its disks in bytes.
-        os: libosinfo's short ID of its operating system, such as "win11".
         kvm: False emulates the CPU, which is slow. None uses KVM if the node has it.
         slot_disks: Its disks by slot, instead of `image`, `disks`, `bus`, `firmware`,
             `secure_boot`, `tpm` and `nic`. The VM then has only the requested drives, NICs and
             devices, and not those that libosinfo recommends.
-        start: Whether to start it. By default it starts if it has an image or an ISO.
-        number: The new guest's number. By default, it gets a free one when one is needed.
     """
 
-    name: NewName
-    image: Secret | None = None
-    checksum: str = ""
-    disks: Annotated[tuple[DiskBytes, ...], Field(max_length=16)] | None = None
-    slot_disks: dict[Slot, NewDisk] | None = None
-    storage: Annotated[str, Field(pattern=r"^[^-/][^/]*$")] = "local"
-    bus: Literal["virtio", "scsi", "sata"] | None = None
-    os: Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9.+_-]{0,40}$")] | None = None
-    firmware: Literal["bios", "uefi"] | None = None
-    secure_boot: bool | None = None
-    tpm: bool | None = None
-    kvm: bool | None = True
-    start: bool | None = None
-    number: GuestNumber | None = None
-    pool: PoolName | None = None
+    name: Open[NewName]
+    image: Annotated[
+        Secret | None,
+        Restriction("a path or a URL as the image", _is_path_or_url),
+        Option("cloud image: debian/13, [STORAGE:]NAME, a URL or a path", "IMAGE", read="image"),
+    ] = None
+    checksum: Annotated[str, OPEN, Option("the image's checksum; needed for a URL", "DIGEST")] = ""
+    disks: Annotated[
+        Annotated[tuple[DiskBytes, ...], Field(max_length=16)] | None,
+        OPEN,
+        Option("size of a disk", "SIZE", name="disk", empty=NONE),
+    ] = None
+    slot_disks: Open[dict[Slot, NewDisk] | None] = None
+    storage: Annotated[
+        str, Field(pattern=r"^[^-/][^/]*$"), OPEN, Option("storage for its disks", "STORAGE")
+    ] = "local"
+    bus: Annotated[Literal["virtio", "scsi", "sata"] | None, OPEN, Option("bus of its disks")] = (
+        None
+    )
+    os: Annotated[
+        Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9.+_-]{0,40}$")] | None,
+        OPEN,
+        Option("its operating system, as in `virt-install --osinfo list`", "ID"),
+    ] = None
+    firmware: Annotated[
+        Literal["bios", "uefi"] | None, OPEN, Option("default: what the image or system needs")
+    ] = None
+    secure_boot: Annotated[bool | None, OPEN, Option("default: only for Windows")] = None
+    tpm: Annotated[bool | None, OPEN, Option("default: only for Windows")] = None
+    kvm: Annotated[bool | None, OPEN, Option("without KVM, the CPU is emulated, which is slow")] = (
+        True
+    )
+    start: Annotated[bool | None, OPEN, Option("default: with an image or an ISO")] = None
+    number: Annotated[GuestNumber | None, OPEN, NEW_NUMBER] = None
+    pool: Annotated[PoolName | None, OPEN, NEW_POOL] = None
 
 
 class LeftoversRequest(Request):

@@ -16,6 +16,7 @@ from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import Request, operation
 from agent.core.progress import warn
+from agent.core.request_fields import Open
 from agent.core.wait import poll_until
 from agent.definitions.unavailable_nodes import parse_leaving_nodes
 from agent.guests import shutdown
@@ -40,7 +41,7 @@ POLL_SECONDS = 2.0
 class DrainPlanRequest(Request):
     """The member whose drain plan is wanted; by default, this node."""
 
-    node: str = ""
+    node: Open[str] = ""
 
 
 class NodeRequest(Request):

@@ -19,6 +19,7 @@ from agent.core import event_log
 from agent.core.caller import Role, current_caller
 from agent.core.operation import Request, operation
 from agent.core.progress import report_output
+from agent.core.request_fields import Open
 from agent.core.scope import Scope
 from agent.monitoring.overview.client import OverviewPoller
 from agent.monitoring.overview.events import fetch_events, merge_events
@@ -32,7 +33,7 @@ FOLLOW_SECONDS = 5
 class EventsRequest(Request):
     """A positive `last` selects only that many of the newest events."""
 
-    last: int = 0
+    last: Open[int] = 0
 
 
 @operation("overview", role=Role.ANYONE, changes=False, scope=ListScope(keep_own_guests))

@@ -16,6 +16,7 @@ from agent.cluster.pacemaker import corosync_conf
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request, operation
+from agent.core.request_fields import Open
 from agent.definitions.keys import SUFFIXES, GuestKind, make_guest_key
 from agent.definitions.owner import list_members
 from agent.guests.model import GuestName
@@ -33,9 +34,9 @@ MEMBER_SECONDS = 2.0
 class GuestHistoryRequest(Request):
     """Names a guest. The kind is needed only if a VM and a container have the name."""
 
-    name: GuestName
-    kind: GuestKind | None = None
-    period: Period = "hour"
+    name: Open[GuestName]
+    kind: Open[GuestKind | None] = None
+    period: Open[Period] = "hour"
 
 
 class NodeHistoryRequest(Request):

@@ -14,6 +14,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.inotify import PathWatcher
 from agent.core.operation import Request, operation
 from agent.core.progress import current_listener
+from agent.core.request_fields import Open
 from agent.core.scope import Scope
 from agent.core.wait import poll_until
 from agent.runtime.tasks.files import TaskFiles, list_folders, load_tasks
@@ -30,20 +31,20 @@ OWN_TASKS = Scope()
 class TaskRequest(Request):
     """Names a task."""
 
-    id: TaskId
+    id: Open[TaskId]
 
 
 class TaskLogRequest(TaskRequest):
     """Requests a task's log without its first `skip` messages, with `follow` until it ends."""
 
-    follow: bool = False
-    skip: NonNegativeInt = 0
+    follow: Open[bool] = False
+    skip: Open[NonNegativeInt] = 0
 
 
 class TaskListRequest(Request):
     """Requests the running tasks and the `last` newest ones; 0 requests all."""
 
-    last: NonNegativeInt = 0
+    last: Open[NonNegativeInt] = 0
 
 
 def _locate_task(request: TaskRequest) -> str:

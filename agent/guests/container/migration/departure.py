@@ -27,6 +27,7 @@ from agent.core.errors import ContainerError, ErrorCode, SlipwayError, Transient
 from agent.core.field_types import NODE_NAME
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import warn
+from agent.core.request_fields import OPEN, Option
 from agent.definitions.claims import ClaimConflictError, write_claim
 from agent.definitions.guest_model.policy import GuestOperation
 from agent.definitions.keys import OwnershipClaim, parse_claims
@@ -64,10 +65,16 @@ class MigrateRequest(ContainerRequest):
     shut down, unless the container is HA-managed.
     """
 
-    node: Annotated[str, Field(pattern=f"^{NODE_NAME}$")]
-    storage: str | None = None
-    delete_snapshots: bool = False
-    timeout: Annotated[int, Field(ge=1, le=86400)] | None = None
+    node: Annotated[str, Field(pattern=f"^{NODE_NAME}$"), OPEN]
+    storage: Annotated[str | None, OPEN, Option("the storage there for local disks", "STORAGE")] = (
+        None
+    )
+    delete_snapshots: Annotated[bool, OPEN, Option("delete the snapshots of copied disks")] = False
+    timeout: Annotated[
+        Annotated[int, Field(ge=1, le=86400)] | None,
+        OPEN,
+        Option("time that it has to shut down; default: 60", "SECONDS"),
+    ] = None
 
 
 def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> Plan:

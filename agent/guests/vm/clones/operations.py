@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from agent.access.model import PoolName
+from typing import Annotated
+
+from agent.access.model import NEW_POOL, PoolName
 from agent.access.node_access import check_clone_source
 from agent.access.scopes import VM, CreationScope
 from agent.core.caller import Role
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import Plan, apply_plan, operation
+from agent.core.request_fields import OPEN, Open, Option
 from agent.definitions.guest_model.metadata import read_metadata, with_metadata
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.guest_model.volume_record import read_volume_record
@@ -16,7 +19,7 @@ from agent.definitions.keys import make_guest_key
 from agent.definitions.names import check_name_free
 from agent.guests.metadata import Description
 from agent.guests.numbers.holding import reserving_number
-from agent.guests.numbers.model import GuestNumber
+from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
 from agent.guests.settings.events import creating
 from agent.guests.start_order import read_start_metadata
 from agent.guests.vm.clones import plan
@@ -31,27 +34,26 @@ from agent.storage.volumes.query import read_storages
 
 
 class CloneRequest(VmRequest, VolumeNaming):
-    """A clone of a VM.
+    """A clone of a VM."""
 
-    Attributes:
-        linked: The clone of a template stores only its own changes.
-        storage: The storage of a full clone's disks; by default, that of each original disk.
-        description: By default, the clone has that of the original.
-        number: The new guest's number. By default, it gets a free one when one is needed.
-    """
-
-    new_name: NewName
-    linked: bool = False
-    storage: StorageName | None = None
-    description: Description | None = None
-    number: GuestNumber | None = None
-    pool: PoolName | None = None
+    new_name: Open[NewName]
+    linked: Annotated[bool, OPEN, Option("share a template's unchanged data")] = False
+    storage: Annotated[
+        StorageName | None,
+        OPEN,
+        Option("storage for the disks; default: that of the original", "STORAGE"),
+    ] = None
+    description: Annotated[
+        Description | None, OPEN, Option("default: that of the original", "TEXT")
+    ] = None
+    number: Annotated[GuestNumber | None, OPEN, NEW_NUMBER] = None
+    pool: Annotated[PoolName | None, OPEN, NEW_POOL] = None
 
 
 class TemplateRequest(VmRequest):
     """Whether the VM is to be a template, or an ordinary VM again."""
 
-    template: bool = True
+    template: Open[bool] = True
 
 
 @operation(

@@ -10,6 +10,7 @@ from agent.access.scopes import GuestScope
 from agent.cluster.names import local_node_name
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, operation
+from agent.core.request_fields import Open
 from agent.definitions.keys import make_guest_key
 from agent.definitions.owner import locate_guest
 from agent.guests.vm.migration.executor import migrate_guest
@@ -19,8 +20,8 @@ from agent.ha.query import locate_if_responding, read_placement
 class MigrateRequest(ChangeRequest):
     """A guest and its destination."""
 
-    guest: str
-    node: str
+    guest: Open[str]
+    node: Open[str]
 
     @field_validator("guest", "node")
     @classmethod

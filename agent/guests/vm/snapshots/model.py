@@ -8,6 +8,7 @@ from pydantic import Field
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
+from agent.core.request_fields import OPEN, Open, Option
 from agent.definitions.guest_model.volume_record import Snapshot, SnapshotName, read_volume_record
 from agent.guests.metadata import Description
 from agent.guests.vm.definition import VmState
@@ -21,20 +22,27 @@ MAX_DESCRIPTION_CHARACTERS = 200
 class SnapshotRequest(VmRequest):
     """A snapshot of a VM."""
 
-    snapshot: SnapshotName
+    snapshot: Open[SnapshotName]
 
 
 class CreateRequest(SnapshotRequest):
-    """A new snapshot.
+    """A new snapshot."""
 
-    Attributes:
-        memory: Also save the memory of a running VM.
-        state_storage: Where everything but the disks is kept; by default, with the disks.
-    """
-
-    description: Annotated[Description, Field(max_length=MAX_DESCRIPTION_CHARACTERS)] = ""
-    memory: bool = False
-    state_storage: StorageName | None = None
+    description: Annotated[
+        Description,
+        Field(max_length=MAX_DESCRIPTION_CHARACTERS),
+        OPEN,
+        Option("what it is for", "TEXT"),
+    ] = ""
+    memory: Annotated[bool, OPEN, Option("also save a running VM's memory")] = False
+    state_storage: Annotated[
+        StorageName | None,
+        OPEN,
+        Option(
+            "storage for the memory, definition and firmware state; default: that of the disks",
+            "STORAGE",
+        ),
+    ] = None
 
 
 class RollbackRequest(SnapshotRequest):
@@ -42,11 +50,12 @@ class RollbackRequest(SnapshotRequest):
 
     Attributes:
         start: Start the VM afterwards. With a snapshot's memory, it continues in any case.
-        disks_only: Keep the current definition and firmware state, and restore no memory.
     """
 
-    start: bool = False
-    disks_only: bool = False
+    start: Annotated[bool, OPEN, Option("start the VM afterwards")] = False
+    disks_only: Annotated[
+        bool, OPEN, Option("keep the current definition and firmware state, and restore no memory")
+    ] = False
 
 
 class SnapshotRow(LenientModel):

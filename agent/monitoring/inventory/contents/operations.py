@@ -8,6 +8,7 @@ from agent.access.scopes import ListScope, Visibility
 from agent.backup.permissions import role_for_backup
 from agent.core.caller import Role
 from agent.core.operation import Request, operation
+from agent.core.request_fields import Open
 from agent.definitions.guest_model.identity import qualify
 from agent.definitions.identity import find_guests
 from agent.definitions.keys import parse_guest_key
@@ -18,9 +19,9 @@ from agent.monitoring.inventory.contents.model import ItemKind, StoredItem
 class ContentsRequest(Request):
     """A storage, and the kinds of its items. With `guest`, a key, only its disks are listed."""
 
-    storage: str
-    kinds: tuple[ItemKind, ...] = get_args(ItemKind)
-    guest: str = ""
+    storage: Open[str]
+    kinds: Open[tuple[ItemKind, ...]] = get_args(ItemKind)
+    guest: Open[str] = ""
 
 
 def _identify(item: StoredItem) -> str:

@@ -6,6 +6,7 @@ from agent.access.rights import read_rights
 from agent.core.caller import Role, current_caller
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
+from agent.core.request_fields import Open
 from agent.core.scope import Scope
 from agent.definitions.keys import GuestKind, make_guest_key
 from agent.guests.model import GuestName
@@ -26,7 +27,7 @@ class GuestRequest(Request):
 class NodeGuestsRequest(Request):
     """`known` is the digest in the caller's previous result."""
 
-    known: str = ""
+    known: Open[str] = ""
 
 
 class GuestReading(LenientModel):

@@ -92,6 +92,7 @@ UNLOCKED = {
         "ha list",
         "replicate list",
         "vm disk list",
+        "vm list",
         "vm show",
     ),
     "it changes no single guest": (

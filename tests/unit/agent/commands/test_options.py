@@ -21,7 +21,7 @@ OPTIONS = [
     if action.option_strings and action.nargs != 0
 ]
 # Their values may contain commas, so they can only be repeated.
-REPEATED_ONLY = {"--ssh-key", "--iso", "--volume", "--nic", "--addresses", "--bridge"}
+REPEATED_ONLY = {"--ssh-key", "--iso", "--volume", "--nic", "--addresses", "--bridge", "--smbios"}
 EXAMPLES = {"--accept": ("guests", "space"), "--disk-storage": ("vda=a", "vdb=b")}
 
 

@@ -185,6 +185,23 @@ def test_a_restore_test_deletes_only_the_copy_of_an_interrupted_one(slipway):
     assert [x.name for x in hypervisor.list_vms()] == [own] and images() == [IMAGES / f"{own}.vda"]
 
 
+def test_an_excluded_disk_stays_excluded_when_it_gets_options(slipway):
+    define_web()
+    slipway("vm disk set web vda --no-backup")
+    slipway("vm disk set web vda --cache writeback --limits total_iops_sec=500")
+    options = next(x.options for x in list_drives(read_vm("web")).values() if x.target == "vda")
+    assert (options.cache, options.limits) == ("writeback", {"total_iops_sec": 500})
+    assert not options.backup
+
+
+def test_a_tag_selects_a_vm_for_a_list(slipway):
+    define_web()
+    assert len(slipway("vm list --tag prod").splitlines()) == 1
+    slipway("vm set web --tags prod")
+    _, row = slipway("vm list --tag prod").splitlines()
+    assert row.split()[1:4] == ["vm", "web", "stopped"]
+
+
 def test_the_command_line_excludes_a_disk_and_extracts_a_file(slipway, tmp_path):
     define_web()
     (tree := tmp_path / "tree").mkdir()

@@ -1,0 +1,113 @@
+"""Selects guests by their names or by filters, to list them or to run a command for each."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import sys
+from functools import partial
+
+from agent.commands.parsers import add_dry_run_option
+from agent.commands.request_options import add_request_options, make_request, read_values
+from agent.core.cli_table import format_table
+from agent.core.cli_terminal import TaskStarted, run_handler
+from agent.core.errors import SlipwayError
+from agent.core.progress import format_bytes, warn
+from agent.definitions.keys import GuestKind
+from agent.monitoring.inventory.search import GuestFilter, GuestSummary, search_guests
+from agent.runtime.dispatch import router
+
+HEADINGS = ("NUMBER", "KIND", "NAME", "STATE", "NODE", "CORES", "MEMORY", "DISK", "POOL", "TAGS")
+
+
+def add_filter_options(
+    parser: argparse.ArgumentParser, kind: GuestKind | None, node_field: str = "guests_node"
+) -> None:
+    """Add the filters. With `node_field` "target_node", --node also forwards other operations."""
+    parser.add_argument(
+        "--node", dest=node_field, metavar="NODE", help="only the guests of this member"
+    )
+    add_request_options(parser, GuestFilter)
+    parser.set_defaults(guest_kind=kind, node_field=node_field)
+
+
+def has_filter(options: argparse.Namespace) -> bool:
+    """Return whether a filter other than --node is given."""
+    return bool(read_values(GuestFilter, options))
+
+
+def _search(options: argparse.Namespace) -> tuple[GuestSummary, ...]:
+    place = {"kind": options.guest_kind, "node": getattr(options, options.node_field)}
+    return router.call(
+        search_guests, make_request(GuestFilter, read_values(GuestFilter, options) | place)
+    )
+
+
+def show_selected_guests(options: argparse.Namespace) -> int:
+    """Print the guests that the filters select."""
+    guests = _search(options)
+    if options.json:
+        print(json.dumps([each.model_dump(mode="json") for each in guests], indent=2))
+    else:
+        print(format_table(HEADINGS, map(_format_row, guests)))
+    return 0
+
+
+def _format_row(guest: GuestSummary) -> list[str]:
+    sizes = (size and format_bytes(size) for size in (guest.memory_bytes, guest.disk_bytes))
+    state, cores = "template" if guest.template else guest.state, guest.cores and f"{guest.cores:g}"
+    cells = (guest.number, guest.kind, guest.name, state, guest.node, cores, *sizes, guest.pool)
+    return [str(cell or "-") for cell in (*cells, ",".join(guest.tags))]
+
+
+def add_guests_arguments(
+    parser: argparse.ArgumentParser, kind: GuestKind, *, with_destination: bool = False
+) -> None:
+    """Add the names of guests, the filters and --dry-run. The handler runs once for each guest."""
+    add = parser.add_argument
+    if with_destination:
+        # With an optional first word, argparse would reject an option between NAME and NODE.
+        add("name", metavar="[NAME ...] NODE", help="the guests, or a filter; and the destination")
+        add("more", nargs="*", default=[], help=argparse.SUPPRESS)
+        parser.set_defaults(node="")
+    else:
+        add("name", nargs="?", metavar="NAME ...", help="the guests, unless a filter selects them")
+        add("more", nargs="*", default=[], help=argparse.SUPPRESS)
+    add_dry_run_option(parser)
+    add_filter_options(parser, kind)
+    parser.set_defaults(run_command=partial(_run_for_each, parser, with_destination))
+
+
+def _run_for_each(
+    parser: argparse.ArgumentParser, with_destination: bool, options: argparse.Namespace
+) -> int:
+    """Run the handler for one guest after another. The status is 1 if it fails for any."""
+    names = [] if options.name is None else [options.name, *options.more]
+    if with_destination:
+        options.node = names.pop()
+    is_filtered = has_filter(options) or options.guests_node is not None
+    if bool(names) == is_filtered:
+        parser.error("name the guests, or select them with --node, --tag, --pool or --state")
+    if is_filtered:
+        # A template has no power state to change, and no guest migrates to its own node.
+        names = [
+            each.name
+            for each in _search(options)
+            if (each.node != options.node if with_destination else not each.template)
+        ]
+        if not names:
+            warn("the filters select no guest")
+    elif len(names) == 1:
+        return run_handler(argparse.Namespace(**vars(options) | {"name": names[0]}))
+    return max((_run_one(options, name) for name in dict.fromkeys(names)), default=0)
+
+
+def _run_one(options: argparse.Namespace, name: str) -> int:
+    try:
+        return run_handler(argparse.Namespace(**vars(options) | {"name": name}))
+    except TaskStarted as started:
+        print(started.task_id)
+        return 0
+    except (SlipwayError, OSError) as error:
+        print(f"slipway: {name}: {error}", file=sys.stderr)
+        return 1
