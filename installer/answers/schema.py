@@ -88,7 +88,7 @@ class Answer(AnswerTable):
         "The network and bandwidth limit for [migration and replication](ha.md)"
     )
     template_sources: Annotated[SectionData, SectionTable(TEMPLATE_SOURCES.type)] = section_field(
-        "[Template sources](guests.md#templates) of the whole cluster, by name"
+        "[Template sources](images.md#templates) of the whole cluster, by name"
     )
     backup_jobs: Annotated[SectionData, SectionTable(BACKUP_JOBS.type)] = section_field(
         "[Backup schedules](backup.md), by name"
