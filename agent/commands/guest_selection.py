@@ -68,11 +68,10 @@ def add_guests_arguments(
     if with_destination:
         # With an optional first word, argparse would reject an option between NAME and NODE.
         add("name", metavar="[NAME ...] NODE", help="the guests, or a filter; and the destination")
-        add("more", nargs="*", default=[], help=argparse.SUPPRESS)
         parser.set_defaults(node="")
     else:
         add("name", nargs="?", metavar="NAME ...", help="the guests, unless a filter selects them")
-        add("more", nargs="*", default=[], help=argparse.SUPPRESS)
+    add("more", nargs="*", default=[], help=argparse.SUPPRESS)
     add_dry_run_option(parser)
     add_filter_options(parser, kind)
     parser.set_defaults(run_command=partial(_run_for_each, parser, with_destination))

@@ -29,6 +29,11 @@ from agent.definitions.guest_model.vm import Vm
 # libvirt's rates are in kB/s.
 KILOBYTES_PER_MEGABIT = 125
 NicName = Annotated[str, Field(pattern=r"^net(0|[1-9][0-9]?)$")]
+# Containers' NICs have these options too.
+MAC_OPTION = Option("MAC address", "ADDRESS")
+VLAN_OPTION = Option("VLAN on a VLAN-aware bridge; 0 for none", "ID")
+RATE_OPTION = Option("limit in Mbit/s for each direction; 0 for none", "MBITS")
+MTU_OPTION = Option("MTU; 0 for that of the bridge", "BYTES")
 
 
 def _check_mac(mac: str) -> str:
@@ -56,9 +61,7 @@ class NicChange(Model):
 
     OPTION_GROUP: ClassVar[str] = "NIC"
 
-    mac: Annotated[
-        Annotated[str, AfterValidator(_check_mac)] | None, OPEN, Option("MAC address", "ADDRESS")
-    ] = None
+    mac: Annotated[Annotated[str, AfterValidator(_check_mac)] | None, OPEN, MAC_OPTION] = None
     bridge: Annotated[
         Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,14}$")] | None,
         OPEN,
@@ -69,22 +72,10 @@ class NicChange(Model):
         OPEN,
         Option("model of the NIC", "MODEL"),
     ] = None
-    vlan: Annotated[
-        Annotated[int, Field(ge=0, le=4094)] | None,
-        OPEN,
-        Option("VLAN on a VLAN-aware bridge; 0 for none", "ID"),
-    ] = None
+    vlan: Annotated[Annotated[int, Field(ge=0, le=4094)] | None, OPEN, VLAN_OPTION] = None
     # libvirt accepts at most 4 GB/s.
-    rate: Annotated[
-        Annotated[float, Field(ge=0, le=32000)] | None,
-        OPEN,
-        Option("limit in Mbit/s for each direction; 0 for none", "MBITS"),
-    ] = None
-    mtu: Annotated[
-        Annotated[int, Field(ge=0, le=65520)] | None,
-        OPEN,
-        Option("MTU; 0 for that of the bridge", "BYTES"),
-    ] = None
+    rate: Annotated[Annotated[float, Field(ge=0, le=32000)] | None, OPEN, RATE_OPTION] = None
+    mtu: Annotated[Annotated[int, Field(ge=0, le=65520)] | None, OPEN, MTU_OPTION] = None
     connected: Annotated[bool | None, OPEN, Option("whether its link is up")] = None
     queues: Annotated[
         Annotated[int, Field(ge=0, le=64)] | None,

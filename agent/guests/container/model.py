@@ -13,6 +13,7 @@ from agent.core.request_fields import OPEN, Open, Option
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.device_change import USUAL_CPU_WEIGHT
 from agent.definitions.guest_model.metadata import GuestMetadata
+from agent.definitions.guest_model.nics import MAC_OPTION, MTU_OPTION, RATE_OPTION, VLAN_OPTION
 from agent.definitions.lxc import config as lxc
 from agent.definitions.lxc.model import MAX_NICS, MAX_VOLUMES, MountPath
 from agent.guests.container.dns import DnsSettings, NameServers, SearchDomains
@@ -24,6 +25,11 @@ from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
 from agent.guests.vm.snapshots.model import MAX_DESCRIPTION_CHARACTERS
 
 InterfaceName = Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_-]{1,14}$")]
+ShutdownSeconds = Annotated[
+    Annotated[int, Field(ge=1, le=86400)] | None,
+    OPEN,
+    Option("time that it has to shut down; default: 60", "SECONDS"),
+]
 _MEMORY = Option("RAM limit", "SIZE")
 _SWAP = Option("swap limit, or 0", "SIZE")
 _CORES = Option("CPU time quota, such as 0.5, or all", "NUMBER")
@@ -44,11 +50,7 @@ class ContainerRequest(ChangeRequest):
 class RebootRequest(ContainerRequest):
     """Names a container to reboot. `timeout` is its time to shut down, unless it has the usual."""
 
-    timeout: Annotated[
-        Annotated[int, Field(ge=1, le=86400)] | None,
-        OPEN,
-        Option("time that it has to shut down; default: 60", "SECONDS"),
-    ] = None
+    timeout: ShutdownSeconds = None
 
 
 class StopRequest(RebootRequest):
@@ -109,17 +111,9 @@ class NicSettings(Model):
             "bridge to connect to; a new NIC gets vmbr0, and a clone that of its source", "BRIDGE"
         ),
     ] = None
-    vlan: Annotated[
-        Annotated[int, Field(ge=0, le=4094)] | None,
-        OPEN,
-        Option("VLAN on a VLAN-aware bridge; 0 for none", "ID"),
-    ] = None
-    rate: Annotated[
-        Annotated[int, Field(ge=0, le=1_000_000)] | None,
-        OPEN,
-        Option("limit in Mbit/s for each direction; 0 for none", "MBITS"),
-    ] = None
-    mac: Annotated[str | None, OPEN, Option("MAC address", "ADDRESS")] = None
+    vlan: Annotated[Annotated[int, Field(ge=0, le=4094)] | None, OPEN, VLAN_OPTION] = None
+    rate: Annotated[Annotated[int, Field(ge=0, le=1_000_000)] | None, OPEN, RATE_OPTION] = None
+    mac: Annotated[str | None, OPEN, MAC_OPTION] = None
     addresses: Annotated[
         tuple[str, ...],
         OPEN,
@@ -138,9 +132,7 @@ class NicSettings(Model):
         Option("the NIC's name in the container; default: ethN for netN", "NAME"),
     ] = None
     mtu: Annotated[
-        Literal[0] | Annotated[int, Field(ge=576, le=65535)] | None,
-        OPEN,
-        Option("MTU; 0 for that of the bridge", "BYTES"),
+        Literal[0] | Annotated[int, Field(ge=576, le=65535)] | None, OPEN, MTU_OPTION
     ] = None
 
 

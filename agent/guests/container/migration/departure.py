@@ -44,7 +44,7 @@ from agent.guests.container.definition import Container, lock_container
 from agent.guests.container.disks import check_can_lose_snapshots
 from agent.guests.container.migration import leftovers, target
 from agent.guests.container.migration.arrival import RSYNC_MODULE
-from agent.guests.container.model import ContainerRequest
+from agent.guests.container.model import ContainerRequest, ShutdownSeconds
 from agent.guests.container.operations import boot_container
 from agent.guests.container.renaming import check_not_renaming, plan_delete_own_files
 from agent.guests.vm.migration.plan import check_target_node, plan_ha_move
@@ -70,11 +70,7 @@ class MigrateRequest(ContainerRequest):
         None
     )
     delete_snapshots: Annotated[bool, OPEN, Option("delete the snapshots of copied disks")] = False
-    timeout: Annotated[
-        Annotated[int, Field(ge=1, le=86400)] | None,
-        OPEN,
-        Option("time that it has to shut down; default: 60", "SECONDS"),
-    ] = None
+    timeout: ShutdownSeconds = None
 
 
 def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> Plan:
