@@ -104,21 +104,21 @@ def change_addresses(node: str, addresses: Sequence[str], own: str, *, dry_run: 
         )
     if dry_run:
         return apply_plan(commands, dry_run=True)
-    _certify(change, change.both, shared)
+    certify_addresses(node, change.both, shared)
     with lock_membership(shared, own):
         run_plan(commands)
         if commands:
             restart.wait_until_online()
-    _certify(change, change.after, shared)
+    certify_addresses(node, change.after, shared)
     return Plan()
 
 
-def _certify(change: NodeAddressChange, addresses: Sequence[str], shared: RecordStore) -> None:
+def certify_addresses(node: str, addresses: Sequence[str], shared: RecordStore) -> None:
     """Wait until the member has a certificate for these addresses. Raises TransientError."""
-    request = REQUESTED_ADDRESSES[change.node]
+    request = REQUESTED_ADDRESSES[node]
     request.write(shared, tuple(addresses))
     what = (
-        f"a certificate of {change.node} for {', '.join(addresses)}; give that node its new "
+        f"a certificate of {node} for {', '.join(addresses)}; give that node its new "
         "addresses beside the earlier ones first"
     )
     wait_until(lambda: not request.exists(shared.texts()), SECONDS, what, pause=1)

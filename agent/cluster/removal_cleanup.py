@@ -34,6 +34,7 @@ NODE_RECORDS: tuple[RecordFamily[Any], ...] = (
     registry.MAINTENANCE,
     registry.SHUTDOWNS,
     registry.REQUESTED_ADDRESSES,
+    registry.ADDED_LINKS,
     registry.PCSD_TOKEN_REQUESTS,
     registry.RENEWAL_REQUESTS,
     registry.RENEWAL_RESPONSES,

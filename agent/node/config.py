@@ -49,7 +49,7 @@ class ClusterConfig(Model):
     """How the node creates or joins a cluster.
 
     Attributes:
-        mode: With "form", the kit in FORMING_KIT holds all settings.
+        mode: With "form", the kit in FORMING_KIT holds all settings, to which `links` and `ha` add.
         name: The cluster's name, for "create".
         links: This node's address, a network or an interface for each Corosync link. The default is
             the management interface.

@@ -78,8 +78,8 @@ class Cluster(AnswerTable):
         (),
         max_length=MAXIMUM_LINKS,
         description="Corosync links. Each entry is this node's IP address, a network, or an "
-        "interface name; default: the management interface. With `form`, the kit defines the "
-        "links, and this key must agree with it",
+        "interface name; default: the management interface. With `form`, it must include the "
+        "kit's links; further ones are added when all nodes have booted",
     )
     qdevice: QuorumDevice | None = Field(
         None,
@@ -100,8 +100,8 @@ class Cluster(AnswerTable):
     )
     ha: bool = Field(
         False,
-        description="Enable fencing, so that HA-managed guests can fail over; only with `create`, "
-        "or with a `kit` that enables it. To enable it later, run `slipway ha enable`",
+        description="Enable fencing, so that HA-managed guests can fail over; only with `create` "
+        "or `form`. To enable it later, run `slipway ha enable`",
     )
 
     @model_validator(mode="after")

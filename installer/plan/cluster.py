@@ -27,6 +27,7 @@ from installer.plan.kit import (
     check_table_matches_kit,
     list_kit_addresses,
     require_kit_addresses,
+    select_kit_additions,
 )
 from installer.plan.model import WriteSecret
 from installer.plan.network.model import NetworkPlan
@@ -61,8 +62,8 @@ def plan_cluster(cluster: Cluster, network: NetworkPlan) -> config.ClusterConfig
             require_kit_addresses(cluster, name, own)
         _check_links(list_kit_addresses(cluster, name), network)
         check_links_match_kit(cluster, name, static)
-        return config.ClusterConfig(mode="form")
-    places = cluster.links or (network.management_interface,)
+        cluster = select_kit_additions(cluster)
+    places = cluster.links or (() if cluster.kit else (network.management_interface,))
     return config.ClusterConfig(
         mode=cluster.mode,
         name=cluster.name or "",
@@ -110,7 +111,13 @@ def collect_cluster_warnings(cluster: Cluster, network: NetworkPlan) -> Iterator
         return
     static = _static_addresses(network)
     listed = list_kit_addresses(cluster, network.fqdn.partition(".")[0])
-    used = set(listed or cluster.links or (network.management_interface,))
+    added = select_kit_additions(cluster)
+    used = set(added.links or listed or (network.management_interface,))
+    if listed and (added.ha or added.links):
+        yield (
+            "ha or links adds to the kit, so this node is ready only when all of the kit's nodes "
+            "have booted; slipway kit with --ha and one --addresses for each link avoids that"
+        )
     for address in listed:
         if not find_matching_local_addresses(address, static):
             yield (

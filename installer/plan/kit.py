@@ -25,25 +25,27 @@ def decode_kit(cluster: Cluster) -> ClusterKit | None:
 
 
 def check_table_matches_kit(cluster: Cluster) -> None:
-    """Raise SlipwayError if the table asks for a setting that the kit's other nodes lack."""
+    """Raise SlipwayError if the table has fewer links than the kit."""
     kit = decode_kit(cluster)
     if kit is None:
         return
-    if cluster.ha and not kit.ha:
-        raise SlipwayError(
-            "ha is set, but the kit was created without HA",
-            where="answer file, cluster.ha",
-            hint="Create the kit with slipway kit --ha. Or remove the key, and later run on a "
-            "member: slipway ha enable",
-        )
     links = len(next(iter(kit.nodes.values())))
-    if cluster.links and len(cluster.links) != links:
+    if cluster.links and len(cluster.links) < links:
         raise SlipwayError(
             f"the number of links is {len(cluster.links)} here, but {links} in the kit",
             where="answer file, cluster.links",
             hint="Remove the key, and give slipway kit one --addresses for each link. Or create "
             "the kit with slipway kit --join-tokens, which leaves the links to each node.",
         )
+
+
+def select_kit_additions(cluster: Cluster) -> Cluster:
+    """Return the table without `links` and `ha` where they only repeat its kit."""
+    kit = decode_kit(cluster)
+    if kit is None:
+        return cluster
+    links = cluster.links if len(cluster.links) > len(next(iter(kit.nodes.values()))) else ()
+    return cluster.model_copy(update={"links": links, "ha": cluster.ha and not kit.ha})
 
 
 def list_kit_addresses(cluster: Cluster, node: str) -> tuple[str, ...]:
@@ -69,7 +71,7 @@ def summarize_kit(cluster: Cluster) -> tuple[str, ...]:
         return ()
     size = len(kit.nodes)
     return (
-        f"cluster {kit.name}, {'with' if kit.ha else 'without'} HA: forms once "
+        f"cluster {kit.name}, {'with' if kit.ha or cluster.ha else 'without'} HA: forms once "
         f"{size // 2 + 1} of {size} nodes have booted",
     )
 
@@ -87,8 +89,15 @@ def require_kit_addresses(cluster: Cluster, node: str, own: Collection[str]) -> 
 
 
 def check_links_match_kit(cluster: Cluster, node: str, static: Addresses) -> None:
-    """Raise KitAddressError if an entry of `links` selects another address than the kit's."""
-    for place, address in zip(cluster.links, list_kit_addresses(cluster, node), strict=False):
+    """Raise KitAddressError if an entry of `links` selects another address than the kit's.
+
+    With further links, the kit's may be at any position.
+    """
+    listed = list_kit_addresses(cluster, node)
+    selected = {x for place in cluster.links for x in find_matching_local_addresses(place, static)}
+    if len(cluster.links) > len(listed) and selected.issuperset(listed):
+        return
+    for place, address in zip(cluster.links, listed, strict=False):
         found = find_matching_local_addresses(place, static)
         if found and address not in found:
             raise KitAddressError(

@@ -67,18 +67,18 @@ class Laboratory:
         return generate_cluster_kit("lab", nodes, datetime.now(UTC), ha=ha).encode()
 
     def start_agent(
-        self, node: Node, kit: str = "", *, pause_at: str = ""
+        self, node: Node, kit: str = "", *, pause_at: str = "", table: str = ""
     ) -> subprocess.Popen[bytes]:
         """Start the agent's cluster step. A kit is stored first, as the installer does it.
 
-        pause_at: see cluster_step.py.
+        pause_at: see cluster_step.py. table: further lines of [cluster].
         """
         if kit:
             path = node.root / FORMING_KIT.relative_to("/")
             path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             path.write_text(kit)
             with (node.root / "etc/slipway/node.toml").open("a") as settings:
-                settings.write('[cluster]\nmode = "form"\n')
+                settings.write(f'[cluster]\nmode = "form"\n{table}')
         shutil.copy(CLUSTER_STEP, node.root / "root")
         argv = ["python3", "-I", f"/root/{CLUSTER_STEP.name}", pause_at]
         self.agents.append(node.start(argv, node.folder / "join.log"))

@@ -96,6 +96,8 @@ PCSD_TOKEN_REQUESTS = _declare_family("tokens-", FLAG, Watcher.CERTIFICATES)
 # exist until the kit is closed.
 KIT = _declare("kit", TEXT)
 KIT_GRANTS = _declare_family("grant-", TEXT)
+# added-links-NODE: the node's addresses with those that the kit lacks, until Corosync has them.
+ADDED_LINKS = _declare_family("added-links-", ADDRESSES)
 
 # The number of key rotations. Each removal of a member causes one.
 KEY_ROTATION = _declare("rotation", NUMBER, Watcher.CERTIFICATES, Watcher.GUESTS, Watcher.CEPH)

@@ -71,6 +71,11 @@ class ClusterStateDir:
         return self.root / "forming"
 
     @property
+    def kit_additions(self) -> Path:
+        """The kit's ID, until its cluster has the links and HA that the answer file adds."""
+        return self.root / "kit-additions"
+
+    @property
     def pcsd_token(self) -> Path:
         """The token with which other members authenticate to this node's pcsd."""
         return self.root / "pcsd-token"

@@ -10,9 +10,10 @@ from agent.cluster.create import ClusterSpec, create_cluster
 from agent.cluster.forming.form import form_cluster
 from agent.cluster.join import JoinRequest, join, joined_node_name, read_pending_join
 from agent.cluster.kit import ClusterKit, parse_ca_and_token_records
+from agent.cluster.kit_additions import apply_kit_additions
 from agent.cluster.kit_quorum import stop_waiting_for_absent_nodes
 from agent.cluster.network.links import read_local_addresses, resolve_link_addresses
-from agent.cluster.pacemaker import fencing, sbd
+from agent.cluster.pacemaker import corosync_conf, fencing, sbd
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust import server_certificate
 from agent.cluster.trust.state_dir import ClusterStateDir
@@ -99,10 +100,18 @@ class ClusterStep(Step):
             ) from None
         self.systemd.prove(units.SERVICES)
         peer_config.refresh_peer_config(self.systemd)
+        self._add_to_kit()
         state, _ = status.read_cluster(name)
         if sbd.read_sbd_state(self.systemd).enabled and not state.ha:
             raise status.ha_not_ready_error("HA is disabled", state)
         return "; ".join(state.advice)
+
+    def _add_to_kit(self) -> None:
+        kit_id = self.folder.read(self.folder.kit_additions)
+        # The node may have joined another cluster instead.
+        if kit_id and kit_id in corosync_conf.PATH.read_text():
+            apply_kit_additions(self.config.name, self.config.cluster, Cib())
+        self.folder.kit_additions.unlink(missing_ok=True)
 
     def _come_online(self) -> bool:
         stop_waiting_for_absent_nodes(Cib())
@@ -122,6 +131,8 @@ class ClusterStep(Step):
             return
         if cluster.mode == "form":
             kit = self._read_forming_kit()
+            if cluster.ha or cluster.links:
+                self.folder.write(self.folder.kit_additions, kit.id, secret=False)
             form_cluster(kit, self.config.name, self.systemd, self.folder, log_progress)
             return
         interfaces = cluster.links or (self.config.management_interface,)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tomllib
 from datetime import timedelta
 
 import pytest
@@ -9,6 +10,7 @@ import pytest
 from agent.cluster.kit import ClusterKit, generate_cluster_kit
 from agent.core.errors import SlipwayError
 from agent.node import config
+from agent.node.config import ClusterConfig
 from installer.inventory.model import DhcpLease
 from installer.plan.formatting import format_installation_plan
 from installer.plan.model import WriteSecret
@@ -61,7 +63,6 @@ def test_links_and_ha_that_agree_with_the_kit_are_accepted(links):
         ({"node": "node2"}, "lists 192.0.2.11 for node2, but the node has 192.0.2.10, 10.9.0.1"),
         ({"network": STATIC}, "lists 10.9.0.1 for node1"),
         ({"network": STATIC}, "its address on cluster link 2"),
-        ({"ha": True}, "the kit was created without HA"),
         ({"links": ["vmbr0"]}, "links is 1 here, but 2 in the kit"),
         ({"mode": "create", "name": "lab"}, 'kit has no meaning with mode "create"'),
         ({"name": "lab"}, 'name has no meaning with mode "form"'),
@@ -85,6 +86,25 @@ def test_validation_rejects_an_answer_that_does_not_fit_its_kit(changes, message
 def test_the_plan_rejects_other_links_than_the_kits(links, message):
     with pytest.raises(SlipwayError, match=message):
         make_plan(load_with_kit(links=links), INVENTORY)
+
+
+@pytest.mark.parametrize(
+    ("links", "has_ha", "table", "added"),
+    [
+        (1, False, {"ha": True}, {"ha": True}),
+        (1, False, {"links": ["vmbr0", "vmbr1"]}, {"links": ("vmbr0", "vmbr1")}),
+        (1, False, {"links": ["vmbr1", "vmbr0"]}, {"links": ("vmbr1", "vmbr0")}),
+        (2, True, {"links": ["vmbr0", "vmbr1"], "ha": True}, {}),
+    ],
+)
+def test_the_node_gets_what_its_answer_adds_to_the_kit(links, has_ha, table, added):
+    kit = generate_cluster_kit("lab", {x: NODES[x][:links] for x in NODES}, NOW, ha=has_ha)
+    answer = load_with_kit(kit, **table)
+    validate_answer(answer)
+    plan = make_plan(answer, INVENTORY)
+    (text,) = (x.content for x in plan.files if str(x.path).endswith("slipway/node.toml"))
+    assert ClusterConfig(**tomllib.loads(text)["cluster"]) == ClusterConfig(mode="form", **added)
+    assert any("adds to the kit" in each for each in plan.warnings) == bool(added)
 
 
 def test_the_plan_says_which_cluster_the_node_forms():
