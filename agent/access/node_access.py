@@ -58,8 +58,9 @@ def check_clone_source(name: str, definition: Vm | ContainerConfig) -> None:
             "clone a guest that is not a template",
             code=ErrorCode.FORBIDDEN,
         )
-    carried = group_devices_by_action(definition.parts, GuestOperation.CLONE).carried
-    _refuse_parts("cloning a guest that has", carried)
+    parts = group_devices_by_action(definition.parts, GuestOperation.CLONE)
+    # The clone of a container keeps its unknown keys.
+    _refuse_parts("cloning a guest that has", (*parts.carried, *parts.refused))
     if isinstance(definition, Vm) and any(disk.shareable for disk in list_disks(definition)):
         raise refusal_error("cloning a VM that has a shareable disk")
 

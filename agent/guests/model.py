@@ -13,8 +13,8 @@ GuestPowerState = Literal["running", "paused", "stopped", "other"]
 MAX_NAME_BYTES = 255
 
 
-def _check_guest_name(name: str) -> str:
-    is_plain = name.isprintable() and "/" not in name and not name.startswith("-")
+def _check_guest_name(name: str, *, dash: bool = False) -> str:
+    is_plain = name.isprintable() and "/" not in name and (dash or not name.startswith("-"))
     if not is_plain or name in ("", ".", "..") or len(name.encode()) > MAX_NAME_BYTES:
         raise ValueError(f"invalid guest name: {name[:MAX_NAME_BYTES]!r}")
     return name
@@ -22,6 +22,8 @@ def _check_guest_name(name: str) -> str:
 
 # The name of an existing guest, which no program can take for an option or a path.
 GuestName = Annotated[str, AfterValidator(_check_guest_name)]
+# It may begin with a dash, for operations that pass it to programs only as an option's value.
+PowerName = Annotated[str, AfterValidator(lambda name: _check_guest_name(name, dash=True))]
 
 
 class Guest(Model):

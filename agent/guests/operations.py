@@ -17,7 +17,7 @@ from agent.definitions.running import save_stopped_vm_state
 from agent.definitions.start_guard import authorize_start, transfer_claim
 from agent.guests import power, query, shutdown
 from agent.guests.driver import Shutdown
-from agent.guests.model import Guest, GuestName, GuestOwner
+from agent.guests.model import Guest, GuestName, GuestOwner, PowerName
 from agent.guests.vm import seed
 from agent.guests.vm.migration.channel import TUNNELLED, adapt_options, prepare_channel
 from agent.guests.vm.migration.firmware import send_firmware
@@ -55,7 +55,7 @@ class GuestActivity(LenientModel):
 class StartRequest(ChangeRequest):
     """Names a guest. The kind is needed only if a VM and a container have the name."""
 
-    name: Open[GuestName]
+    name: Open[PowerName]
     kind: Open[GuestKind | None] = None
 
 

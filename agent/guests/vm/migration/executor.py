@@ -45,7 +45,7 @@ ABORT_SECONDS = 60.0
 def migrate_guest(name: str, node: str, own: str, *, dry_run: bool = False) -> Plan:
     """Migrate a guest of this node, or an HA-managed one. Raises SlipwayError."""
     with lock_guest(name, "migration", skip=dry_run):
-        here, what = read_migration_members(own), read_migrating_guest(name)
+        here, what = read_migration_members(own), read_migrating_guest(name, may_fail=True)
         check_migration(what, node, here)
         # Pacemaker would restart the VM if libvirt on the target does not respond yet.
         is_vm = parse_guest_key(what.key)[0] == "vm"

@@ -19,6 +19,7 @@ from agent.definitions.disk_locations import VmDisk, is_shared, list_vm_disks, m
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.firmware import has_uefi_or_tpm_state
 from agent.definitions.guest_model.images import read_backing_chain
+from agent.definitions.guest_model.parts import DeviceKind
 from agent.definitions.guest_model.policy import GuestOperation
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.guest_model.volume_record import list_recorded_sources, read_volume_record
@@ -36,6 +37,9 @@ from agent.node.storage import StorageKind
 from agent.storage.zvols import ZVOLS
 
 JOB_QUERY_SECONDS = 10.0
+# An equal node can provide these. If the target cannot, the live migration fails and the VM keeps
+# running. A drain and HA must know the outcome in advance, so they do not pass `may_fail`.
+_TRIED_KINDS = (DeviceKind.HUGEPAGES, DeviceKind.PINNING)
 
 
 def read_migration_members(own: str) -> MigrationMembers:
@@ -45,7 +49,7 @@ def read_migration_members(own: str) -> MigrationMembers:
     return MigrationMembers(own, members, {node.name: node for node in view.nodes})
 
 
-def read_migrating_guest(name: str) -> MigratingGuest:
+def read_migrating_guest(name: str, *, may_fail: bool = False) -> MigratingGuest:
     """Inspect a guest that is to be migrated. Raises SlipwayError if the name is unknown."""
     key, claim = ha.find_guest_claim(name)
     whole, job = ha.read_cib(), parse_replication_jobs(Cib().texts()).get(key)
@@ -81,6 +85,7 @@ def read_migrating_guest(name: str) -> MigratingGuest:
     ]
     # This comes first, so that no start goes unnoticed.
     unchanged, runs = require_not_started(name), name in hypervisor.list_active_vms()
+    parts = read_vm_devices_and_settings((stored, current))
     kept = _list_local_recorded(Vm(stored), storages, replicated=bool(keeps))
     # Only a stopped VM's volumes are copied as they are, and replication sends only its disks.
     if not runs and not keeps and not any(map(_has_base, kept)):
@@ -97,7 +102,9 @@ def read_migrating_guest(name: str) -> MigratingGuest:
         volumes=volumes,
         ties=(
             *describe_node_dependencies(
-                read_vm_devices_and_settings((stored, current)), GuestOperation.MIGRATION, storages
+                [x for x in parts if not (may_fail and runs and x.kind in _TRIED_KINDS)],
+                GuestOperation.MIGRATION,
+                storages,
             ),
             *(f"its disk {disk} is attached only from its next start" for disk in left),
             *hypervisor.list_vm_snapshots_and_saved_state(name),

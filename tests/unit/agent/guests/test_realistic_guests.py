@@ -13,6 +13,7 @@ from agent.definitions.keys import OwnershipClaim
 from agent.definitions.lxc.model import ContainerMetadata
 from agent.guests.vm.migration import plan as migration
 from agent.guests.vm.migration import query as migration_query
+from agent.guests.vm.migration.query import read_migrating_guest
 from agent.ha import plan as ha_plan
 from agent.ha import query as ha
 from agent.ha.model import HaResource
@@ -196,3 +197,8 @@ def test_the_time_limit_of_a_migration_grows_with_its_disks(node):
         for name in ("windows11", "several-disks")
     ]
     assert limits == [3600, 3600 + 200_000]
+
+
+def test_a_requested_live_migration_leaves_hugepages_and_pinning_to_the_target(node):
+    ties = " ".join(read_migrating_guest("passthrough", may_fail=True).ties)
+    assert [part for part in TIES["passthrough"] if part not in ties] == ["hugepages", "pin"]
