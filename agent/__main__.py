@@ -9,60 +9,16 @@ import shlex
 import sys
 from collections.abc import Callable, Sequence
 from functools import partial
+from typing import Any
 
 from agent import __version__
+from agent.commands.catalogue import COMMANDS
 from agent.core.caller import acting_as, identify_process
+from agent.core.cli_help import list_visible_commands
 from agent.core.cli_options import CommandParser
 from agent.core.cli_progress import printing_messages
 from agent.core.cli_terminal import TaskStarted, run_handler
 from agent.core.errors import SlipwayError
-
-# Each command's module, which provides add_parser(subparsers). Commands that only units and hooks
-# run have the summary INTERNAL, which hides them from the lists of commands.
-COMMANDS = {
-    "status": "agent.commands.status",
-    "overview": "agent.commands.overview",
-    "problems": "agent.commands.problems",
-    "alerts": "agent.commands.alerts",
-    "events": "agent.commands.events",
-    "usage": "agent.commands.usage",
-    "task": "agent.commands.task",
-    "reconcile": "agent.commands.reconcile",
-    "cluster": "agent.commands.cluster",
-    "config": "agent.commands.config",
-    "ha": "agent.commands.ha",
-    "guest": "agent.commands.guest",
-    "migrate": "agent.commands.migrate",
-    "maintenance": "agent.commands.maintenance",
-    "upgrade": "agent.commands.upgrade",
-    "replicate": "agent.commands.replicate",
-    "vm": "agent.commands.vm",
-    "container": "agent.commands.container",
-    "template": "agent.commands.template",
-    "image": "agent.commands.image",
-    "boot": "agent.commands.boot",
-    "disk": "agent.commands.disk",
-    "encryption": "agent.commands.encryption",
-    "ovs": "agent.commands.ovs",
-    "storage": "agent.commands.storage",
-    "ceph": "agent.commands.ceph",
-    "network": "agent.commands.network",
-    "firewall": "agent.commands.firewall",
-    "backup": "agent.commands.backup",
-    "pool": "agent.commands.pool",
-    "acl": "agent.commands.acl",
-    "sign-in": "agent.commands.sign_in",
-    "certificate": "agent.commands.web_certificate",
-    "adopt": "agent.commands.adopt",
-    "kit": "agent.commands.kit",
-    "token": "agent.commands.token",
-    "join": "agent.commands.join",
-    "certificates": "agent.commands.certificates",
-    "enrolment": "agent.commands.enrolment",
-    "agent": "agent.commands.agent",
-    "watch": "agent.commands.watch",
-    "api": "agent.commands.api",
-}
 
 
 def make_parser(command: str = "") -> argparse.ArgumentParser:
@@ -135,9 +91,13 @@ def _describe_command(words: Sequence[str], options: argparse.Namespace) -> str:
 
 def _complete(parser: argparse.ArgumentParser) -> None:
     """Print the completions for the shell's command line, and exit."""
-    import argcomplete
+    from argcomplete.finders import CompletionFinder
 
-    argcomplete.autocomplete(parser, exit_method=sys.exit)
+    class Finder(CompletionFinder):
+        def _get_subparser_completions(self, commands: Any, prefix: str) -> list[str]:
+            return [name for name in list_visible_commands(commands) if name.startswith(prefix)]
+
+    Finder()(parser, exit_method=sys.exit)  # type: ignore[no-untyped-call]
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from agent import __version__
-from agent.__main__ import COMMANDS as NODE_COMMANDS
+from agent.commands.catalogue import COMMANDS as NODE_COMMANDS
 from agent.core.entry_point import COULD_NOT_RUN, run_program
 from agent.core.errors import SlipwayError
 from image.admin.init import run_init

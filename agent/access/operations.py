@@ -31,6 +31,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Request, operation
 from agent.core.progress import warn
+from agent.core.request_fields import Option
 
 # NAME, vm/NAME or container/NAME.
 GuestWord = Annotated[str, Field(pattern=r"^((vm|container)/)?[^/\x00-\x1f]{1,255}$")]
@@ -45,7 +46,7 @@ class PoolRequest(ChangeRequest):
 class CreatePoolRequest(PoolRequest):
     """A new pool."""
 
-    comment: Comment = ""
+    comment: Annotated[Comment, Option("description of the pool", "TEXT")] = ""
 
 
 class SetPoolRequest(PoolRequest):
@@ -139,7 +140,9 @@ def create_pool(request: CreatePoolRequest) -> Change:
 
     def edit(config: AccessConfig) -> AccessConfig:
         if request.name in config.pools:
-            raise SlipwayError(f"the pool {request.name} already exists", code=ErrorCode.CONFLICT)
+            raise SlipwayError(
+                f"the pool {request.name} already exists", code=ErrorCode.CONFLICT, field="name"
+            )
         return plan.with_pool(config, request.name, Pool(comment=request.comment))
 
     return change_access(edit, f"create the pool {request.name}", dry_run=request.dry_run)

@@ -12,6 +12,7 @@ from pydantic import Field
 
 from agent.backup import executor, files
 from agent.backup.model import TEST_COPY_PATTERN, Backup
+from agent.backup.options import FROM_REPOSITORY, TIME
 from agent.backup.repository import access, editing, restore_tests
 from agent.backup.transfer.mounts import mount_backup
 from agent.backup.transfer.restoring import plan_vm_restore
@@ -23,6 +24,7 @@ from agent.core.obstacle import describe_error_with_remedy
 from agent.core.operation import Plan, Request, operation
 from agent.core.process import run
 from agent.core.progress import report_note, report_output
+from agent.core.request_fields import Option
 from agent.core.wait import poll_until
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.disks import has_connected_agent
@@ -51,10 +53,17 @@ class RestoreTestRequest(Request):
     """A guest's backup in a repository. `timeout` is the seconds that the copy has to come up."""
 
     guest: str
-    target: str
-    time: str | None = None
-    storage: str | None = None
-    timeout: Annotated[int, Field(ge=1, le=86400)] = DEFAULT_SECONDS
+    target: Annotated[str, FROM_REPOSITORY]
+    time: Annotated[str | None, TIME] = None
+    storage: Annotated[
+        str | None,
+        Option(
+            "storage for the copy; default: the repository's --test-storage, or local", "STORAGE"
+        ),
+    ] = None
+    timeout: Annotated[
+        int, Field(ge=1, le=86400), Option("time that a VM has to come up", "SECONDS")
+    ] = DEFAULT_SECONDS
 
 
 @operation("backup.test", role=Role.ADMINISTRATOR, changes=True, task=True)

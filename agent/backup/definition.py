@@ -46,7 +46,7 @@ def list_disk_formats(xml: str, stored: Vm | None = None) -> dict[str, str]:
         if part in refused or part.source is None or part.source.protocol:
             raise SlipwayError(
                 f"the disk {part.name} cannot be backed up: network disks are not supported",
-                hint="back it up to a repository; see: slipway backup repository add --help",
+                hint="back it up to a repository; see: slipway backup repository create --help",
             )
         found[part.name] = part.source.format or RAW
     return found

@@ -18,6 +18,7 @@ from agent.backup.folders import resolve_backup_target
 from agent.backup.job_references import check_schedule_references
 from agent.backup.lookup import find_own_backup
 from agent.backup.model import DEFAULT_RETENTION, KEEP_ALL, KINDS, BackupKind, list_all_backups
+from agent.backup.options import FROM, KEEP, KIND, TIME, TO
 from agent.backup.permissions import RestoreScope
 from agent.backup.plan import plan_delete_backup
 from agent.backup.repository import access, editing, settings_backup, snapshots
@@ -28,12 +29,12 @@ from agent.cluster.names import local_node_name
 from agent.configuration import read_section
 from agent.core.caller import Role, current_caller
 from agent.core.cancellation import uninterruptible
-from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError, blaming
 from agent.core.lock import file_lock
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import report_output, warn
-from agent.core.request_fields import OPEN, Open, Restriction
+from agent.core.request_fields import OPEN, Open, Option, Restriction
 from agent.definitions.identity import GuestId, identify
 from agent.definitions.keys import make_guest_key
 from agent.definitions.lxc.model import MIN_DISK_BYTES
@@ -53,21 +54,30 @@ class BackupRequest(ChangeRequest):
 
     Attributes:
         target: A directory or a storage, on the node of each guest.
-        all: Back up every guest of this node.
-        cluster: Also back up the settings of this node and its cluster.
-        here: Skip the guests of other nodes.
         forward: If false, a guest of another node fails instead of being backed up there.
-        notes: The notes for a guest's backup, by its name.
     """
 
-    target: Annotated[str, NAMED_TARGET]
+    target: Annotated[str, NAMED_TARGET, TO]
     guests: Open[tuple[str, ...]] = ()
-    keep: Open[PositiveInt] = DEFAULT_RETENTION
-    all: Annotated[bool, Restriction("backing up all guests")] = False
-    cluster: Annotated[bool, Restriction("backing up the cluster's settings")] = False
-    here: Open[bool] = False
+    keep: Annotated[PositiveInt, OPEN, KEEP] = DEFAULT_RETENTION
+    all: Annotated[
+        bool, Restriction("backing up all guests"), Option("back up every guest of this node")
+    ] = False
+    cluster: Annotated[
+        bool,
+        Restriction("backing up the cluster's settings"),
+        Option(
+            "also back up the node's and the cluster's settings; --all implies this after "
+            "`slipway backup key`"
+        ),
+    ] = False
+    here: Annotated[bool, OPEN, Option("skip guests that belong to other nodes")] = False
     forward: Open[bool] = True
-    notes: Open[dict[str, Annotated[str, Field(max_length=1024)]]] = {}
+    notes: Annotated[
+        dict[str, Annotated[str, Field(max_length=1024)]],
+        OPEN,
+        Option("notes for a guest's backup", "GUEST=TEXT"),
+    ] = {}
 
 
 class RestoreRequest(ChangeRequest):
@@ -79,10 +89,14 @@ class RestoreRequest(ChangeRequest):
     """
 
     guest: Open[str]
-    target: Annotated[str, NAMED_TARGET]
-    time: Open[str | None] = None
-    name: Open[str | None] = None
-    storage: Open[str | None] = None
+    target: Annotated[str, NAMED_TARGET, FROM]
+    time: Annotated[str | None, OPEN, TIME] = None
+    name: Annotated[
+        str | None, OPEN, Option("name of the restored guest", "NAME", "as", dest="name")
+    ] = None
+    storage: Annotated[
+        str | None, OPEN, Option("storage for its disks; default: the node's own", "STORAGE")
+    ] = None
     number: Annotated[GuestNumber | None, OPEN, NEW_NUMBER] = None
     pool: Annotated[PoolName | None, OPEN, NEW_POOL] = None
     disk_storages: Open[dict[str, str]] = {}
@@ -95,15 +109,15 @@ class DeleteRequest(ChangeRequest):
     """One backup. `kind` is needed only if a VM and a container have the name."""
 
     guest: Open[str]
-    target: Annotated[str, NAMED_TARGET]
+    target: Annotated[str, NAMED_TARGET, FROM]
     time: Open[str]
-    kind: Open[BackupKind | None] = None
+    kind: Annotated[BackupKind | None, OPEN, KIND] = None
 
 
 class TargetRequest(Request):
     """A backup target: a directory or a storage."""
 
-    target: str
+    target: Annotated[str, FROM]
 
 
 class RecoveryRequest(TargetRequest):
@@ -129,10 +143,12 @@ class ScheduleRequest(ChangeRequest):
     """A schedule. Without `guests`, it covers all."""
 
     name: str
-    calendar: str = ""
-    target: str = ""
+    calendar: Annotated[
+        str, Option('systemd calendar event, such as daily or "Sat 03:00"', "TIME", "on")
+    ] = ""
+    target: Annotated[str, TO] = ""
     guests: tuple[str, ...] = ()
-    keep: PositiveInt = DEFAULT_RETENTION
+    keep: Annotated[PositiveInt, KEEP] = DEFAULT_RETENTION
 
 
 class RemoveScheduleRequest(ChangeRequest):
@@ -406,7 +422,8 @@ def save_schedule(request: ScheduleRequest) -> Plan:
         raise SlipwayError("a schedule needs --on and --to", code=ErrorCode.INVALID)
     schedule.check_calendar(request.calendar)
     if not access.is_repository(request.target):
-        resolve_backup_target(request.target)
+        with blaming("target"):
+            resolve_backup_target(request.target)
     if _has_unused_retention(request.target, request.keep):
         raise SlipwayError(
             f"the repository {request.target} has its own retention, so --keep does not apply",

@@ -81,18 +81,25 @@ def check_calendar(calendar: str) -> None:
     hint = 'write "daily" or "Mon..Fri 22:30"'
     if not calendar.isprintable():
         raise SlipwayError(
-            f"invalid calendar expression: {calendar!r}", hint=hint, code=ErrorCode.INVALID
+            f"invalid calendar expression: {calendar!r}",
+            hint=hint,
+            code=ErrorCode.INVALID,
+            field="calendar",
         )
     result = run(["systemd-analyze", "calendar", "--", calendar], check=False)
     if result.status != 0:
         raise SlipwayError(
-            f"invalid calendar expression: {calendar!r}", hint=hint, code=ErrorCode.INVALID
+            f"invalid calendar expression: {calendar!r}",
+            hint=hint,
+            code=ErrorCode.INVALID,
+            field="calendar",
         )
     if "Next elapse: never" in result.stdout:
         raise SlipwayError(
             f"the schedule would never run: {calendar!r} is in the past",
             hint=hint,
             code=ErrorCode.INVALID,
+            field="calendar",
         )
 
 
@@ -189,7 +196,7 @@ def _update_units(told: Mapping[str, str]) -> None:
         try:
             commands = _plan_update(name, parsed.get(name))
         except SlipwayError as error:
-            fix = f"define it again, or run: slipway backup schedule {name} --remove"
+            fix = f"define it again, or run: slipway backup job delete {name}"
             log.warning("the backup schedule %s is invalid (%s); %s", name, error.message, fix)
         else:
             run_plan(commands, undo=False)

@@ -1,6 +1,6 @@
 """The section `backup-jobs` of the cluster's configuration: the backup schedules.
 
-The value is kept where `slipway backup schedule` keeps it: in the schedules' records, which every
+The value is kept where `slipway backup job` keeps it: in the schedules' records, which every
 member turns into units, or on a standalone node in the units themselves.
 """
 
@@ -27,7 +27,7 @@ JobName = Annotated[str, Field(pattern=f"^{NAME_PATTERN.pattern}$")]
 
 
 class BackupJob(Model):
-    """A backup schedule. The keys are the options of `slipway backup schedule`."""
+    """A backup schedule. The keys are the options of `slipway backup job`."""
 
     on: str = Field(description="A systemd calendar expression, such as `daily`")
     to: str = Field(

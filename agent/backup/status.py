@@ -87,8 +87,9 @@ def _list_target(place: str) -> Sequence[NamedBackup]:
     return list_all_backups(resolve_backup_target(place))
 
 
-def read_backup_status() -> BackupStatus:
-    own, known = executor.list_kinds_to_back_up(), schedule.list_local_schedules()
+def read_status_rows(known: Mapping[str, BackupSchedule]) -> tuple[GuestBackupStatus, ...]:
+    """Return the status of this node's guests in the targets of these schedules."""
+    own = executor.list_kinds_to_back_up()
     found: dict[str, Sequence[NamedBackup]] = {}
     errors: dict[str, str] = {}
     for place in {each.place for each in known.values()} if own else ():
@@ -98,9 +99,13 @@ def read_backup_status() -> BackupStatus:
             errors[place] = str(error)
     pauses = {name: _pause(each.calendar) for name, each in known.items()}
     guests = [identify(make_guest_key(kind, name)) for kind, name in own]
-    rows = build_status_rows(
+    return build_status_rows(
         guests, known, found, errors, pauses, datetime.now(UTC), failures.load()
     )
+
+
+def read_backup_status() -> BackupStatus:
+    rows = read_status_rows(schedule.list_local_schedules())
     repositories = tuple(
         RepositoryStatus(
             name=each.name,

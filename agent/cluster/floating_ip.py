@@ -40,7 +40,9 @@ def parse_virtual_ip(text: str) -> Interface:
         if "/" in text:
             return ip_interface(text)
     raise SlipwayError(
-        f"{text} is not an IP address with a prefix length", hint="for example 192.0.2.9/24"
+        f"{text} is not an IP address with a prefix length",
+        hint="for example 192.0.2.9/24",
+        field="address",
     )
 
 
@@ -57,7 +59,9 @@ def check_virtual_ip(wanted: Interface, state: ClusterState, own: Addresses) -> 
         )
     for member in state.members:
         if wanted.ip in map(ip_address, member.addresses):
-            raise SlipwayError(f"it is an address of {member.name}", where=str(wanted))
+            raise SlipwayError(
+                f"it is an address of {member.name}", where=str(wanted), field="address"
+            )
     networks = {one.network for link in own.values() for one in link}
     if wanted.network not in networks:
         known = ", ".join(sorted(str(each) for each in networks if not each.is_loopback))
@@ -65,6 +69,7 @@ def check_virtual_ip(wanted: Interface, state: ClusterState, own: Addresses) -> 
             "this node has no interface in that network",
             where=str(wanted),
             hint=f"its networks are: {known}",
+            field="address",
         )
 
 

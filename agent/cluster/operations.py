@@ -6,7 +6,7 @@ The others are in agent.lifecycle.membership.
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import Literal
+from typing import Annotated, Literal
 
 from pydantic import Field
 
@@ -37,6 +37,7 @@ from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import report_output
+from agent.core.request_fields import Option
 from agent.node import config
 from agent.node.systemd import Systemd
 
@@ -73,8 +74,8 @@ class CreateTokenRequest(Request):
     """A token's lifetime, the node that may use it, and whether that node replaces a member."""
 
     seconds: float = Field(gt=0, le=LONGEST.total_seconds())
-    node: str | None = None
-    replace: bool = False
+    node: Annotated[str | None, Option("only a node with this name may use it", "NAME")] = None
+    replace: Annotated[bool, Option("the node replaces an offline member of the same name")] = False
 
 
 class RevokeTokenRequest(Request):

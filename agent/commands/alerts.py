@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import argparse
 import getpass
-import json
 import sys
 from datetime import datetime
 
 from agent.commands.calls import call_operation
+from agent.commands.output import print_json
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -92,8 +92,7 @@ def show_settings(options: argparse.Namespace) -> int:
     """Print the settings and active silences; with --json also the alerts that were sent."""
     state = call_operation(options, operations.read_alerts, Request())
     if options.json:
-        print(json.dumps(state.model_dump(mode="json"), indent=2))
-        return 0
+        return print_json(state)
     for name, value in state.settings.items():
         words = " ".join(value) if isinstance(value, list) else value
         print(f"{name.replace('_', '-'):22} {words or '-'}")

@@ -65,10 +65,10 @@ def add_token_commands(commands: Subcommands) -> None:
 
     parser = add_command(
         actions,
-        "revoke",
+        "delete",
         "revoke an API token",
         "Delete an API token on all members. Tasks that it has started keep running.",
-        "slipway api token revoke ansible --user root",
+        "slipway api token delete ansible --user root",
     )
     _add_token_arguments(parser)
     set_handler(parser, revoke_token, report="Revoked API token {name} of {user}.")

@@ -3,26 +3,35 @@
 from __future__ import annotations
 
 import argparse
-import json
-from dataclasses import asdict
 from datetime import timedelta
 from pathlib import Path
 
 from pydantic import SecretStr
 
 from agent.backup import operations
-from agent.backup.model import DEFAULT_RETENTION
 from agent.backup.replacement.operations import ReplaceRequest, replace_guest
-from agent.commands import backup_contents, backup_repository
+from agent.backup.status import GuestBackupStatus
+from agent.commands import backup_contents, backup_jobs, backup_repository
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
+from agent.commands.guest_options import split_guests
+from agent.commands.guest_selection import (
+    add_filter_options,
+    is_filtered,
+    keep_selected,
+    search_selected,
+)
 from agent.commands.input_files import read_pem_file
+from agent.commands.output import (
+    print_json,
+    print_rows,
+)
 from agent.commands.parsers import (
     Subcommands,
     add_command_group,
     add_dry_run_option,
     add_json_option,
 )
-from agent.commands.request_options import add_request_options, read_values
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
@@ -30,8 +39,6 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.core.sizes import parse_size
 from agent.definitions.lxc.model import MIN_DISK_BYTES
-
-TARGET_HELP = "backup target: a repository, a directory, or the name of a storage"
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -44,7 +51,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway backup run --all --to nas",
     )
     _add_run(actions)
-    _add_schedule(actions)
+    backup_jobs.add_parsers(actions)
     _add_restore(actions)
     _add_replace(actions)
     backup_contents.add_parsers(actions)
@@ -58,7 +65,9 @@ def add_parser(commands: Subcommands) -> None:
         "List the backups in a backup target, with their kind, time and guest.",
         "slipway backup list --from nas",
     )
-    _add_source(parser)
+    parser.add_argument("guests", metavar="GUEST", nargs="*", help="only the backups of these")
+    add_request_options(parser, operations.TargetRequest)
+    add_filter_options(parser, None, node_field="")
     add_json_option(parser)
     add_node_option(parser)
     set_handler(parser, show_backups)
@@ -67,8 +76,8 @@ def add_parser(commands: Subcommands) -> None:
         actions,
         "status",
         "show the age of each guest's newest backup",
-        "Show the age of the newest backup of each guest of this node, its schedules, and whether "
-        "a backup is late or has failed.",
+        "Show the age of the newest backup of each guest of this node in the targets of its jobs, "
+        "and whether a backup is late or has failed.",
         "slipway backup status",
     )
     add_json_option(parser)
@@ -86,48 +95,14 @@ def _add_run(actions: Subcommands) -> None:
         "status is 1 if any backup fails.",
         "slipway backup run web db --to nas --keep 14",
         "slipway backup run --all --to /mnt/backups",
+        "slipway backup run --pool shop --to nas",
     )
     parser.add_argument("guests", metavar="GUEST", nargs="*", help="guests to back up")
-    parser.add_argument("--all", action="store_true", help="back up every guest of this node")
-    parser.add_argument(
-        "--cluster",
-        action="store_true",
-        help="also back up the node's and the cluster's settings; --all implies this after "
-        "`slipway backup key`",
-    )
-    parser.add_argument(
-        "--here", action="store_true", help="skip guests that belong to other nodes"
-    )
-    _add_target(parser)
+    add_request_options(parser, operations.BackupRequest)
+    add_filter_options(parser, None)
+    add_dry_run_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, run_backup, report="Finished the backup to {place}.")
-
-
-def _add_schedule(actions: Subcommands) -> None:
-    parser = add_command(
-        actions,
-        "schedule",
-        "create, change or remove a backup schedule",
-        "Back up guests periodically. An existing schedule of the same name is replaced. Removing "
-        "a schedule keeps its backups.",
-        "slipway backup schedule nightly --on 03:00 --to nas --keep 14",
-        "slipway backup schedule nightly --remove",
-    )
-    parser.add_argument("name", metavar="NAME", help="name of the schedule")
-    parser.add_argument(
-        "guests", metavar="GUEST", nargs="*", help="guests to back up; default: all"
-    )
-    parser.add_argument(
-        "--on", metavar="TIME", help='systemd calendar event, such as daily or "Sat 03:00"'
-    )
-    parser.add_argument("--remove", action="store_true", help="remove the schedule")
-    _add_target(parser, required=False)
-    set_handler(
-        parser,
-        change_schedule,
-        report=lambda options: ("Removed" if options.remove else "Saved")
-        + " backup schedule {name}.",
-    )
 
 
 def _add_restore(actions: Subcommands) -> None:
@@ -140,15 +115,7 @@ def _add_restore(actions: Subcommands) -> None:
         "slipway backup restore web --from nas --as web-copy",
     )
     parser.add_argument("guest", metavar="GUEST", help="name of the guest in the backup")
-    _add_source(parser)
     add_node_option(parser)
-    parser.add_argument(
-        "--time", help="time of the backup, as `list` shows it; default: the newest"
-    )
-    parser.add_argument("--as", dest="name", metavar="NAME", help="name of the restored guest")
-    parser.add_argument(
-        "--storage", metavar="POOL", help="storage for its disks; default: the node's own"
-    )
     parser.add_argument(
         "--disk-storage",
         action=ListOption,
@@ -181,11 +148,8 @@ def _add_replace(actions: Subcommands) -> None:
         "snapshots, only after a temporary copy has been restored from the backup.",
         "slipway backup replace web --from nas",
     )
-    add = parser.add_argument
-    add("guest", metavar="GUEST", help="name of the guest")
-    add("--from", dest="place", required=True, metavar="TARGET", help=TARGET_HELP)
-    add("--time", help="time of the backup, as `list` shows it; default: the guest's own newest")
-    add("--storage", metavar="POOL", help="storage for its disks; default: the guest's own")
+    parser.add_argument("guest", metavar="GUEST", help="name of the guest")
+    add_request_options(parser, ReplaceRequest)
     add_dry_run_option(parser)
     add_no_wait_option(parser)
     set_handler(
@@ -206,7 +170,7 @@ def _add_delete(actions: Subcommands) -> None:
     )
     parser.add_argument("guest", metavar="GUEST", help="name of the guest in the backup")
     parser.add_argument("time", metavar="TIME", help="time of the backup, as `list` shows it")
-    _add_source(parser)
+    add_request_options(parser, operations.DeleteRequest)
     add_node_option(parser)
     add_dry_run_option(parser)
     set_handler(
@@ -249,26 +213,9 @@ def _add_disaster_recovery(actions: Subcommands) -> None:
     )
     backup_repository.add_key_option(parser)
     parser.add_argument("--time", help="with --key, the time of the settings; default: the newest")
-    _add_source(parser)
+    add_request_options(parser, operations.TargetRequest)
     add_node_option(parser)
     set_handler(parser, print_recovery_commands)
-
-
-def _add_source(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--from", dest="place", metavar="TARGET", required=True, help=TARGET_HELP)
-
-
-def _add_target(parser: argparse.ArgumentParser, *, required: bool = True) -> None:
-    parser.add_argument("--to", dest="place", metavar="TARGET", required=required, help=TARGET_HELP)
-    parser.add_argument(
-        "--keep",
-        type=_positive,
-        default=DEFAULT_RETENTION,
-        metavar="N",
-        help=f"retention: number of backups to keep per guest; default: {DEFAULT_RETENTION}; "
-        "a repository has its own retention",
-    )
-    add_dry_run_option(parser)
 
 
 def _parse_disk_storages(text: str) -> list[tuple[str, str]]:
@@ -278,28 +225,18 @@ def _parse_disk_storages(text: str) -> list[tuple[str, str]]:
     return pairs
 
 
-def _list_guests(options: argparse.Namespace) -> tuple[str, ...]:
-    return tuple(name for word in options.guests for name in split_commas(word))
-
-
-def _positive(text: str) -> int:
-    number = int(text)
-    if number < 1:
-        raise ValueError(text)
-    return number
-
-
 def run_backup(options: argparse.Namespace) -> int:
     """Back up guests. Raises SlipwayError if any guest's backup failed."""
-    request = operations.BackupRequest(
-        target=options.place,
-        guests=_list_guests(options),
-        keep=options.keep,
-        all=options.all,
-        cluster=options.cluster,
-        here=options.here,
-        dry_run=options.explain,
-    )
+    guests = split_guests(options.guests)
+    if is_filtered(options):
+        if guests or options.all:
+            raise SlipwayError(
+                "a filter cannot be combined with names or --all", code=ErrorCode.INVALID
+            )
+        # A script must not take a mistyped tag for a successful backup.
+        if not (guests := tuple(each.name for each in search_selected(options))):
+            raise SlipwayError("the filters select no guest", code=ErrorCode.NOT_FOUND)
+    request = read_request(operations.BackupRequest, options, guests=guests)
     return backup_repository.call_and_refresh(options, operations.create_backups, request)
 
 
@@ -327,16 +264,20 @@ def print_recovery_commands(options: argparse.Namespace) -> int:
 
 def show_backups(options: argparse.Namespace) -> int:
     """Show the backups in a target."""
-    request = operations.TargetRequest(target=options.place)
+    request = read_request(operations.TargetRequest, options)
     backups = call_operation(options, operations.list_target_backups, request)
+    if names := split_guests(getattr(options, "guests", ())):
+        backups = tuple(each for each in backups if each.guest in names)
+    backups = keep_selected(options, backups, lambda each: each.guest)
     if getattr(options, "json", False):
-        print(json.dumps(list(map(asdict, backups)), indent=2))
-        return 0
-    for backup in backups:
-        remarks = [x for x in ("protected", "damaged", "unchecked") if getattr(backup, x)]
-        remarks += [repr(backup.notes)] if backup.notes else []
-        print(f"{backup.kind:9}", backup.time, backup.guest, *remarks, sep="  ")
-    return 0
+        return print_json(backups)
+    return print_rows("KIND,TIME,GUEST,REMARKS", map(_format_backup, backups))
+
+
+def _format_backup(backup: operations.ListedBackup) -> tuple[str, ...]:
+    remarks = [x for x in ("protected", "damaged", "unchecked") if getattr(backup, x)]
+    remarks += [repr(backup.notes)] if backup.notes else []
+    return f"{backup.kind:9}", backup.time, backup.guest, "  ".join(remarks)
 
 
 def show_backup_status(options: argparse.Namespace) -> int:
@@ -345,12 +286,15 @@ def show_backup_status(options: argparse.Namespace) -> int:
     if options.json:
         print(result.model_dump_json(indent=2))
         return 0
-    for row in result.guests:
-        age = "no backup" if row.age is None else str(timedelta(seconds=row.age))
-        words = f"{row.kind:10} {row.guest:24} {age:20} {' '.join(row.schedules) or 'no schedule'}"
-        notes = ("late" if row.late else "", row.failure or row.error)
-        print("  ".join([words, *filter(None, notes)]))
-    return 0
+    return print_rows("KIND,GUEST,AGE,JOBS,PROBLEMS", map(_format_status, result.guests), " ")
+
+
+def _format_status(row: GuestBackupStatus) -> tuple[str, ...]:
+    never = "no backup" if row.schedules else "no backup job"
+    age = never if row.age is None else str(timedelta(seconds=row.age))
+    notes = "  ".join(filter(None, ("late" if row.late else "", row.failure or row.error)))
+    jobs = " ".join(row.schedules) or "no schedule"
+    return f"{row.kind:10}", f"{row.guest:24}", f"{age:20}", f"{jobs} ", notes
 
 
 def restore_guest(options: argparse.Namespace) -> int:
@@ -358,51 +302,19 @@ def restore_guest(options: argparse.Namespace) -> int:
     size, pairs = getattr(options, "size", None), getattr(options, "disk_storage", None) or ()
     if len(dict(pairs)) < len(set(pairs)):
         raise SlipwayError("--disk-storage names two storages for one disk", code=ErrorCode.INVALID)
-    request = operations.RestoreRequest(
-        guest=options.guest,
-        target=options.place,
-        time=options.time,
-        name=options.name,
-        storage=options.storage,
-        **read_values(operations.RestoreRequest, options),
-        disk_storages=dict(pairs),
-        size_bytes=parse_size(size, MIN_DISK_BYTES) if size else None,
-        dry_run=options.explain,
+    size = parse_size(size, MIN_DISK_BYTES) if size else None
+    request = read_request(
+        operations.RestoreRequest, options, disk_storages=dict(pairs), size_bytes=size
     )
     return call_change(options, operations.restore_backup, request)
 
 
 def restore_over_guest(options: argparse.Namespace) -> int:
     """Replace a stopped guest with a backup."""
-    request = ReplaceRequest(
-        guest=options.guest,
-        target=options.place,
-        time=options.time,
-        storage=options.storage,
-        dry_run=options.explain,
-    )
-    return call_change(options, replace_guest, request)
+    return call_change(options, replace_guest, read_request(ReplaceRequest, options))
 
 
 def delete_backup(options: argparse.Namespace) -> int:
     """Delete one backup."""
-    request = operations.DeleteRequest(
-        guest=options.guest, target=options.place, time=options.time, dry_run=options.explain
-    )
+    request = read_request(operations.DeleteRequest, options, time=options.time)
     return call_change(options, operations.delete_backup, request)
-
-
-def change_schedule(options: argparse.Namespace) -> int:
-    """Create, change or remove a schedule."""
-    if options.remove:
-        removal = operations.RemoveScheduleRequest(name=options.name, dry_run=options.explain)
-        return call_change(options, operations.remove_schedule, removal)
-    request = operations.ScheduleRequest(
-        name=options.name,
-        calendar=options.on or "",
-        target=options.place or "",
-        guests=_list_guests(options),
-        keep=options.keep,
-        dry_run=options.explain,
-    )
-    return call_change(options, operations.save_schedule, request)

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import argparse
 from pathlib import Path
-from typing import Any
 
-from agent.backup.boot_test import DEFAULT_SECONDS, RestoreTestRequest, boot_backup
+from agent.backup.boot_test import RestoreTestRequest, boot_backup
 from agent.backup.transfer import operations
 from agent.commands.backup_repository import call_and_refresh
 from agent.commands.calls import add_no_wait_option, add_node_option, call_operation
-from agent.commands.parsers import Subcommands
+from agent.commands.output import (
+    print_json,
+)
+from agent.commands.parsers import Subcommands, add_json_option
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
+from agent.core.operation import Request
 
 PATH_HELP = "a VM's path begins with a partition, such as /vda1"
 
@@ -27,7 +31,8 @@ def add_parsers(actions: Subcommands) -> None:
         "disks, partitions and logical volumes.",
         "slipway backup files web /vda1/etc --from vault",
     )
-    _add_backup(parser)
+    _add_backup(parser, operations.FilesRequest)
+    add_json_option(parser)
     parser.add_argument(
         "path", metavar="PATH", nargs="?", default="/", help=f"directory; {PATH_HELP}"
     )
@@ -41,7 +46,7 @@ def add_parsers(actions: Subcommands) -> None:
         "Copy one file from a guest's backup in a repository to a new file on this node.",
         "slipway backup extract web /vda1/etc/fstab --from vault --output fstab",
     )
-    _add_backup(parser)
+    _add_backup(parser, operations.ExtractRequest)
     parser.add_argument("path", metavar="PATH", help=f"file; {PATH_HELP}")
     parser.add_argument("--output", type=Path, required=True, metavar="FILE", help="the new file")
     set_handler(parser, extract_file, report="Extracted {path} to {output}.")
@@ -54,46 +59,32 @@ def add_parsers(actions: Subcommands) -> None:
         "delete it. The exit status is 1 unless it comes up.",
         "slipway backup test web --from vault",
     )
-    _add_backup(parser)
-    parser.add_argument(
-        "--storage",
-        help="storage for the copy's disks; default: the repository's --test-storage, or local",
-    )
-    parser.add_argument(
-        "--timeout",
-        type=int,
-        default=DEFAULT_SECONDS,
-        metavar="SECONDS",
-        help=f"time that a VM has to come up; default: {DEFAULT_SECONDS}",
-    )
+    _add_backup(parser, RestoreTestRequest)
     add_node_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, run_restore_test, report="The restore test of {guest} has passed.")
 
 
-def _add_backup(parser: argparse.ArgumentParser) -> None:
-    add = parser.add_argument
-    add("guest", metavar="GUEST", help="name of the guest in the backup")
-    add("--from", dest="place", required=True, metavar="REPOSITORY", help="backup repository")
-    add("--time", help="time of the backup, as `list` shows it; default: the newest")
-
-
-def _select_backup(options: argparse.Namespace) -> dict[str, Any]:
-    return {"guest": options.guest, "target": options.place, "time": options.time}
+def _add_backup(parser: argparse.ArgumentParser, request: type[Request]) -> None:
+    parser.add_argument("guest", metavar="GUEST", help="name of the guest in the backup")
+    add_request_options(parser, request)
 
 
 def show_files(options: argparse.Namespace) -> int:
     """Print the names in a directory of a backup."""
-    request = operations.FilesRequest(**_select_backup(options), path=options.path)
-    for name in call_operation(options, operations.list_files, request):
+    request = read_request(operations.FilesRequest, options, path=options.path)
+    names = call_operation(options, operations.list_files, request)
+    if getattr(options, "json", False):
+        return print_json(names)
+    for name in names:
         print(name)
     return 0
 
 
 def extract_file(options: argparse.Namespace) -> int:
     """Copy one file out of a backup."""
-    request = operations.ExtractRequest(
-        **_select_backup(options), path=options.path, output=options.output.absolute()
+    request = read_request(
+        operations.ExtractRequest, options, path=options.path, output=options.output.absolute()
     )
     call_operation(options, operations.extract_file, request)
     return 0
@@ -101,7 +92,4 @@ def extract_file(options: argparse.Namespace) -> int:
 
 def run_restore_test(options: argparse.Namespace) -> int:
     """Boot a backup. Raises SlipwayError unless it comes up."""
-    request = RestoreTestRequest(
-        **_select_backup(options), storage=options.storage, timeout=options.timeout
-    )
-    return call_and_refresh(options, boot_backup, request)
+    return call_and_refresh(options, boot_backup, read_request(RestoreTestRequest, options))

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import argparse
 import getpass
-import json
 import sys
 from contextlib import suppress
-from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +18,12 @@ from agent.backup.repository.model import RETENTION_KEYS, Repository
 from agent.backup.repository.query import ListedRepository
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.input_files import read_pem_file, read_text_file
+from agent.commands.output import (
+    add_show_command,
+    format_minute,
+    print_entry,
+    print_json,
+)
 from agent.commands.parsers import (
     INTERNAL,
     Subcommands,
@@ -27,6 +31,7 @@ from agent.commands.parsers import (
     add_dry_run_option,
     add_json_option,
 )
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption
 from agent.core.cli_table import format_table
@@ -65,7 +70,7 @@ def add_commands(actions: Subcommands) -> None:
         "manage deduplicated, encrypted backup targets",
         "Manage the repositories of the cluster. A repository is a backup target that stores each "
         "block only once, encrypted.",
-        "slipway backup repository add vault storage:nas/vault --keep-daily 7",
+        "slipway backup repository create vault storage:nas/vault --keep-daily 7",
     )
     _add_add(group)
     _add_changes(group)
@@ -77,13 +82,13 @@ def add_commands(actions: Subcommands) -> None:
 def _add_add(group: Subcommands) -> None:
     parser = add_command(
         group,
-        "add",
+        "create",
         "create a repository, or connect to an existing one",
         "Create a repository with a random password. The password is encrypted for the backup "
         "certificate, or else shown once. An existing repository needs --key or --password-file. "
         "Without a --keep option, all backups are kept.",
-        "slipway backup repository add vault storage:nas/vault --keep-daily 7 --keep-monthly 6",
-        "slipway backup repository add vault storage:nas/vault --key backup.key",
+        "slipway backup repository create vault storage:nas/vault --keep-daily 7 --keep-monthly 6",
+        "slipway backup repository create vault storage:nas/vault --key backup.key",
     )
     _add_name(parser)
     parser.add_argument("location", metavar="LOCATION", help=LOCATION_HELP)
@@ -112,6 +117,7 @@ def _add_add(group: Subcommands) -> None:
     )
     add_json_option(parser)
     set_handler(parser, show_repositories)
+    add_show_command(group, "a repository", show_repository, "vault")
 
 
 def _add_changes(group: Subcommands) -> None:
@@ -130,11 +136,11 @@ def _add_changes(group: Subcommands) -> None:
 
     parser = add_command(
         group,
-        "remove",
+        "delete",
         "remove a repository from the configuration",
         "Remove a repository and its password from the configuration. Its data is kept, but can "
         "then be read only with the password or the key of the backup certificate.",
-        "slipway backup repository remove vault",
+        "slipway backup repository delete vault",
     )
     _add_name(parser)
     add_dry_run_option(parser)
@@ -168,11 +174,7 @@ def _add_maintenance(group: Subcommands) -> None:
         "slipway backup repository repair vault",
     )
     _add_name(parser)
-    parser.add_argument(
-        "--delete-damaged",
-        action="store_true",
-        help="also delete the backups that have lost data, even protected ones",
-    )
+    add_request_options(parser, operations.RepairRequest)
     add_no_wait_option(parser)
     set_handler(
         parser,
@@ -203,13 +205,7 @@ def _add_verify(actions: Subcommands) -> None:
         "checksums. Damage raises an alert, and the exit status is 1.",
         "slipway backup verify --from vault",
     )
-    parser.add_argument(
-        "--from",
-        dest="place",
-        metavar="TARGET",
-        required=True,
-        help="backup target: a repository, a directory, or the name of a storage",
-    )
+    add_request_options(parser, operations.VerifyRequest)
     add_node_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, verify_backups, report="Found no damage in {place}.")
@@ -225,13 +221,7 @@ def _add_set_backup(actions: Subcommands) -> None:
     )
     parser.add_argument("guest", metavar="GUEST", help="name of the guest in the backup")
     parser.add_argument("time", metavar="TIME", help="time of the backup, as `list` shows it")
-    parser.add_argument(
-        "--from", dest="place", metavar="REPOSITORY", required=True, help="name of the repository"
-    )
-    parser.add_argument("--notes", metavar="TEXT", help="notes; empty to remove them")
-    parser.add_argument(
-        "--protected", action=argparse.BooleanOptionalAction, help="prevent the backup's deletion"
-    )
+    add_request_options(parser, operations.ChangeBackupRequest)
     add_node_option(parser)
     set_handler(parser, change_backup, report="Changed backup {time} of guest {guest}.")
 
@@ -345,11 +335,17 @@ def show_repositories(options: argparse.Namespace) -> int:
     """Print the repositories."""
     found = call_operation(options, operations.list_repositories, Request())
     if options.json:
-        print(json.dumps([each.model_dump(mode="json") for each in found], indent=2))
+        print_json(found)
     else:
         headings = ("NAME", "LOCATION", "RETENTION", "COPY", "NODE", "VERIFIED", "STATE")
         print(format_table(headings, map(_format_row, found)))
     return 0
+
+
+def show_repository(options: argparse.Namespace) -> int:
+    """Print a repository's settings and state."""
+    found = call_operation(options, operations.list_repositories, Request())
+    return print_entry(options, "repository", {each.name: each for each in found})
 
 
 def _format_row(listed: ListedRepository) -> tuple[str, ...]:
@@ -361,7 +357,7 @@ def _format_row(listed: ListedRepository) -> tuple[str, ...]:
         ",".join(counts) or "all",
         settings["copy_to"] or "-",
         listed.node or "-",
-        f"{datetime.fromtimestamp(state.verified):%Y-%m-%d %H:%M}" if state.verified else "never",
+        format_minute(state.verified),
         _describe_state(listed),
     )
 
@@ -393,13 +389,13 @@ def maintain_repository(options: argparse.Namespace) -> int:
 
 def repair_repository(options: argparse.Namespace) -> int:
     """Repair a repository."""
-    request = operations.RepairRequest(name=options.name, delete_damaged=options.delete_damaged)
+    request = read_request(operations.RepairRequest, options)
     return call_and_refresh(options, operations.repair_repository, request)
 
 
 def verify_backups(options: argparse.Namespace) -> int:
     """Verify the backups in a target."""
-    request = operations.VerifyRequest(target=options.place)
+    request = read_request(operations.VerifyRequest, options)
     return call_and_refresh(options, operations.verify_backups, request)
 
 
@@ -430,11 +426,5 @@ def _run_job(
 
 def change_backup(options: argparse.Namespace) -> int:
     """Change a backup's notes or protection."""
-    request = operations.ChangeBackupRequest(
-        guest=options.guest,
-        target=options.place,
-        time=options.time,
-        notes=options.notes,
-        protected=options.protected,
-    )
+    request = read_request(operations.ChangeBackupRequest, options, time=options.time)
     return call_change(options, operations.change_backup, request)

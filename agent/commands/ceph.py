@@ -9,6 +9,7 @@ from pathlib import Path
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
@@ -77,15 +78,7 @@ def _add_init(actions: Subcommands) -> None:
     parser.add_argument(
         "disks", nargs="*", type=_parse_node_disk, metavar="NODE:DISK", help="a member's disk"
     )
-    parser.add_argument(
-        "--network", metavar="CIDR", help=f"network for Ceph's traffic; default: {DEFAULT_NETWORK}"
-    )
-    parser.add_argument(
-        "--monitor",
-        metavar="ADDRESS",
-        help="address of the third monitor of two nodes; default: that of the quorum device",
-    )
-    _add_change_options(parser, wipe=True)
+    _add_change_options(parser, operations.InitRequest)
     set_handler(parser, initialize, question=_ask_before_wipe)
 
 
@@ -99,7 +92,7 @@ def _add_disk_commands(actions: Subcommands) -> None:
     )
     parser.add_argument("disk", metavar="DISK", help="a whole disk, such as /dev/sdc")
     add_node_option(parser)
-    _add_change_options(parser, wipe=True)
+    _add_change_options(parser, operations.AddDiskRequest)
     set_handler(parser, add_disk, question=_ask_before_wipe)
     parser = add_command(
         actions,
@@ -111,13 +104,12 @@ def _add_disk_commands(actions: Subcommands) -> None:
     )
     parser.add_argument("disk", metavar="DISK", help="osd.NUMBER, or a device of the node")
     add_node_option(parser)
-    _add_change_options(parser, wipe=False)
+    _add_change_options(parser, operations.RemoveDiskRequest)
     set_handler(parser, remove_disk)
 
 
-def _add_change_options(parser: argparse.ArgumentParser, *, wipe: bool) -> None:
-    if wipe:
-        parser.add_argument("--wipe", action="store_true", help="erase disks that contain data")
+def _add_change_options(parser: argparse.ArgumentParser, request: type[Request]) -> None:
+    add_request_options(parser, request)
     parser.add_argument(
         "--dry-run", "--explain", action="store_true", help="only show what would happen"
     )
@@ -139,16 +131,13 @@ def _ask_before_wipe(options: argparse.Namespace) -> str:
 
 def initialize(options: argparse.Namespace) -> int:
     """Set Ceph up."""
-    names = ("disks", "network", "monitor", "wipe", "dry_run")
-    request = operations.InitRequest(**{name: getattr(options, name) for name in names})
+    request = read_request(operations.InitRequest, options, disks=options.disks)
     return call_change(options, operations.initialize, request)
 
 
 def add_disk(options: argparse.Namespace) -> int:
     """Give a disk to Ceph."""
-    request = operations.AddDiskRequest(
-        disk=options.disk, wipe=options.wipe, dry_run=options.dry_run
-    )
+    request = read_request(operations.AddDiskRequest, options, disk=options.disk)
     return call_change(options, operations.add_disk, request)
 
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from agent.commands.calls import add_node_option, call_operation
+from agent.commands.output import print_json
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.configuration import operations
 from agent.configuration.model import Change, NodeStatus
@@ -199,8 +200,7 @@ def print_history(options: argparse.Namespace) -> int:
     request = operations.HistoryRequest(revision=options.revision)
     entries = call_operation(options, operations.list_history, request)
     if options.json:
-        print(json.dumps([each.model_dump(mode="json") for each in entries], indent=2))
-        return 0
+        return print_json(entries)
     for each in entries:
         when = f"{datetime.fromtimestamp(each.time):%Y-%m-%d %H:%M:%S}"
         author = f"{each.user or 'slipway'}@{each.node}"

@@ -6,6 +6,7 @@ import argparse
 
 from agent.commands.calls import add_no_wait_option, call_operation
 from agent.commands.parsers import Subcommands, add_command_group
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.lifecycle.disk_replacement import operations
@@ -34,12 +35,7 @@ def add_parser(commands: Subcommands) -> None:
         "old", metavar="OLD", help='the old disk, "missing" if it is gone, or osd.NUMBER for Ceph'
     )
     parser.add_argument("new", metavar="NEW", help="the new disk, such as /dev/sdb")
-    parser.add_argument("--wipe", action="store_true", help="erase all data on the new disk")
-    parser.add_argument(
-        "--accept-data-loss",
-        action="store_true",
-        help="with --wipe, erase a disk of Ceph although it may have the last copy of some data",
-    )
+    add_request_options(parser, operations.DisksRequest)
     add_no_wait_option(parser)
     set_handler(parser, replace_disk, question=_prepare_question)
 
@@ -54,12 +50,7 @@ def _prepare_question(options: argparse.Namespace) -> str:
 
 
 def _read_plan(options: argparse.Namespace) -> operations.ReplacementPlan:
-    request = operations.DisksRequest(
-        old=options.old,
-        new=options.new,
-        wipe=options.wipe,
-        accept_data_loss=getattr(options, "accept_data_loss", False),
-    )
+    request = read_request(operations.DisksRequest, options, old=options.old, new=options.new)
     return call_operation(options, operations.plan_replacement, request)
 
 

@@ -16,10 +16,11 @@ from agent.commands.parsers import (
     add_dry_run_option,
     add_json_option,
 )
+from agent.commands.request_options import add_request_options, read_request
 from agent.configuration import Change
 from agent.core.caller import acting_as, current_caller
 from agent.core.cli_help import add_command
-from agent.core.cli_options import ListOption, split_commas
+from agent.core.cli_options import ListOption, split_commas, split_unless_empty
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.network.firewall import model, operations
@@ -72,7 +73,7 @@ def _add_switches(actions: Subcommands) -> None:
         ("disable", "Stop filtering the traffic of nodes and guests. The rules are kept."),
     ):
         parser = _add_change(actions, name, f"{name} the firewall", description, name)
-        parser.set_defaults(enabled=name == "enable", policy=None, management=None)
+        parser.set_defaults(enabled=name == "enable")
         set_handler(parser, set_cluster, report=f"The firewall is {name}d.")
     parser = add_command(
         actions,
@@ -92,13 +93,7 @@ def _add_settings(actions: Subcommands) -> None:
         "Change the policy of all nodes, and the addresses that may manage them.",
         "set --management 192.0.2.0/24",
     )
-    parser.add_argument(
-        "--policy", type=str.lower, choices=POLICIES, help="action if no rule matches"
-    )
-    help = f"who may use SSH, the web UI and the API: {ADDRESSES_HELP}"
-    parser.add_argument(
-        "--management", action=ListOption, type=_split, metavar="ADDRESSES", help=help
-    )
+    add_request_options(parser, operations.SetRequest)
     parser.set_defaults(enabled=None)
     set_handler(parser, set_cluster, report="Changed the firewall's settings.")
 
@@ -120,16 +115,16 @@ def _add_settings(actions: Subcommands) -> None:
     )
     parser.add_argument("name", metavar="NAME", help="name of the set")
     help = "IP addresses and networks, separated by commas"
-    parser.add_argument("addresses", type=_split, metavar="ADDRESSES", help=help)
+    parser.add_argument("addresses", type=split_unless_empty, metavar="ADDRESSES", help=help)
     parser.add_argument("--comment", metavar="TEXT", help="note for other administrators")
     set_handler(parser, set_addresses, report="Saved address set {name}.")
 
     parser = _add_change(
         actions,
-        "remove",
+        "delete",
         "delete a guest's or node's settings, a group or a set",
         "Delete all settings and rules of a guest or node, or an unused group or address set.",
-        "remove --guest web",
+        "delete --guest web",
     )
     _add_levels(parser, *LEVELS, required=True)
     set_handler(parser, remove, question="Delete these firewall settings?", report="Deleted.")
@@ -145,7 +140,7 @@ def _add_guest(actions: Subcommands) -> None:
         "guest web --addresses 192.0.2.20",
     )
     parser.add_argument("name", metavar="GUEST", help="name of the VM or container")
-    _add_guest_options(parser)
+    add_request_options(parser, operations.SetGuestRequest)
     set_handler(parser, set_guest, report="Changed the firewall of {name}.")
 
     parser = _add_change(
@@ -157,25 +152,8 @@ def _add_guest(actions: Subcommands) -> None:
         "pool shop --policy-out drop",
     )
     parser.add_argument("name", metavar="POOL", help="name of the pool")
-    _add_guest_options(parser)
+    add_request_options(parser, operations.SetGuestRequest)
     set_handler(parser, set_pool, report="Changed the firewall of pool {name}.")
-
-
-def _add_guest_options(parser: argparse.ArgumentParser) -> None:
-    for way, word in (("in", "incoming"), ("out", "outgoing")):
-        help = f"action for {word} traffic that no rule matches"
-        parser.add_argument(f"--policy-{way}", type=str.lower, choices=POLICIES, help=help)
-    help = f"its only source addresses, or '' for all: {ADDRESSES_HELP}"
-    parser.add_argument(
-        "--addresses", action=ListOption, type=_split, metavar="ADDRESSES", help=help
-    )
-    for option, help in (
-        ("--enabled", "filter this guest"),
-        ("--mac-filter", "drop frames from other MAC addresses than its own"),
-        ("--router", "let it send DHCP replies and router advertisements"),
-        ("--stateful", "track its connections, so that replies need no rules"),
-    ):
-        parser.add_argument(option, action=argparse.BooleanOptionalAction, help=help)
 
 
 def _add_rules(actions: Subcommands) -> None:
@@ -265,10 +243,6 @@ def _add_internal(actions: Subcommands) -> None:
     set_handler(parser, filter_container)
 
 
-def _split(text: str) -> list[str]:
-    return split_commas(text) if text else []
-
-
 def _select(options: argparse.Namespace, *names: str) -> dict[str, Any]:
     return {name: value for name in names if (value := getattr(options, name)) is not None}
 
@@ -296,8 +270,7 @@ def _format_reminder(seconds: int) -> str:
 
 def set_cluster(options: argparse.Namespace) -> int:
     """Change the settings of all nodes."""
-    values = _select(options, "enabled", "policy", "management")
-    request = operations.SetRequest(**values, dry_run=options.explain)
+    request = read_request(operations.SetRequest, options, enabled=options.enabled)
     return _report(options, call_operation(options, operations.change_firewall, request))
 
 
@@ -310,19 +283,14 @@ def set_node(options: argparse.Namespace) -> int:
 
 def set_guest(options: argparse.Namespace) -> int:
     """Change a guest's settings."""
-    request = _make_guest_request(options)
+    request = read_request(operations.SetGuestRequest, options)
     return _report(options, call_operation(options, operations.change_guest_firewall, request))
 
 
 def set_pool(options: argparse.Namespace) -> int:
     """Change the settings of a pool's new guests."""
-    request = _make_guest_request(options)
+    request = read_request(operations.SetGuestRequest, options)
     return _report(options, call_operation(options, operations.change_pool_firewall, request))
-
-
-def _make_guest_request(options: argparse.Namespace) -> operations.SetGuestRequest:
-    values = _select(options, *(operations.SetGuestRequest.model_fields.keys() - {"dry_run"}))
-    return operations.SetGuestRequest(**values, dry_run=options.explain)
 
 
 def set_addresses(options: argparse.Namespace) -> int:

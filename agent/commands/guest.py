@@ -13,6 +13,10 @@ from agent.backup.name_problems import find_name_problems
 from agent.commands.calls import call_change, call_operation
 from agent.commands.guest_import import add_import_parser
 from agent.commands.guest_selection import add_filter_options, has_filter, show_selected_guests
+from agent.commands.output import (
+    print_json,
+    print_rows,
+)
 from agent.commands.parsers import (
     INTERNAL,
     Subcommands,
@@ -26,7 +30,6 @@ from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.definitions.keys import GuestKind
 from agent.guests import operations
-from agent.guests.model import GuestOwner
 from agent.guests.numbers.operations import list_guest_numbers
 from agent.guests.vm.disks.activation import (
     VmVolumesRequest,
@@ -303,14 +306,15 @@ def show_guests(options: argparse.Namespace) -> int:
     else:
         result = call_operation(options, operations.list_local_guests, Request())
     if options.json:
-        print(json.dumps(result.model_dump(mode="json"), indent=2))
-        return 0
-    for row in result.guests:
-        tail = (
-            row.node if isinstance(row, GuestOwner) else f"{row.state:8} {' '.join(row.addresses)}"
-        )
-        print(f"{row.kind:10} {row.name:24} {tail}".rstrip())
-    return 0
+        return print_json(result)
+    if isinstance(result, operations.GuestOwnerList):
+        owners = ((f"{x.kind:10}", f"{x.name:24}", x.node) for x in result.guests)
+        return print_rows("KIND,NAME,NODE", owners, " ")
+    rows = (
+        (f"{x.kind:10}", f"{x.name:24}", f"{x.state:8}", " ".join(x.addresses))
+        for x in result.guests
+    )
+    return print_rows("KIND,NAME,STATE,IP", rows, " ")
 
 
 def show_numbers(options: argparse.Namespace) -> int:
@@ -320,9 +324,8 @@ def show_numbers(options: argparse.Namespace) -> int:
     if options.json:
         print(json.dumps({"guests": rows}, indent=2))
         return 0
-    for guest in guests:
-        print(f"{guest.number:<9} {guest.kind:10} {guest.name:24} {guest.node}")
-    return 0
+    cells = ((f"{x.number:<9}", f"{x.kind:10}", f"{x.name:24}", x.node) for x in guests)
+    return print_rows("NUMBER,KIND,NAME,NODE", cells, " ")
 
 
 def start_or_stop_guest(options: argparse.Namespace) -> int:

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import argparse
-import json
 import sys
 import textwrap
 from pathlib import Path
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_operation
+from agent.commands.output import (
+    print_json,
+)
 from agent.commands.parsers import Subcommands, add_dry_run_option, add_json_option
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.importing import operations
@@ -34,7 +37,7 @@ def add_import_parser(actions: Subcommands) -> None:
     naming.add_argument(
         "--as", dest="copy", metavar="NAME", help="import a copy with a new UUID and MAC addresses"
     )
-    parser.add_argument("--storage", help="storage for the disks; default: as for a new guest")
+    add_request_options(parser, ImportRequest)
     parser.add_argument(
         "--bridge",
         action="append",
@@ -42,13 +45,6 @@ def add_import_parser(actions: Subcommands) -> None:
         metavar="[OLD=]NEW",
         help="connect the NICs on the network OLD, or all others, to this bridge; repeatable",
     )
-    parser.add_argument("--system", default="", metavar="ID", help="the VM, if an OVF has several")
-    parser.add_argument(
-        "--disk-bus",
-        choices=("virtio", "scsi", "sata"),
-        help="bus of the disks, except in a backup",
-    )
-    parser.add_argument("--firmware", choices=("bios", "uefi"), help="firmware, except in a backup")
     add_json_option(parser)
     add_node_option(parser)
     add_dry_run_option(parser)
@@ -58,21 +54,17 @@ def add_import_parser(actions: Subcommands) -> None:
 
 def import_guest(options: argparse.Namespace) -> int:
     """Import a guest, and print what was left out."""
-    request = ImportRequest(
+    request = read_request(
+        ImportRequest,
+        options,
         file=options.file.absolute(),
         name=options.copy if options.copy is not None else options.name,
         new_identity=options.copy is not None,
-        storage=options.storage,
         bridges=dict(each.rpartition("=")[::2] for each in options.bridge),
-        system=options.system,
-        disk_bus=options.disk_bus or "",
-        firmware=options.firmware or "",
-        dry_run=options.explain,
     )
     result = call_operation(options, operations.import_guest, request)
     if options.json:
-        print(json.dumps(result.model_dump(mode="json"), indent=2))
-        return 0
+        return print_json(result)
     for line in result.commands:
         print(line)
     if result.left_out:

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from agent.commands.input_files import read_text_file
+from agent.core.cli_options import split_commas
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.ssh_keys import check_public_key, list_key_lines
 from agent.definitions.guest_model.metadata import GuestMetadata
@@ -31,6 +32,11 @@ def describe_metadata(metadata: GuestMetadata) -> dict[str, str]:
 def split_list(text: str) -> list[str]:
     """Split an option's value at commas, semicolons and spaces."""
     return re.findall(r"[^,;\s]+", text)
+
+
+def split_guests(words: Iterable[str]) -> tuple[str, ...]:
+    """Return the names in arguments that may each have several, separated by commas."""
+    return tuple(name for word in words for name in split_commas(word))
 
 
 def read_password(name: str) -> str:

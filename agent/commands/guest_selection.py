@@ -3,12 +3,21 @@
 from __future__ import annotations
 
 import argparse
-import json
 import sys
+from collections.abc import Callable, Iterable
 from functools import partial
+from typing import TypeVar
 
-from agent.commands.parsers import add_dry_run_option
-from agent.commands.request_options import add_request_options, make_request, read_values
+from agent.commands.output import (
+    print_json,
+)
+from agent.commands.parsers import Subcommands, add_dry_run_option
+from agent.commands.request_options import (
+    add_request_options,
+    make_request,
+    read_values,
+)
+from agent.core.cli_help import add_command
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import TaskStarted, run_handler
 from agent.core.errors import SlipwayError
@@ -17,16 +26,21 @@ from agent.definitions.keys import GuestKind
 from agent.monitoring.inventory.search import GuestFilter, GuestSummary, search_guests
 from agent.runtime.dispatch import router
 
+T = TypeVar("T")
 HEADINGS = ("NUMBER", "KIND", "NAME", "STATE", "NODE", "CORES", "MEMORY", "DISK", "POOL", "TAGS")
 
 
 def add_filter_options(
     parser: argparse.ArgumentParser, kind: GuestKind | None, node_field: str = "guests_node"
 ) -> None:
-    """Add the filters. With `node_field` "target_node", --node also forwards other operations."""
-    parser.add_argument(
-        "--node", dest=node_field, metavar="NODE", help="only the guests of this member"
-    )
+    """Add the filters.
+
+    With `node_field` "target_node", --node also forwards other operations; "" omits it.
+    """
+    if node_field:
+        parser.add_argument(
+            "--node", dest=node_field, metavar="NODE", help="only the guests of this member"
+        )
     add_request_options(parser, GuestFilter)
     parser.set_defaults(guest_kind=kind, node_field=node_field)
 
@@ -36,8 +50,24 @@ def has_filter(options: argparse.Namespace) -> bool:
     return bool(read_values(GuestFilter, options))
 
 
-def _search(options: argparse.Namespace) -> tuple[GuestSummary, ...]:
-    place = {"kind": options.guest_kind, "node": getattr(options, options.node_field)}
+def is_filtered(options: argparse.Namespace) -> bool:
+    """Return whether any filter is given."""
+    return has_filter(options) or getattr(options, "guests_node", None) is not None
+
+
+def keep_selected(
+    options: argparse.Namespace, entries: Iterable[T], get_guest: Callable[[T], str]
+) -> tuple[T, ...]:
+    """Return the entries of a list whose guests the filters select, if any are given."""
+    if not is_filtered(options):
+        return tuple(entries)
+    names = {each.name for each in search_selected(options)}
+    return tuple(each for each in entries if get_guest(each) in names)
+
+
+def search_selected(options: argparse.Namespace) -> tuple[GuestSummary, ...]:
+    """Return the guests that the filters select. Raises SlipwayError."""
+    place = {"kind": options.guest_kind, "node": getattr(options, options.node_field, None)}
     return router.call(
         search_guests, make_request(GuestFilter, read_values(GuestFilter, options) | place)
     )
@@ -45,9 +75,9 @@ def _search(options: argparse.Namespace) -> tuple[GuestSummary, ...]:
 
 def show_selected_guests(options: argparse.Namespace) -> int:
     """Print the guests that the filters select."""
-    guests = _search(options)
+    guests = search_selected(options)
     if options.json:
-        print(json.dumps([each.model_dump(mode="json") for each in guests], indent=2))
+        print_json(guests)
     else:
         print(format_table(HEADINGS, map(_format_row, guests)))
     return 0
@@ -77,6 +107,16 @@ def add_guests_arguments(
     parser.set_defaults(run_command=partial(_run_for_each, parser, with_destination))
 
 
+def add_power_command(
+    actions: Subcommands, kind: GuestKind, verb: str, summary: str, description: str
+) -> argparse.ArgumentParser:
+    """Add a command that changes whether guests run."""
+    examples = (f"slipway {kind} {verb} {guests}" for guests in ("web", "--tag test"))
+    parser = add_command(actions, verb, summary, description, *examples)
+    add_guests_arguments(parser, kind)
+    return parser
+
+
 def _run_for_each(
     parser: argparse.ArgumentParser, with_destination: bool, options: argparse.Namespace
 ) -> int:
@@ -84,14 +124,13 @@ def _run_for_each(
     names = [] if options.name is None else [options.name, *options.more]
     if with_destination:
         options.node = names.pop()
-    is_filtered = has_filter(options) or options.guests_node is not None
-    if bool(names) == is_filtered:
+    if bool(names) == is_filtered(options):
         parser.error("name the guests, or select them with --node, --tag, --pool or --state")
-    if is_filtered:
+    if not names:
         # A template has no power state to change, and no guest migrates to its own node.
         names = [
             each.name
-            for each in _search(options)
+            for each in search_selected(options)
             if (each.node != options.node if with_destination else not each.template)
         ]
         if not names:

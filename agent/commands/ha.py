@@ -3,22 +3,34 @@
 from __future__ import annotations
 
 import argparse
+import sys
 from collections.abc import Sequence
 
 from agent.cluster.status import format_cluster_state
 from agent.commands.calls import call_change, call_operation
+from agent.commands.guest_selection import (
+    add_filter_options,
+    keep_selected,
+)
+from agent.commands.output import (
+    add_show_command,
+    find_entry,
+    print_entry,
+    print_rows,
+)
 from agent.commands.parsers import (
     Subcommands,
     add_command_group,
     add_dry_run_option,
     add_json_option,
 )
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
-from agent.core.cli_terminal import set_handler
+from agent.core.cli_terminal import is_terminal, set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.ha import operations
-from agent.ha.model import HaGroup, HaGuest, HaOverview
+from agent.ha.model import HaGroup, HaGuest
 from agent.ha.operations import (
     AddGuestRequest,
     GroupRequest,
@@ -26,8 +38,6 @@ from agent.ha.operations import (
     SetGroupRequest,
     SetGuestRequest,
 )
-
-RESTARTS_HELP = "fail over once it has been restarted this often on its node"
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -65,18 +75,7 @@ def _add_guests(actions: Subcommands) -> None:
         "slipway ha add db --group rack1 --failback",
     )
     parser.add_argument("guest", metavar="GUEST", help="name of the guest")
-    parser.add_argument(
-        "--group", metavar="GROUP", help="HA group whose priorities choose the node"
-    )
-    parser.add_argument(
-        "--failback", action="store_true", help="fail back to the preferred node when it returns"
-    )
-    parser.add_argument(
-        "--ignore-networks",
-        action="store_true",
-        help="add it even if a node on which it may run lacks one of its networks",
-    )
-    parser.add_argument("--max-restarts", type=int, metavar="N", help=RESTARTS_HELP)
+    add_request_options(parser, AddGuestRequest)
     add_dry_run_option(parser)
     set_handler(parser, add_guest, report="Added guest {guest} to HA.")
 
@@ -89,13 +88,7 @@ def _add_guests(actions: Subcommands) -> None:
         "slipway ha set db --group rack2 --no-failback",
     )
     parser.add_argument("guest", metavar="GUEST", help="name of the guest")
-    parser.add_argument("--group", metavar="GROUP", help='HA group; "" for none')
-    parser.add_argument(
-        "--failback",
-        action=argparse.BooleanOptionalAction,
-        help="fail back to the preferred node when it returns",
-    )
-    parser.add_argument("--max-restarts", metavar="N|unlimited", help=RESTARTS_HELP)
+    add_request_options(parser, SetGuestRequest)
     add_dry_run_option(parser)
     set_handler(parser, change_guest, report="Changed the HA settings of guest {guest}.")
 
@@ -119,11 +112,13 @@ def _add_guests(actions: Subcommands) -> None:
         "slipway ha list",
     )
     add_json_option(parser)
+    add_filter_options(parser, None)
     set_handler(parser, show_ha_status)
+    add_show_command(actions, "an HA-managed guest", show_guest, "web")
 
 
 def _add_groups(actions: Subcommands) -> None:
-    example = "slipway ha group add rack1 node1=100 node2=50"
+    example = "slipway ha group create rack1 node1=100 node2=50"
     verbs = add_command_group(
         actions,
         "group",
@@ -131,32 +126,34 @@ def _add_groups(actions: Subcommands) -> None:
         "Manage HA groups, whose node priorities decide where guests run.",
         example,
     )
-    parser = add_command(
-        verbs,
-        "add",
-        "create or change an HA group",
-        "Create an HA group, or replace the nodes and priorities of an existing one.",
-        example,
-    )
-    parser.add_argument("name", metavar="NAME", help="name of the group")
-    parser.add_argument(
-        "nodes",
-        metavar="NODE=PRIORITY",
-        nargs="+",
-        help="priorities are 1 to 999; the highest is preferred",
-    )
-    parser.add_argument(
-        "--restricted", action="store_true", help="never run its guests on other nodes"
-    )
-    add_dry_run_option(parser)
-    set_handler(parser, add_group, report="Saved HA group {name}.")
+    description = "Create an HA group, or replace the nodes and priorities of an existing one."
+    create = add_command(verbs, "create", "create an HA group", description, example)
+    description = "Replace the nodes and priorities of an HA group, or change its restriction."
+    example = "slipway ha group set rack1 --restricted"
+    change = add_command(verbs, "set", "change an HA group", description, example)
+    for parser, count, handler in ((create, "+", add_group), (change, "*", change_group)):
+        parser.add_argument("name", metavar="NAME", help="name of the group")
+        parser.add_argument(
+            "nodes",
+            metavar="NODE=PRIORITY",
+            nargs=count,
+            help="priorities are 1 to 999; the highest is preferred",
+        )
+        parser.add_argument(
+            "--restricted",
+            action=argparse.BooleanOptionalAction,
+            help="never run its guests on other nodes",
+        )
+        add_dry_run_option(parser)
+        set_handler(parser, handler, report="Saved HA group {name}.")
+    add_show_command(verbs, "an HA group", show_group, "rack1")
 
     parser = add_command(
         verbs,
-        "remove",
-        "remove an HA group",
-        "Remove an HA group that no guest uses.",
-        "slipway ha group remove rack1",
+        "delete",
+        "delete an HA group",
+        "Delete an HA group that no guest uses.",
+        "slipway ha group delete rack1",
     )
     parser.add_argument("name", metavar="NAME", help="name of the group")
     add_dry_run_option(parser)
@@ -181,27 +178,12 @@ def enable_ha(_options: argparse.Namespace) -> int:
 
 def add_guest(options: argparse.Namespace) -> int:
     """Make a guest HA-managed."""
-    request = AddGuestRequest(
-        guest=options.guest,
-        group=options.group,
-        failback=options.failback,
-        ignore_networks=options.ignore_networks,
-        max_restarts=getattr(options, "max_restarts", None),
-        dry_run=options.explain,
-    )
-    return call_change(options, operations.add_ha_guest, request)
+    return call_change(options, operations.add_ha_guest, read_request(AddGuestRequest, options))
 
 
 def change_guest(options: argparse.Namespace) -> int:
     """Change the settings of an HA-managed guest."""
-    request = SetGuestRequest(
-        guest=options.guest,
-        group=options.group,
-        failback=options.failback,
-        max_restarts=options.max_restarts,
-        dry_run=options.explain,
-    )
-    return call_change(options, operations.change_ha_guest, request)
+    return call_change(options, operations.change_ha_guest, read_request(SetGuestRequest, options))
 
 
 def remove_guest(options: argparse.Namespace) -> int:
@@ -215,10 +197,34 @@ def add_group(options: argparse.Namespace) -> int:
     request = SetGroupRequest(
         name=options.name,
         nodes=_priorities(options.nodes),
-        restricted=options.restricted,
+        restricted=bool(options.restricted),
         dry_run=options.explain,
     )
     return call_change(options, operations.save_ha_group, request)
+
+
+def change_group(options: argparse.Namespace) -> int:
+    """Change the given settings of an HA group, and keep the others."""
+    old = find_entry("HA group", options.name, _read_groups(options))
+    restricted = old.restricted if options.restricted is None else options.restricted
+    nodes = _priorities(options.nodes) or old.nodes
+    request = read_request(SetGroupRequest, options, nodes=nodes, restricted=restricted)
+    return call_change(options, operations.save_ha_group, request)
+
+
+def show_group(options: argparse.Namespace) -> int:
+    """Print an HA group."""
+    return print_entry(options, "HA group", _read_groups(options))
+
+
+def _read_groups(options: argparse.Namespace) -> dict[str, HaGroup]:
+    return {x.name: x for x in call_operation(options, operations.list_ha, Request()).groups}
+
+
+def show_guest(options: argparse.Namespace) -> int:
+    """Print an HA-managed guest."""
+    guests = call_operation(options, operations.list_ha, Request()).guests
+    return print_entry(options, "HA-managed guest", {each.name: each for each in guests})
 
 
 def remove_group(options: argparse.Namespace) -> int:
@@ -230,7 +236,16 @@ def remove_group(options: argparse.Namespace) -> int:
 def show_ha_status(options: argparse.Namespace) -> int:
     """Print the HA-managed guests and the HA groups."""
     listing = call_operation(options, operations.list_ha, Request())
-    print(listing.model_dump_json(indent=2) if options.json else _text(listing))
+    guests = keep_selected(options, listing.guests, lambda each: each.name)
+    if options.json:
+        print(listing.model_copy(update={"guests": guests}).model_dump_json(indent=2))
+        return 0
+    print("HA: on" if listing.enabled else f"HA: off, {listing.why_off}")
+    print_rows(
+        "KIND,NAME,STATE,NODE,SETTINGS", map(_format_guest, guests), " ", "no HA-managed guests"
+    )
+    if listing.groups:
+        _print_groups(listing.groups)
     return 0
 
 
@@ -240,7 +255,7 @@ def show_groups(options: argparse.Namespace) -> int:
     if options.json:
         print(listing.model_dump_json(indent=2, include={"groups"}))
     else:
-        print("\n".join(map(_group_line, listing.groups)) or "no groups")
+        _print_groups(listing.groups)
     return 0
 
 
@@ -257,22 +272,22 @@ def _priorities(words: Sequence[str]) -> dict[str, int]:
     return priorities
 
 
-def _text(listing: HaOverview) -> str:
-    lines = ["HA: on" if listing.enabled else f"HA: off, {listing.why_off}"]
-    lines += [_guest_line(one) for one in listing.guests] or ["no HA-managed guests"]
-    return "\n".join([*lines, *map(_group_line, listing.groups)])
-
-
-def _guest_line(one: HaGuest) -> str:
-    words = [f"  {one.kind:9} {one.name:24} {one.state:10} {one.node or '-':16}"]
-    words += [f"group {one.group}"] if one.group else []
+def _format_guest(one: HaGuest) -> tuple[str, ...]:
+    words = [f"group {one.group}"] if one.group else []
     words += ["fails back"] if one.failback else []
     words += [] if one.max_restarts is None else [f"restart limit {one.max_restarts}"]
     words += ["requested state: stopped"] if one.wanted == "stopped" else []
-    return "  ".join(words)
+    place = (f"{one.state:10}", f"{one.node or '-':16} ")
+    return f"  {one.kind:9}", f"{one.name:24}", *place, "  ".join(words)
 
 
-def _group_line(group: HaGroup) -> str:
+def _print_groups(groups: Sequence[HaGroup]) -> None:
+    label = "{}" if is_terminal(sys.stdout) else "  group {}:"
+    rows = ((label.format(each.name), _format_nodes(each)) for each in groups)
+    print_rows("GROUP,NODES", rows, " ", "no groups")
+
+
+def _format_nodes(group: HaGroup) -> str:
     order = sorted(group.nodes.items(), key=lambda item: -item[1])
     nodes = " > ".join(f"{node} ({priority})" for node, priority in order)
-    return f"  group {group.name}: {nodes}{', restricted' if group.restricted else ''}"
+    return f"{nodes}, restricted" if group.restricted else nodes

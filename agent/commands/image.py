@@ -3,23 +3,25 @@
 from __future__ import annotations
 
 import argparse
-import json
 from pathlib import Path
-from typing import Any
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
+from agent.commands.output import (
+    print_json,
+    print_rows,
+)
 from agent.commands.parsers import (
     Subcommands,
     add_command_group,
     add_dry_run_option,
     add_json_option,
 )
+from agent.commands.request_options import add_request_options, read_request
 from agent.commands.template import print_available
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.guests.images import operations
-from agent.guests.images.store import DEFAULT_STORAGE
 from agent.guests.templates.node_fetcher import format_megabytes
 
 
@@ -89,9 +91,7 @@ def add_parser(commands: Subcommands) -> None:
 
 
 def _add_target_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--storage", default=DEFAULT_STORAGE, help="default: %(default)s")
-    parser.add_argument("--name", default="", help="name in the storage; an ISO's ends in .iso")
-    parser.add_argument("--checksum", default="", help="sha256:DIGEST or sha512:DIGEST")
+    add_request_options(parser, operations.AddRequest)
     add_dry_run_option(parser)
     add_no_wait_option(parser)
 
@@ -100,30 +100,28 @@ def show_images(options: argparse.Namespace) -> int:
     """Print the images. Returns the exit status."""
     if options.available:
         offers = call_operation(options, operations.list_available_images, Request())
-        if not options.json:
-            return print_available(offers)
-        print(json.dumps(offers.model_dump(mode="json"), indent=2))
-        return 1 if offers.errors else 0
+        return print_available(offers, as_json=options.json)
     request = operations.ListRequest(storage=options.storage)
     result = call_operation(options, operations.list_images, request)
     if options.json:
-        print(json.dumps(result.model_dump(mode="json"), indent=2))
-        return 0
+        return print_json(result)
     width = max((len(str(image)) for image in result.images), default=0)
-    for image in result.images:
-        print(f"{image!s:{width}}  {image.kind:5}  {format_megabytes(image.size_bytes):>10}")
-    return 0
+    rows = (
+        (f"{x!s:{width}}", f"{x.kind:5}", f"{format_megabytes(x.size_bytes):>10}")
+        for x in result.images
+    )
+    return print_rows("IMAGE,KIND,SIZE", rows)
 
 
 def download_image(options: argparse.Namespace) -> int:
     """Download an image."""
-    request = operations.DownloadRequest(source=options.source, **_read_target(options))
+    request = read_request(operations.DownloadRequest, options, source=options.source)
     return call_change(options, operations.download_image, request)
 
 
 def upload_image(options: argparse.Namespace) -> int:
     """Copy a file into a storage."""
-    request = operations.UploadRequest(file=options.file.absolute(), **_read_target(options))
+    request = read_request(operations.UploadRequest, options, file=options.file.absolute())
     return call_change(options, operations.upload_image, request)
 
 
@@ -131,8 +129,3 @@ def delete_image(options: argparse.Namespace) -> int:
     """Delete an image."""
     request = operations.DeleteRequest(image=options.image, dry_run=options.explain)
     return call_change(options, operations.delete_image, request)
-
-
-def _read_target(options: argparse.Namespace) -> dict[str, Any]:
-    names = ("storage", "name", "checksum")
-    return {"dry_run": options.explain, **{name: getattr(options, name) for name in names}}

@@ -3,25 +3,33 @@
 from __future__ import annotations
 
 import argparse
+import sys
 from collections.abc import Iterator
 from typing import Any
 
 from agent.commands.calls import add_node_option, call_change, call_operation
+from agent.commands.output import (
+    add_show_command,
+    print_entry,
+)
 from agent.commands.parsers import (
     Subcommands,
     add_command_group,
     add_dry_run_option,
     add_json_option,
 )
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
-from agent.core.cli_options import ListOption, split_commas
-from agent.core.cli_terminal import set_handler
+from agent.core.cli_terminal import is_terminal, set_handler
 from agent.core.operation import Request
 from agent.guests.networking import DEFAULT_BRIDGE
 from agent.network.guest_networks import operations
 from agent.network.guest_networks.model import GuestNetwork
 
-ADD_EXAMPLES = ("slipway network add dmz --vlan 20", "slipway network add lab --nat 10.10.0.1/24")
+ADD_EXAMPLES = (
+    "slipway network create dmz --vlan 20",
+    "slipway network create lab --nat 10.10.0.1/24",
+)
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -40,9 +48,12 @@ def add_parser(commands: Subcommands) -> None:
     )
     add_json_option(parser)
     set_handler(parser, show_networks)
+    add_show_command(actions, "a guest network", show_network, "lab")
 
-    description = "Add a VLAN on a bridge of the nodes, or a NAT network with DHCP and DNS."
-    parser = _add_change(actions, "add", "add a guest network", description, *ADD_EXAMPLES)
+    description = (
+        f"Create a VLAN, by default on {DEFAULT_BRIDGE}, or a NAT network with DHCP and DNS."
+    )
+    parser = _add_change(actions, "create", "create a guest network", description, *ADD_EXAMPLES)
     _add_settings(parser, is_new=True)
     set_handler(parser, add_network, report="Added network {name}.")
 
@@ -52,9 +63,9 @@ def add_parser(commands: Subcommands) -> None:
     _add_settings(parser, is_new=False)
     set_handler(parser, change_network, report="Changed network {name}.")
 
-    description = "Remove a guest network that no guest uses."
-    example = "slipway network remove lab"
-    parser = _add_change(actions, "remove", "remove a guest network", description, example)
+    description = "Delete a guest network that no guest uses."
+    example = "slipway network delete lab"
+    parser = _add_change(actions, "delete", "delete a guest network", description, example)
     set_handler(parser, remove_network, report="Removed network {name}.")
 
     _add_forwards(actions)
@@ -79,28 +90,8 @@ def _add_change(actions: Subcommands, verb: str, *texts: str) -> argparse.Argume
 
 
 def _add_settings(parser: argparse.ArgumentParser, *, is_new: bool) -> None:
-    kind = parser.add_mutually_exclusive_group(required=is_new)
-    kind.add_argument("--vlan", type=int, metavar="ID", help="VLAN ID, from 2 to 4094")
-    kind.add_argument(
-        "--nat", metavar="ADDRESS/PREFIX", help="gateway and subnet, such as 10.10.0.1/24"
-    )
-    parser.add_argument(
-        "--bridge",
-        metavar="BRIDGE",
-        help=f"the nodes' bridge that carries the VLAN; a new network gets {DEFAULT_BRIDGE}",
-    )
-    parser.add_argument(
-        "--dhcp",
-        action=argparse.BooleanOptionalAction,
-        help="lease the upper half of the NAT subnet to guests; a new network does",
-    )
-    parser.add_argument(
-        "--nodes",
-        metavar="NODE,...",
-        action=ListOption,
-        type=lambda text: tuple(split_commas(text)) if text else (),
-        help="limit the network to these nodes; '' means all nodes",
-    )
+    add_request_options(parser, operations.SettingsRequest, exclusive=("vlan", "nat"))
+    parser._mutually_exclusive_groups[0].required = is_new
 
 
 def _add_forwards(actions: Subcommands) -> None:
@@ -145,15 +136,14 @@ def _select(options: argparse.Namespace, *keys: str) -> dict[str, Any]:
 def add_network(options: argparse.Namespace) -> int:
     """Add a guest network."""
     bridge = options.bridge or (None if options.vlan is None else DEFAULT_BRIDGE)
-    values = _select(options, "vlan", "nat", "dhcp", "nodes")
-    request = operations.SettingsRequest(bridge=bridge, **values)
+    request = read_request(operations.SettingsRequest, options, bridge=bridge)
     return call_change(options, operations.add_network, request)
 
 
 def change_network(options: argparse.Namespace) -> int:
     """Change a guest network."""
-    values = _select(options, "vlan", "bridge", "nat", "dhcp", "nodes")
-    return call_change(options, operations.change_network, operations.SettingsRequest(**values))
+    request = read_request(operations.SettingsRequest, options)
+    return call_change(options, operations.change_network, request)
 
 
 def remove_network(options: argparse.Namespace) -> int:
@@ -198,8 +188,16 @@ def show_networks(options: argparse.Namespace) -> int:
         print(listing.model_dump_json(indent=2))
     else:
         lines = [line for each in listing.networks.items() for line in _format_network(*each)]
+        if is_terminal(sys.stdout):
+            print(f"{'NAME':15}  {'KIND':28}  NODES")
         print("\n".join(lines) or "no guest networks")
     return 0
+
+
+def show_network(options: argparse.Namespace) -> int:
+    """Print a guest network."""
+    listing = call_operation(options, operations.list_networks, Request())
+    return print_entry(options, "guest network", listing.networks)
 
 
 def _format_network(name: str, network: GuestNetwork) -> Iterator[str]:

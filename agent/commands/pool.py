@@ -7,12 +7,17 @@ import json
 
 from agent.access import operations
 from agent.commands.calls import call_change, call_operation
+from agent.commands.output import (
+    add_show_command,
+    print_entry,
+)
 from agent.commands.parsers import (
     Subcommands,
     add_command_group,
     add_dry_run_option,
     add_json_option,
 )
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
@@ -38,9 +43,10 @@ def add_parser(commands: Subcommands) -> None:
     parser = add_command(actions, "list", "list the pools", description, "slipway pool list")
     add_json_option(parser)
     set_handler(parser, show_pools)
+    add_show_command(actions, "a pool", show_pool, "shop")
 
     parser = _add_change(actions, "create", "create a pool", "Create an empty pool.", create)
-    parser.add_argument("--comment", default="", metavar="TEXT", help="description of the pool")
+    add_request_options(parser, operations.CreatePoolRequest)
     set_handler(parser, create_pool, report="Created pool {name}.")
 
     example = "slipway pool set shop --comment 'Online shop'"
@@ -84,11 +90,15 @@ def show_pools(options: argparse.Namespace) -> int:
     return 0
 
 
+def show_pool(options: argparse.Namespace) -> int:
+    """Print a pool."""
+    pools = call_operation(options, operations.list_pools, Request())
+    return print_entry(options, "pool", {each.name: each for each in pools})
+
+
 def create_pool(options: argparse.Namespace) -> int:
     """Create a pool."""
-    request = operations.CreatePoolRequest(
-        name=options.name, comment=options.comment, dry_run=options.explain
-    )
+    request = read_request(operations.CreatePoolRequest, options)
     return call_change(options, operations.create_pool, request)
 
 

@@ -6,6 +6,16 @@ import argparse
 import datetime
 
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
+from agent.commands.guest_selection import (
+    add_filter_options,
+    keep_selected,
+)
+from agent.commands.output import (
+    add_show_command,
+    find_entry,
+    print_entry,
+    print_rows,
+)
 from agent.commands.parsers import (
     INTERNAL,
     Subcommands,
@@ -13,6 +23,7 @@ from agent.commands.parsers import (
     add_dry_run_option,
     add_json_option,
 )
+from agent.commands.request_options import read_request
 from agent.core.caller import current_caller
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -33,15 +44,16 @@ def add_parser(commands: Subcommands) -> None:
         "replicate guests' disks to other nodes",
         "Replicate the ZFS disks of guests to other nodes, so that they can fail over without "
         "shared storage.",
-        "slipway replicate add web node2 --every 5m",
+        "slipway replicate create web node2 --every 5m",
     )
     parser = add_command(
         actions,
-        "add",
-        "create or change a replication job",
+        "create",
+        "create a replication job",
         "Periodically send the changes on the disks of a guest to other nodes. The "
-        "disks must be on ZFS, under the same dataset on all of these nodes.",
-        "slipway replicate add web node2 node3 --every 5m",
+        "disks must be on ZFS, under the same dataset on all of these nodes. An existing job is "
+        "replaced.",
+        "slipway replicate create web node2 node3 --every 5m",
     )
     _add_common(parser)
     parser.add_argument("nodes", metavar="NODE", nargs="+", help="nodes that receive a replica")
@@ -54,12 +66,21 @@ def add_parser(commands: Subcommands) -> None:
     )
     set_handler(parser, add_job, report="Saved the replication job of guest {guest}.")
 
+    description = "Change the nodes or the interval of a replication job."
+    example = "slipway replicate set web --every 1h"
+    parser = add_command(actions, "set", "change a replication job", description, example)
+    _add_common(parser)
+    parser.add_argument("nodes", metavar="NODE", nargs="*", help="nodes that receive a replica")
+    parser.add_argument("--every", type=parse_duration, metavar="TIME", help="new interval")
+    set_handler(parser, change_job, report="Changed the replication job of guest {guest}.")
+    add_show_command(actions, "a guest's replicas", show_job, "web")
+
     parser = add_command(
         actions,
-        "remove",
-        "remove a replication job",
+        "delete",
+        "delete a replication job",
         "Stop replicating a guest. Its existing replicas are kept.",
-        "slipway replicate remove web",
+        "slipway replicate delete web",
     )
     _add_common(parser)
     set_handler(parser, remove_job, report="Removed the replication job of guest {guest}.")
@@ -83,6 +104,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway replicate list",
     )
     add_json_option(parser)
+    add_filter_options(parser, None)
     set_handler(parser, show_replicas)
     _add_hooks(actions)
 
@@ -139,6 +161,27 @@ def add_job(options: argparse.Namespace) -> int:
     return call_change(options, operations.add_replication_job, request)
 
 
+def change_job(options: argparse.Namespace) -> int:
+    """Change the given settings of a replication job, and keep the others."""
+    old = find_entry("replication job for", options.guest, _read_jobs(options))
+    every = old[0].every if options.every is None else int(options.every.total_seconds())
+    nodes = options.nodes or [each.target for each in old]
+    request = read_request(AddJobRequest, options, nodes=nodes, every=every)
+    return call_change(options, operations.add_replication_job, request)
+
+
+def show_job(options: argparse.Namespace) -> int:
+    """Print the replicas of a guest."""
+    return print_entry(options, "replication job for", _read_jobs(options))
+
+
+def _read_jobs(options: argparse.Namespace) -> dict[str, list[ReplicaStatus]]:
+    jobs: dict[str, list[ReplicaStatus]] = {}
+    for replica in call_operation(options, operations.list_replicas, Request()).jobs:
+        jobs.setdefault(replica.guest, []).append(replica)
+    return jobs
+
+
 def remove_job(options: argparse.Namespace) -> int:
     """Remove a replication job."""
     request = JobRequest(guest=options.guest, dry_run=options.explain)
@@ -177,18 +220,21 @@ def preserve_newer_disk(options: argparse.Namespace) -> int:
 def show_replicas(options: argparse.Namespace) -> int:
     """Print every replica."""
     listing = call_operation(options, operations.list_replicas, Request())
+    jobs = keep_selected(options, listing.jobs, lambda each: each.guest)
     if options.json:
-        print(listing.model_dump_json(indent=2))
-    else:
-        lines = [*map(_line, listing.jobs), *map(_newer, listing.newer)]
-        print("\n".join(lines) or "nothing is replicated")
+        print(listing.model_copy(update={"jobs": jobs}).model_dump_json(indent=2))
+        return 0
+    empty = "" if listing.newer else "nothing is replicated"
+    print_rows("GUEST,NODES,INTERVAL,LAST,ERROR", map(_format_row, jobs), empty=empty)
+    for each in listing.newer:
+        print(_newer(each))
     return 0
 
 
-def _line(row: ReplicaStatus) -> str:
+def _format_row(row: ReplicaStatus) -> tuple[str, ...]:
     age = "never" if row.age is None else f"{row.age} s ago"
-    words = f"{row.guest:24}  {row.source} > {row.target:16}  every {row.every} s  {age}"
-    return f"{words}  failed: {row.error}" if row.error else words
+    nodes, error = f"{row.source} > {row.target:16}", row.error and f"failed: {row.error}"
+    return f"{row.guest:24}", nodes, f"every {row.every} s", age, error
 
 
 def _newer(row: DivergedDisks) -> str:

@@ -19,6 +19,7 @@ from pydantic.fields import FieldInfo
 from agent.commands.guest_options import read_password, read_ssh_keys, resolve_image, split_list
 from agent.commands.input_files import read_text_file
 from agent.core.cli_options import ListOption, split_commas
+from agent.core.cli_terminal import is_dry_run
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request, RequestT
 from agent.core.request_fields import Option, find_declaration
@@ -34,7 +35,7 @@ _parse_size: Callable[[str], object] = partial(parse_size, smallest=512)
 
 
 @dataclass(frozen=True)
-class _Argument:
+class FieldOption:
     """An option, with the path of its field in the request."""
 
     path: tuple[str, ...]
@@ -45,6 +46,14 @@ class _Argument:
     @property
     def name(self) -> str:
         return self.option.name or self.path[-1].replace("_", "-")
+
+    @property
+    def dest(self) -> str:
+        return self.option.dest or self.name.replace("-", "_")
+
+    @property
+    def is_size(self) -> bool:
+        return self.option.unit == "SIZE" and self.item is int
 
     @property
     def collection(self) -> type | None:
@@ -79,12 +88,12 @@ def _list_nested(model: type[BaseModel]) -> Iterator[tuple[str, type[BaseModel]]
             yield name, field.annotation
 
 
-def _list_arguments(model: type[BaseModel]) -> Collection[_Argument]:
-    found: dict[str, _Argument] = {}
+def _list_arguments(model: type[BaseModel]) -> Collection[FieldOption]:
+    found: dict[str, FieldOption] = {}
     for prefix, each in (((), model), *(((name,), x) for name, x in _list_nested(model))):
         for name, field in each.model_fields.items():
             if option := find_declaration(field, Option):
-                argument = _Argument((*prefix, name), each, field, option)
+                argument = FieldOption((*prefix, name), each, field, option)
                 found.setdefault(argument.name, argument)
     return found.values()
 
@@ -99,12 +108,15 @@ def add_request_options(
         if argument.group and argument.group not in groups:
             groups[argument.group] = parser.add_argument_group(argument.group)
         place = choice if argument.name in exclusive else groups.get(argument.group, parser)
+        parse = argument.option.parse
         action = place.add_argument(
             f"--{argument.name}",
+            dest=argument.dest,
             required=argument.field.is_required(),
             help=_describe(argument),
-            **_choose_parsing(argument),
+            **_choose_parsing(argument) | ({"type": parse} if parse else {}),
         )
+        vars(action)["declaration"] = argument
         if words := _list_choices(argument):
             vars(action)["completer"] = lambda words=words, **_: words
         for alias in argument.option.aliases:
@@ -112,12 +124,12 @@ def add_request_options(
             parser._option_string_actions[f"--{alias}"] = action
 
 
-def _list_choices(argument: _Argument) -> list[str]:
+def _list_choices(argument: FieldOption) -> list[str]:
     values = get_args(argument.item) if get_origin(argument.item) is Literal else ()
     return [*filter(None, values), *(argument.option.empty if "" in values else ())]
 
 
-def _choose_parsing(argument: _Argument) -> dict[str, Any]:
+def _choose_parsing(argument: FieldOption) -> dict[str, Any]:
     option, item = argument.option, argument.item
     if item is bool and not argument.collection:
         is_flag = argument.field.default is False and issubclass(argument.model, Request)
@@ -136,7 +148,7 @@ def _choose_parsing(argument: _Argument) -> dict[str, Any]:
     return parsing | ({"type": item} if item in (int, float) and option.unit != "SIZE" else {})
 
 
-def _describe(argument: _Argument) -> str:
+def _describe(argument: FieldOption) -> str:
     option, default = argument.option, argument.field.default
     text = option.help
     if option.unit:
@@ -151,7 +163,7 @@ def read_values(model: type[BaseModel], options: argparse.Namespace) -> dict[str
     """Return the fields whose options are given, with their files read. Raises SlipwayError."""
     values: dict[str, Any] = {name: {} for name, _ in _list_nested(model)}
     for argument in _list_arguments(model):
-        names = (each.replace("-", "_") for each in (argument.name, *argument.option.aliases))
+        names = (each.replace("-", "_") for each in (argument.dest, *argument.option.aliases))
         given = next((x for name in names if (x := getattr(options, name, None)) is not None), None)
         if given is not None:
             *outer, field = argument.path
@@ -159,9 +171,8 @@ def read_values(model: type[BaseModel], options: argparse.Namespace) -> dict[str
     return values
 
 
-def _convert(argument: _Argument, given: Any) -> object:
-    option = argument.option
-    is_size = option.unit == "SIZE" and argument.item is int
+def _convert(argument: FieldOption, given: Any) -> object:
+    option, is_size = argument.option, argument.is_size
     convert = _parse_size if is_size else _READERS.get(option.read, lambda value: value)
     if not argument.collection:
         if given in option.empty:
@@ -187,16 +198,18 @@ def make_request(model: type[RequestT], values: Mapping[str, Any]) -> RequestT:
     try:
         return model(**values)
     except SlipwayError as error:
-        place = tuple((error.where or "").split("."))
+        place = tuple(error.field.split("."))
         names = (x.name for x in _list_arguments(model) if place[: len(x.path)] == x.path)
         error.where = next((f"--{name}" for name in names), error.where)
         raise
 
 
 def read_request(model: type[RequestT], options: argparse.Namespace, **others: Any) -> RequestT:
-    """Return the request of a command that has NAME and --dry-run. Raises SlipwayError.
+    """Return the request of a command. Raises SlipwayError.
 
-    `others` are the fields that have no option.
+    `others` are the fields that have no option, except for NAME, GUEST and --dry-run.
     """
-    named = {"name": options.name, "dry_run": options.explain}
-    return make_request(model, read_values(model, options) | named | others)
+    given = vars(options) | {"dry_run": is_dry_run(options)}
+    usual = model.model_fields.keys() & {"name", "guest", "dry_run"}
+    named = {name: given[name] for name in usual if given.get(name) is not None}
+    return make_request(model, named | read_values(model, options) | others)

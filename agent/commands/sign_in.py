@@ -38,10 +38,10 @@ def add_parser(commands: Subcommands) -> None:
 
     parser = add_command(
         actions,
-        "remove",
+        "delete",
         "delete an account's TOTP secret",
         "Delete the TOTP secret and the recovery codes of an account on all members.",
-        "slipway sign-in remove anna",
+        "slipway sign-in delete anna",
     )
     parser.add_argument("user", metavar="USER", help="name of the account")
     set_handler(

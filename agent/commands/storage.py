@@ -12,6 +12,10 @@ from pydantic import SecretStr, ValidationError
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.input_files import read_text_file
+from agent.commands.output import (
+    add_show_command,
+    print_entry,
+)
 from agent.commands.parsers import (
     INTERNAL,
     Subcommands,
@@ -19,8 +23,10 @@ from agent.commands.parsers import (
     add_dry_run_option,
     add_json_option,
 )
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
+from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
@@ -48,17 +54,17 @@ _EXAMPLES = {
 
 def add_parser(commands: Subcommands) -> None:
     """Add `storage` to the command line."""
-    example = f"slipway storage add nfs {_EXAMPLES['nfs']}"
+    example = f"slipway storage create nfs {_EXAMPLES['nfs']}"
     actions = add_command_group(
         commands,
         "storage",
-        "add and remove storage for guests",
+        "manage storage for guests",
         "Manage the additional storage for guests and backups.",
         example,
     )
     parser = add_command(
         actions,
-        "add",
+        "create",
         "add a storage",
         "Connect this node to an existing storage, and add the storage to all members, or to those "
         "in --nodes. Without --nodes, the kinds lvm and lvm-thin are added only to this node.",
@@ -78,6 +84,7 @@ def add_parser(commands: Subcommands) -> None:
     add_json_option(parser)
     add_node_option(parser)
     set_handler(parser, show_storages)
+    add_node_option(add_show_command(actions, "a storage", show_storage, "nas"))
 
     parser = add_command(
         actions,
@@ -99,19 +106,18 @@ def add_parser(commands: Subcommands) -> None:
         type=Path,
         help='file with the new password or key; "-" reads standard input',
     )
-    _add_list_option(parser, "--wwid", "the WWIDs of further LUNs")
-    _add_list_option(parser, "--portal", "further portals")
+    add_request_options(parser, operations.SetStorageRequest)
     add_dry_run_option(parser)
     set_handler(parser, change_storage, report="Changed storage {name}.")
     _add_grow(actions)
 
     parser = add_command(
         actions,
-        "remove",
+        "delete",
         "disconnect a storage, and keep its data",
         "Disconnect a storage from this node, from some members or from all, and delete its "
         "settings and stored password there. The data on the storage is kept.",
-        "slipway storage remove nas --all-nodes",
+        "slipway storage delete nas --all-nodes",
     )
     parser.add_argument("name", metavar="NAME", help="name of the storage")
     scope = parser.add_mutually_exclusive_group()
@@ -144,13 +150,6 @@ def add_parser(commands: Subcommands) -> None:
     set_handler(parser, wait_for_storages)
 
 
-def _add_list_option(parser: argparse.ArgumentParser, option: str, what: str) -> None:
-    how = "separate them by commas, or repeat the option"
-    parser.add_argument(
-        option, action=ListOption, type=split_commas, default=[], help=f"{what}; {how}"
-    )
-
-
 def _add_grow(actions: Subcommands) -> None:
     parser = add_command(
         actions,
@@ -161,7 +160,7 @@ def _add_grow(actions: Subcommands) -> None:
         "slipway storage grow local --disk /dev/sdc",
     )
     parser.add_argument("name", metavar="NAME", help="name of the storage")
-    _add_list_option(parser, "--disk", "blank disks")
+    add_request_options(parser, operations.GrowRequest)
     parser.add_argument("--size", help="what a thin pool gains, such as +50G; default: all")
     add_node_option(parser)
     add_dry_run_option(parser)
@@ -174,10 +173,10 @@ def _add_grow(actions: Subcommands) -> None:
 
 
 def _add_kind(kinds: Subcommands, kind: str) -> None:
-    """Add `storage add KIND`. The model's docstring gives the help, and its fields the options."""
+    """Add `storage create KIND`. The model gives the help and the options."""
     summary = (KINDS[kind].__doc__ or "").partition(".")[0]
     summary = summary[:1].lower() + summary[1:]
-    example = f"slipway storage add {kind} {_EXAMPLES[kind]}"
+    example = f"slipway storage create {kind} {_EXAMPLES[kind]}"
     parser = add_command(kinds, kind, summary, f"Add {summary}.", example)
     parser.add_argument("name", metavar="NAME", help="name of the storage")
     for name, field in list_storage_fields(kind).items():
@@ -264,44 +263,41 @@ def show_storages(options: argparse.Namespace) -> int:
         found = call_operation(options, operations.list_storages, Request())
         print(json.dumps(asdict(found), indent=2))
         return 0
-    rows = [("NAME", "KIND", "STATE", "WHERE")]
-    for each in call_operation(options, operations.list_storage_states, Request()):
-        rows.append((each.name, each.kind, "in use" if each.in_use else "not in use", each.where))
-    widths = [max(len(row[column]) for row in rows) for column in range(3)]
-    for row in rows:
-        print(
-            "  ".join(
-                [*(word.ljust(width) for word, width in zip(row, widths, strict=False)), row[3]]
-            ).rstrip()
-        )
+    states = call_operation(options, operations.list_storage_states, Request())
+    rows = ((x.name, x.kind, "in use" if x.in_use else "not in use", x.where) for x in states)
+    print(format_table(("NAME", "KIND", "STATE", "WHERE"), rows))
     return 0
+
+
+def show_storage(options: argparse.Namespace) -> int:
+    """Print a storage with its size."""
+    found = call_operation(options, operations.list_storages, Request())
+    return print_entry(options, "storage", {each.name: each for each in found.storages})
 
 
 def change_storage(options: argparse.Namespace) -> int:
     """Change the nodes or the secret of a storage. Raises SlipwayError."""
-    if options.nodes is None and options.secret_file is None and not options.wwid + options.portal:
+    if (
+        options.nodes is None
+        and options.secret_file is None
+        and not (options.wwid or options.portal)
+    ):
         raise SlipwayError(
             "give --nodes, --secret-file, --wwid or --portal", code=ErrorCode.INVALID
         )
-    request = operations.SetStorageRequest(
-        name=options.name,
+    request = read_request(
+        operations.SetStorageRequest,
+        options,
         nodes=None if options.nodes is None else _parse_nodes(options.nodes or None),
         secret=options.secret_file and _read_secret_file(options.secret_file),
-        wwids=options.wwid,
-        portals=options.portal,
-        dry_run=options.explain,
     )
     return call_change(options, operations.change_storage, request)
 
 
 def grow_storage(options: argparse.Namespace) -> int:
     """Give a storage more space."""
-    request = operations.GrowRequest(
-        name=options.name,
-        disks=options.disk,
-        size_bytes=parse_size(options.size.removeprefix("+"), 1) if options.size else 0,
-        dry_run=options.explain,
-    )
+    size = parse_size(options.size.removeprefix("+"), 1) if options.size else 0
+    request = read_request(operations.GrowRequest, options, size_bytes=size)
     return call_change(options, operations.grow_storage, request)
 
 

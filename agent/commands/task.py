@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import logging
 from datetime import datetime
+from typing import get_args
 
 from agent.commands.calls import call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
@@ -17,8 +18,13 @@ from agent.core.progress import listening, warn
 from agent.runtime.dispatch.operations import list_tasks
 from agent.runtime.dispatch.router import TaskFollower, check_task_outcome
 from agent.runtime.tasks import operations
-from agent.runtime.tasks.model import Task
-from agent.runtime.tasks.operations import TaskListRequest, TaskLogRequest, TaskRequest
+from agent.runtime.tasks.model import Task, TaskState
+from agent.runtime.tasks.operations import (
+    TaskListRequest,
+    TaskLogRequest,
+    TaskRequest,
+    select_tasks,
+)
 from agent.runtime.tasks.runner import run_pending_task
 
 EXAMPLE_ID = "node2-5f3a91c0"
@@ -48,6 +54,8 @@ def add_parser(commands: Subcommands) -> None:
         metavar="NUMBER",
         help="number of tasks, or 0 for all; default: %(default)s",
     )
+    parser.add_argument("--node", metavar="NODE", help="only the tasks of this member")
+    parser.add_argument("--state", choices=get_args(TaskState), help="only tasks in this state")
     add_json_option(parser)
     set_handler(parser, show_tasks)
 
@@ -88,7 +96,11 @@ def _add_action(
 
 def show_tasks(options: argparse.Namespace) -> int:
     """Print a table of the tasks."""
-    listing = call_operation(options, list_tasks, TaskListRequest(last=options.last))
+    request = TaskListRequest(last=options.last)
+    wanted = {key: x for key in ("node", "state") if (x := getattr(options, key, None)) is not None}
+    listing = call_operation(options, list_tasks, TaskListRequest() if wanted else request)
+    tasks = [each for each in listing.tasks if each.model_dump(include={*wanted}) == wanted]
+    listing = listing.model_copy(update={"tasks": select_tasks(tasks, request.last)})
     if options.json:
         print(listing.model_dump_json(indent=2))
         return 0

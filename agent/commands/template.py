@@ -3,17 +3,23 @@
 from __future__ import annotations
 
 import argparse
-import json
 import sys
 from datetime import datetime
+from pathlib import Path
 
 from agent.cluster.units import TEMPLATE_SERVER
 from agent.commands.calls import add_no_wait_option, add_node_option, call_operation
+from agent.commands.output import (
+    print_json,
+    print_rows,
+)
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.core.socket_activation import take_sockets
+from agent.guests.images import uploads
 from agent.guests.templates import operations, server
 from agent.guests.templates.node_fetcher import format_megabytes
 from agent.guests.templates.store import STORE_DIR
@@ -27,7 +33,7 @@ def add_parser(commands: Subcommands) -> None:
         "template",
         "manage container templates",
         "Download, list and delete the templates from which containers are created.",
-        "slipway template fetch debian/13/amd64",
+        "slipway template download debian/13/amd64",
     )
     parser = add_command(
         actions,
@@ -38,35 +44,40 @@ def add_parser(commands: Subcommands) -> None:
         "is 1.",
         "slipway template list --available",
     )
-    output = parser.add_mutually_exclusive_group()
-    output.add_argument("--available", action="store_true", help="list downloadable templates")
-    add_json_option(output)
+    parser.add_argument("--available", action="store_true", help="list downloadable templates")
+    add_json_option(parser)
     add_node_option(parser)
     set_handler(parser, show_templates)
 
     parser = add_command(
         actions,
-        "fetch",
+        "download",
         "download templates",
         f"Download templates that this node does not have yet. The sources in {config.PATH} are "
         "tried in order until one delivers the template with the correct checksum.",
-        "slipway template fetch debian/13/amd64",
+        "slipway template download debian/13/amd64",
     )
     parser.add_argument("names", nargs="*", metavar="NAME", help="such as debian/13/amd64")
-    parser.add_argument("--source", metavar="SOURCE", help="use only this source")
-    parser.add_argument(
-        "--wanted", action="store_true", help="download those in the node's configuration"
-    )
+    add_request_options(parser, operations.FetchRequest)
     add_node_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, fetch_templates)
 
+    description = "Add your own tar archive of a root file system to this node's templates."
+    example = "slipway template upload ./mail.tar.zst"
+    parser = add_command(actions, "upload", "add your own template", description, example)
+    parser.add_argument("file", metavar="FILE", help="the archive on this node, or its URL")
+    add_request_options(parser, uploads.TemplateRequest)
+    add_no_wait_option(parser)
+    parser.set_defaults(takes_secret=True)
+    set_handler(parser, upload_template)
+
     parser = add_command(
         actions,
-        "remove",
+        "delete",
         "delete a template from this node",
         "Delete a template from this node. Containers that were created from it are not affected.",
-        "slipway template remove debian/13/amd64",
+        "slipway template delete debian/13/amd64",
     )
     parser.add_argument("name", metavar="NAME", help="name of the template")
     add_node_option(parser)
@@ -87,17 +98,22 @@ def show_templates(options: argparse.Namespace) -> int:
     """Print the templates. Returns the exit status."""
     if options.available:
         return print_available(
-            call_operation(options, operations.list_available_templates, Request())
+            call_operation(options, operations.list_available_templates, Request()),
+            as_json=options.json,
         )
     result = call_operation(options, operations.list_templates, Request())
     if options.json:
-        print(json.dumps(result.model_dump(mode="json"), indent=2))
-        return 0
+        return print_json(result)
     width = max((len(each.name) for each in result.templates), default=0)
-    for each in result.templates:
-        size, fetched = format_megabytes(each.size_bytes), datetime.fromisoformat(each.fetched)
-        print(f"{each.name:{width}}  {size:>10}  {fetched:%Y-%m-%d %H:%M}")
-    return 0
+    rows = (
+        (
+            f"{x.name:{width}}",
+            f"{format_megabytes(x.size_bytes):>10}",
+            f"{datetime.fromisoformat(x.fetched):%Y-%m-%d %H:%M}",
+        )
+        for x in result.templates
+    )
+    return print_rows("TEMPLATE,SIZE,DOWNLOADED", rows)
 
 
 def fetch_templates(options: argparse.Namespace) -> int:
@@ -106,10 +122,16 @@ def fetch_templates(options: argparse.Namespace) -> int:
         sources = operations.SourceRequest(source=options.source)
         call_operation(options, operations.download_wanted_templates, sources)
         return 0
-    request = operations.FetchRequest(
-        names=tuple(options.names), source=options.source, wanted=options.wanted
-    )
+    request = read_request(operations.FetchRequest, options, names=options.names)
     call_operation(options, operations.download_templates, request)
+    return 0
+
+
+def upload_template(options: argparse.Namespace) -> int:
+    """Add an archive as a template."""
+    source = options.file if "://" in options.file else str(Path(options.file).absolute())
+    request = read_request(uploads.TemplateRequest, options, source=source)
+    call_operation(options, uploads.add_template, request)
     return 0
 
 
@@ -126,10 +148,13 @@ def serve_templates(_options: argparse.Namespace) -> int:
     return 0
 
 
-def print_available(result: operations.AvailableList) -> int:
+def print_available(result: operations.AvailableList, *, as_json: bool = False) -> int:
     """Print what the sources offer, and their errors. Returns the exit status."""
-    for each in result.templates:
-        print(f"{each.source}  {each.version or '-'}  {' '.join(each.names)}")
+    if as_json:
+        print_json(result)
+    else:
+        rows = ((x.source, x.version or "-", " ".join(x.names)) for x in result.templates)
+        print_rows("SOURCE,VERSION,NAMES", rows)
     for source, error in result.errors.items():
         print(f"slipway: {source}: {error}", file=sys.stderr)
     return 1 if result.errors else 0

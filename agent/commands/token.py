@@ -11,6 +11,7 @@ from dataclasses import asdict
 from agent.cluster import operations
 from agent.commands.calls import call_operation
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
@@ -35,14 +36,9 @@ def add_parser(commands: Subcommands) -> None:
         "Create a join token and print it. The token is a secret, and is valid for one node.",
         "slipway token create --node node2 --ttl 1d",
     )
-    parser.add_argument("--node", metavar="NAME", help="only a node with this name may use it")
+    add_request_options(parser, operations.CreateTokenRequest)
     parser.add_argument(
         "--ttl", type=parse_duration, default=DEFAULT_LIFETIME, help="lifetime; default: 2h"
-    )
-    parser.add_argument(
-        "--replace",
-        action="store_true",
-        help="the node replaces an offline member of the same name",
     )
     set_handler(
         parser, create_token, report="Created a join token. On the new node, run: slipway join"
@@ -60,10 +56,10 @@ def add_parser(commands: Subcommands) -> None:
 
     parser = add_command(
         actions,
-        "revoke",
+        "delete",
         "revoke a join token",
         "Revoke a join token, so that no node can join with it.",
-        "slipway token revoke 0123456789abcdef",
+        "slipway token delete 0123456789abcdef",
     )
     parser.add_argument("id", metavar="ID", help="ID of the token, from `slipway token list`")
     set_handler(parser, revoke_token, report="Revoked join token {id}.")
@@ -71,8 +67,8 @@ def add_parser(commands: Subcommands) -> None:
 
 def create_token(options: argparse.Namespace) -> int:
     """Create a join token and print it."""
-    request = operations.CreateTokenRequest(
-        seconds=options.ttl.total_seconds(), node=options.node, replace=options.replace
+    request = read_request(
+        operations.CreateTokenRequest, options, seconds=options.ttl.total_seconds()
     )
     print(call_operation(options, operations.create_join_token, request))
     return 0

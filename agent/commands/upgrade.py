@@ -10,6 +10,7 @@ from pathlib import Path
 
 from agent.commands.calls import add_no_wait_option, call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
@@ -54,7 +55,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway upgrade start --from slipway.iso --pause",
     )
     _add_release(parser)
-    parser.add_argument("--pause", action="store_true", help="wait for `resume` after one node")
+    add_request_options(parser, StartRequest)
     parser.add_argument(
         "--accept",
         action=ListOption,
@@ -83,7 +84,7 @@ def add_parser(commands: Subcommands) -> None:
         "Continue a paused upgrade, and retry the nodes whose upgrade failed.",
         "slipway upgrade resume --skip node3",
     )
-    parser.add_argument("--skip", metavar="NODE", help="continue without this node")
+    add_request_options(parser, ResumeRequest)
     set_handler(parser, resume_upgrade, report="Resumed the upgrade.")
 
     parser = add_command(
@@ -203,11 +204,12 @@ def show_failed_preflight_checks(_options: argparse.Namespace) -> int:
 
 def start_upgrade(options: argparse.Namespace) -> int:
     """Store the upgrade plan in the cluster; each node then runs its own part."""
-    request = StartRequest(
+    request = read_request(
+        StartRequest,
+        options,
         release=options.release,
         source=_resolve_source(options.place),
         accept=options.accept,
-        pause=options.pause,
     )
     nodes = call_operation(options, operations.begin_upgrade, request)
     print(
@@ -234,7 +236,7 @@ def show_status(options: argparse.Namespace) -> int:
 
 def resume_upgrade(options: argparse.Namespace) -> int:
     """Continue after a pause, and retry the nodes that failed."""
-    call_operation(options, operations.continue_upgrade, ResumeRequest(skip=options.skip or ""))
+    call_operation(options, operations.continue_upgrade, read_request(ResumeRequest, options))
     return 0
 
 

@@ -7,6 +7,7 @@ import sys
 from typing import Any
 
 from agent.core.cli_abbreviations import find_released_meaning
+from agent.core.cli_help import list_visible_commands
 
 
 class CommandParser(argparse.ArgumentParser):
@@ -22,6 +23,12 @@ class CommandParser(argparse.ArgumentParser):
         """Parse a command line, whatever earlier ones have given."""
         self.given = {}
         return super().parse_known_args(args, namespace)
+
+    def _check_value(self, action: argparse.Action, value: Any) -> None:
+        if isinstance(action, argparse._SubParsersAction) and value not in action.choices:
+            names = ", ".join(list_visible_commands(action) or action.choices)
+            raise argparse.ArgumentError(action, f"invalid choice: {value!r} (choose from {names})")
+        super()._check_value(action, value)
 
     def _get_option_tuples(self, option_string: str) -> Any:
         """Return the options that an abbreviation can stand for."""
@@ -68,3 +75,8 @@ class ListOption(argparse.Action):
 def split_commas(text: str) -> list[str]:
     """Split an option's value. Empty items are kept, so that they are reported as invalid."""
     return [word.strip() for word in text.split(",")]
+
+
+def split_unless_empty(text: str) -> list[str]:
+    """Split the value of an option for which '' stands for an empty list."""
+    return split_commas(text) if text else []

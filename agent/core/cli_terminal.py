@@ -44,7 +44,7 @@ def set_handler(
 
 def run_handler(options: argparse.Namespace) -> int:
     """Run a parsed command and return its exit status. Raises SlipwayError if the user declines."""
-    if getattr(options, "explain", False) or getattr(options, "dry_run", False):
+    if is_dry_run(options):
         return int(options.function(options))
     if question := _format_message(options.question, options):
         ask_for_confirmation(options, question)
@@ -53,6 +53,11 @@ def run_handler(options: argparse.Namespace) -> int:
         if report := _format_message(options.report, options):
             print(report)
     return status
+
+
+def is_dry_run(options: argparse.Namespace) -> bool:
+    """Return whether --dry-run is given."""
+    return bool(getattr(options, "explain", False) or getattr(options, "dry_run", False))
 
 
 def _format_message(template: MessageTemplate, options: argparse.Namespace) -> str:

@@ -6,6 +6,8 @@ and exits.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from enum import StrEnum
 
 from agent.core.urls import mask_secrets
@@ -43,11 +45,13 @@ class SlipwayError(Exception):
         where: The file, device, address or step concerned.
         hint: What to do about it.
         code: The kind of error. A subclass may have another default.
+        field: The request's field whose value is the cause, such as "hardware.cores", or "".
 
     Credentials and queries in URLs are masked in the texts, because errors end up in logs.
     """
 
     code = ErrorCode.FAILED
+    field = ""
 
     def __init__(
         self,
@@ -56,8 +60,10 @@ class SlipwayError(Exception):
         where: str | None = None,
         hint: str | None = None,
         code: ErrorCode | None = None,
+        field: str = "",
     ) -> None:
         self.code = code or self.code
+        self.field = field
         self.message = mask_secrets(message)
         self.where = where and mask_secrets(where)
         self.hint = hint and mask_secrets(hint)
@@ -117,6 +123,16 @@ class ContainerError(SlipwayError):
     """A container operation is invalid or impossible."""
 
     code = ErrorCode.INVALID
+
+
+@contextmanager
+def blaming(field: str) -> Iterator[None]:
+    """Name a request's field as the cause of the errors that do not name one yet."""
+    try:
+        yield
+    except SlipwayError as error:
+        error.field = error.field or field
+        raise
 
 
 def find_debian_package(program: str) -> str | None:

@@ -18,13 +18,16 @@ class Failure(LenientModel):
     message: str
     where: str | None = None
     hint: str | None = None
+    field: str = ""
 
     @classmethod
     def from_exception(cls, error: BaseException) -> Failure:
         """Describe an exception. An unexpected one is logged with its traceback."""
         if isinstance(error, SlipwayError):
             message, where, hint = map(_encodable, (error.message, error.where, error.hint))
-            return cls(code=error.code, message=message or "", where=where, hint=hint)
+            return cls(
+                code=error.code, message=message or "", where=where, hint=hint, field=error.field
+            )
         if isinstance(error, OSError):
             where = _encodable(error.filename and str(error.filename))
             return cls(message=describe_failure(error), where=where)
@@ -39,7 +42,9 @@ class Failure(LenientModel):
         """Return the error to raise in the caller's process."""
         transient = self.code in (ErrorCode.UNAVAILABLE, ErrorCode.NO_QUORUM)
         kind = TransientError if transient else SlipwayError
-        return kind(self.message, where=self.where, hint=self.hint, code=self.code)
+        return kind(
+            self.message, where=self.where, hint=self.hint, code=self.code, field=self.field
+        )
 
 
 def _encodable(text: str | None) -> str | None:

@@ -48,7 +48,9 @@ class Request(Model):
             # The value is not quoted, because it may be a secret.
             reason = first["msg"].removeprefix("Value error, ")
             where = ".".join(map(str, first["loc"]))
-            raise SlipwayError(reason, where=where or None, code=ErrorCode.INVALID) from None
+            raise SlipwayError(
+                reason, where=where or None, code=ErrorCode.INVALID, field=where
+            ) from None
 
     def dump_given_values(self) -> dict[str, Any]:
         """Return the fields that differ from their defaults, as JSON's types.

@@ -1,7 +1,7 @@
 """What a request's field declares besides its type: who may set it, and its option.
 
-Both are metadata of `Annotated`. The permission check, the command line, its completion and the man
-pages are derived from them.
+Both are metadata of `Annotated`. The permission check, the command line, its completion, its
+reference and the web UI's equivalent commands are derived from them.
 """
 
 from __future__ import annotations
@@ -44,6 +44,8 @@ class Option:
         aliases: Further names, which the help omits.
         empty: The words that stand for 0, or for an empty text or list.
         read: What the value names, if the command must read or resolve it.
+        parse: Converts the value, if the field's type does not say how.
+        dest: Its attribute in the parsed options, if a release gave it another than its name.
     """
 
     help: str
@@ -52,6 +54,8 @@ class Option:
     aliases: tuple[str, ...] = ()
     empty: tuple[str, ...] = ()
     read: Literal["", "image", "password", "ssh-keys", "text"] = ""
+    parse: Callable[[str], object] | None = None
+    dest: str = ""
 
 
 NONE = ("none",)

@@ -36,6 +36,7 @@ def check_name_free(kind: GuestKind, name: str) -> None:
             f"a guest named {name} already exists",
             hint="Choose another name, or delete that guest; see: slipway guest list --cluster",
             code=ErrorCode.CONFLICT,
+            field="name",
         )
     if kind == "container":
         containers.check_name_unused(name)

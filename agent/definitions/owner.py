@@ -64,6 +64,7 @@ def check_name_unused_elsewhere(name: str) -> None:
             f"a guest named {name} already exists on {min(nodes)}",
             hint="Names are unique in a cluster; see: slipway guest list --cluster",
             code=ErrorCode.CONFLICT,
+            field="name",
         )
 
 
@@ -129,6 +130,6 @@ def check_owned_locally(kind: GuestKind, name: str, shared: RecordStore = Cib())
     if claim and claim.node != own:
         raise SlipwayError(
             f"{format_guest_key(guest)} is on {claim.node}: {own} has only its replica",
-            hint=f"run the command on {claim.node}; to end replication: slipway replicate remove",
+            hint=f"run the command on {claim.node}; to end replication: slipway replicate delete",
             code=ErrorCode.CONFLICT,
         )

@@ -13,7 +13,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.status import ClusterState
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
-from agent.core.request_fields import Open
+from agent.core.request_fields import OPEN, Open, Option
 from agent.definitions import query as definitions
 from agent.definitions.owner import locate_guest
 from agent.definitions.sync import sync_definitions
@@ -26,6 +26,11 @@ from agent.network.guest_networks.needs import list_network_needs
 Restarts = Annotated[int, Field(ge=0, le=1000)]
 
 
+_FAILBACK = Option("fail back to the preferred node when it returns")
+_STOPPED = Option("keep it stopped instead of running")
+RESTARTS_HELP = "fail over once it has been restarted this often on its node"
+
+
 class HaGuestRequest(ChangeRequest):
     """A guest."""
 
@@ -33,26 +38,28 @@ class HaGuestRequest(ChangeRequest):
 
 
 class AddGuestRequest(HaGuestRequest):
-    """A guest, its HA group, and whether it returns to the group's preferred node.
+    """A guest, its HA group, and whether it returns to the group's preferred node."""
 
-    With `stopped`, Pacemaker keeps it stopped instead of running. With `ignore_networks`, it is
-    added even if a node on which it may run lacks one of its networks.
-    """
-
-    group: Open[str | None] = None
-    failback: Open[bool] = False
-    stopped: Open[bool] = False
-    ignore_networks: Open[bool] = False
-    max_restarts: Open[Restarts | None] = None
+    group: Annotated[
+        str | None, OPEN, Option("HA group whose priorities choose the node", "GROUP")
+    ] = None
+    failback: Annotated[bool, OPEN, _FAILBACK] = False
+    stopped: Annotated[bool, OPEN, _STOPPED] = False
+    ignore_networks: Annotated[
+        bool, OPEN, Option("add it even if a node on which it may run lacks one of its networks")
+    ] = False
+    max_restarts: Annotated[Restarts | None, OPEN, Option(RESTARTS_HELP, "N")] = None
 
 
 class SetGuestRequest(HaGuestRequest):
     """New settings of an HA-managed guest. None leaves one unchanged, and "" removes the group."""
 
-    group: Open[str | None] = None
-    failback: Open[bool | None] = None
-    stopped: Open[bool | None] = None
-    max_restarts: Open[Restarts | Literal["unlimited"] | None] = None
+    group: Annotated[str | None, OPEN, Option('HA group; "" for none', "GROUP")] = None
+    failback: Annotated[bool | None, OPEN, _FAILBACK] = None
+    stopped: Annotated[bool | None, OPEN, _STOPPED] = None
+    max_restarts: Annotated[
+        Restarts | Literal["unlimited"] | None, OPEN, Option(RESTARTS_HELP, "N|unlimited")
+    ] = None
 
 
 class GroupRequest(ChangeRequest):

@@ -268,8 +268,9 @@ def _group(name: str, situation: HaClusterState) -> HaGroup:
     except KeyError:
         raise SlipwayError(
             f"there is no group {name}",
-            hint=f"there are: {', '.join(situation.groups) or 'none'}; see: slipway ha group add",
+            hint=f"there are: {', '.join(situation.groups) or 'none'}; see: slipway ha group list",
             code=ErrorCode.NOT_FOUND,
+            field="group",
         ) from None
 
 
@@ -281,7 +282,7 @@ def _check_disks(key: str, which: str, group: HaGroup | None, situation: HaClust
         raise SlipwayError(
             f"{format_guest_key(key)} has disks that are not shared, and no replica on "
             f"{', '.join(bare)}{which}",
-            hint=f"slipway replicate add {name} {' '.join(bare)}, then slipway replicate run "
+            hint=f"slipway replicate create {name} {' '.join(bare)}, then slipway replicate run "
             f"{name}; or a restricted group of nodes with replicas; or shared storage",
             code=ErrorCode.CONFLICT,
         )
@@ -439,11 +440,12 @@ def _check_group(group: HaGroup, situation: HaClusterState) -> None:
             f"a group cannot be called {group.name!r}",
             hint="use a-z, 0-9 and -, a letter first",
             code=ErrorCode.INVALID,
+            field="name",
         )
     if not group.nodes:
         raise SlipwayError(
             "a group needs at least one node",
-            hint="slipway ha group add NAME NODE=PRIORITY…",
+            hint="slipway ha group create NAME NODE=PRIORITY…",
             code=ErrorCode.INVALID,
         )
     strangers = sorted(set(group.nodes) - situation.members)

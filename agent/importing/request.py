@@ -9,6 +9,7 @@ from pydantic import AfterValidator
 
 from agent.core.field_types import check_absolute
 from agent.core.operation import ChangeRequest, Plan
+from agent.core.request_fields import Option
 from agent.guests.model import GuestName
 
 
@@ -20,18 +21,20 @@ class ImportRequest(ChangeRequest):
         new_identity: The guest gets a new UUID and new MAC addresses.
         bridges: This node's bridge for each network of the source. The key "NETWORK.VLAN" selects
             the NICs in that VLAN and removes their tag; the key "" selects all others.
-        system: The ID of the VM in an OVF file that has several.
-        disk_bus, firmware: Replace those of an OVF file, VMX file or disk image.
     """
 
     file: Annotated[Path, AfterValidator(check_absolute)]
     name: GuestName | None = None
     new_identity: bool = False
-    storage: str | None = None
+    storage: Annotated[
+        str | None, Option("storage for the disks; default: as for a new guest", "STORAGE")
+    ] = None
     bridges: dict[str, str] = {}
-    system: str = ""
-    disk_bus: Literal["", "virtio", "scsi", "sata"] = ""
-    firmware: Literal["", "bios", "uefi"] = ""
+    system: Annotated[str, Option("the VM, if an OVF has several", "ID")] = ""
+    disk_bus: Annotated[
+        Literal["", "virtio", "scsi", "sata"], Option("bus of the disks, except in a backup")
+    ] = ""
+    firmware: Annotated[Literal["", "bios", "uefi"], Option("firmware, except in a backup")] = ""
 
 
 class ImportResult(Plan):

@@ -45,7 +45,7 @@ def enrol_user(user: str, node: str, folder: Path = FOLDER) -> Enrolment:
     if secret.exists():
         raise SlipwayError(
             f"{user} has a second factor",
-            hint=f"remove it first: slipway sign-in remove {user}",
+            hint=f"remove it first: slipway sign-in delete {user}",
             code=ErrorCode.CONFLICT,
         )
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -1,8 +1,8 @@
 """The types of guest storage on a node's own disks. agent.storage.model defines the other types.
 
 Each type is declared once, as a class. Its docstring describes it to users. Its fields, with their
-descriptions, are the keys of the storage's file, the options of `slipway storage add`, and the keys
-of the answer file. Its methods define how libvirt and the node use it.
+descriptions, are the keys of the storage's file, the options of `slipway storage create`, and the
+keys of the answer file. Its methods define how libvirt and the node use it.
 """
 
 from __future__ import annotations

@@ -938,13 +938,15 @@ NAMES = {
     },
     "agent.commands.backup": {
         "KEEP": "DEFAULT_RETENTION",
-        "PLACE": "TARGET_HELP",
+        "PLACE": "agent.backup.options.TARGET_HELP",
+        "TARGET_HELP": "agent.backup.options.TARGET_HELP",
+        "change_schedule": "agent.commands.backup_jobs.change_schedule",
         "run_key": "set_encryption_certificate",
         "run_list": "show_backups",
         "run_recover": "print_recovery_commands",
         "run_restore": "restore_guest",
         "run_run": "run_backup",
-        "run_schedule": "change_schedule",
+        "run_schedule": "agent.commands.backup_jobs.change_schedule",
         "run_status": "show_backup_status",
     },
     "agent.commands.boot": {
@@ -1016,6 +1018,7 @@ NAMES = {
     },
     "agent.commands.ha": {
         "Actions": "agent.released.constants.HA_ACTIONS",
+        "RESTARTS_HELP": "agent.ha.operations.RESTARTS_HELP",
         "add": "add_guest",
         "enable": "enable_ha",
         "remove": "remove_guest",

@@ -64,7 +64,7 @@ def _check_single_use(name: str, storage: Storage) -> None:
         raise SlipwayError(
             f"the storage {others[0]} uses the same volume group",
             where=f"storage {name}",
-            hint=f"remove it first: slipway storage remove {others[0]}",
+            hint=f"remove it first: slipway storage delete {others[0]}",
             code=ErrorCode.CONFLICT,
         )
 

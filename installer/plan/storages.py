@@ -14,7 +14,7 @@ from installer.plan.model import PlannedFile, WriteSecret
 
 
 def check_storages(storages: Sequence[AnyStorageTable], pools: Collection[str]) -> None:
-    """Reject what `slipway storage add` or libvirt would. `pools` are the local pools' names."""
+    """Reject what `slipway storage create` or libvirt would. `pools` are the local pools' names."""
     for storage in storages:
         where = f"answer file, storage {storage.name}"
         if storage.name in pools:

@@ -78,7 +78,7 @@ def enrol_account(request: AccountRequest) -> NewSecondFactor:
         if (shared or before is not None) and not (is_others and (is_copy or before is None)):
             raise SlipwayError(
                 f"{user} has a second factor",
-                hint=f"Remove it first: slipway sign-in remove {user}",
+                hint=f"Remove it first: slipway sign-in delete {user}",
                 code=ErrorCode.CONFLICT,
             )
         conf = corosync_conf.read_corosync_conf() if cluster and not shared else None

@@ -91,7 +91,7 @@ def create_api_token(request: CreateTokenRequest) -> NewToken:
     if not find_record(token.user, token.name).create(store, stored):
         raise SlipwayError(
             f"the API token {token.name} of {token.user} already exists",
-            hint=f"Choose another name, or run: slipway api token revoke {token.name} "
+            hint=f"Choose another name, or run: slipway api token delete {token.name} "
             f"--user {token.user}",
             code=ErrorCode.CONFLICT,
         )

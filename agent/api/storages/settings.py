@@ -27,7 +27,7 @@ OPTIONS: dict[str, tuple[str, dict[str, str]]] = {
 def parse_options(word: str, options: Mapping[str, str]) -> Storage:
     """Return the storage of this type. Raises ApiError."""
     if word not in OPTIONS:
-        raise invalid("type", f"use one of {', '.join(OPTIONS)}, or run: slipway storage add")
+        raise invalid("type", f"use one of {', '.join(OPTIONS)}, or run: slipway storage create")
     kind, fields = OPTIONS[word]
     values: dict[str, object] = {"kind": kind}
     for option, text in options.items():

@@ -16,6 +16,7 @@ from agent.backup.labels import BackupLabel, read_label
 from agent.backup.lookup import find_own_backup
 from agent.backup.model import KINDS, NamedBackup
 from agent.backup.operations import NAMED_TARGET, RestoreRequest, restore_backup, restore_guest
+from agent.backup.options import FROM
 from agent.backup.replacement.steps import Step, plan_replacement
 from agent.backup.repository import access, editing
 from agent.cluster.names import local_node_name
@@ -24,7 +25,7 @@ from agent.core.cancellation import raise_if_cancelled, uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.core.progress import listening, report_note
-from agent.core.request_fields import Open
+from agent.core.request_fields import OPEN, Open, Option
 from agent.definitions.identity import GuestId, identify
 from agent.definitions.keys import make_guest_key
 from agent.definitions.names import check_name_free, is_on_this_node
@@ -43,19 +44,25 @@ class ReplaceRequest(ChangeRequest):
 
     Without `storage`, a VM returns to the storage of its first disk, and a container's disks to the
     storages that the backup records.
-
-    Attributes:
-        source: The name under which the backup was made, if it is another guest's.
-        name, pool: The guest's name and pool afterwards, if they change.
     """
 
     guest: Open[str]
-    target: Annotated[str, NAMED_TARGET]
-    time: Open[str | None] = None
-    storage: Open[str | None] = None
-    source: Open[str | None] = None
-    name: Open[str | None] = None
-    pool: Open[PoolName | None] = None
+    target: Annotated[str, NAMED_TARGET, FROM]
+    time: Annotated[
+        str | None,
+        OPEN,
+        Option("time of the backup, as `list` shows it; default: the guest's own newest", "TIME"),
+    ] = None
+    storage: Annotated[
+        str | None, OPEN, Option("storage for its disks; default: the guest's own", "STORAGE")
+    ] = None
+    source: Annotated[str | None, OPEN, Option("use the backup of this other guest", "GUEST")] = (
+        None
+    )
+    name: Annotated[
+        str | None, OPEN, Option("the guest's name afterwards", "NAME", "as", dest="name")
+    ] = None
+    pool: Annotated[PoolName | None, OPEN, Option("the guest's pool afterwards", "POOL")] = None
 
 
 def _find_backup(request: ReplaceRequest) -> tuple[NamedBackup, BackupLabel]:

@@ -58,6 +58,7 @@ def connect(name: str, settings: Repository) -> Restic:
             f"{error.strerror or error}",
             where=f"repository {name}",
             code=ErrorCode.UNAVAILABLE,
+            field="settings.location",
         ) from error
     return Restic(name, settings, settings.location, make_options(settings))
 

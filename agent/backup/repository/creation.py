@@ -70,7 +70,9 @@ def add_repository(
 
     def add(old: Repositories) -> Repositories:
         if name in old:
-            raise SlipwayError(f"the repository {name} already exists", code=ErrorCode.CONFLICT)
+            raise SlipwayError(
+                f"the repository {name} already exists", code=ErrorCode.CONFLICT, field="name"
+            )
         return old | {name: settings}
 
     planned = change_section(SECTION, add, dry_run=True)
@@ -86,6 +88,7 @@ def add_repository(
             "a repository needs a password or a backup certificate",
             hint="Give a password, or first run: slipway backup key CERTIFICATE",
             code=ErrorCode.INVALID,
+            field="password",
         )
     if dry_run:
         return AddedRepository(commands=planned.commands, is_new=is_new)
@@ -115,6 +118,7 @@ def _exists(restic: Restic, is_generated: bool) -> bool:
             where=f"repository {restic.name}",
             hint="To use that repository, add --key backup.key or --password-file FILE.",
             code=ErrorCode.CONFLICT,
+            field="password",
         ) from None
     return True
 
@@ -142,15 +146,24 @@ def _check_new_directory(path: Path, *, is_on_storage: bool) -> None:
     for point in _list_mount_points():
         if path.resolve().is_relative_to(point) and not point.is_mount() and not is_on_storage:
             raise SlipwayError(
-                "the file system is not mounted", where=str(point), code=ErrorCode.UNAVAILABLE
+                "the file system is not mounted",
+                where=str(point),
+                code=ErrorCode.UNAVAILABLE,
+                field="settings.location",
             )
     if not is_on_storage and not path.parent.is_dir():
         raise SlipwayError(
-            "the directory does not exist", where=str(path.parent), code=ErrorCode.NOT_FOUND
+            "the directory does not exist",
+            where=str(path.parent),
+            code=ErrorCode.NOT_FOUND,
+            field="settings.location",
         )
     if path.exists() and (path.is_file() or {x.name for x in path.iterdir()} - {"lost+found"}):
         raise SlipwayError(
-            "a new repository needs an empty directory", where=str(path), code=ErrorCode.CONFLICT
+            "a new repository needs an empty directory",
+            where=str(path),
+            code=ErrorCode.CONFLICT,
+            field="settings.location",
         )
 
 

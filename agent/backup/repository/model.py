@@ -71,7 +71,7 @@ VmName = Annotated[str, Field(pattern=r"^[A-Za-z0-9_][A-Za-z0-9_.+-]*$", max_len
 
 
 class Repository(Model):
-    """A backup repository. The keys are the options of `slipway backup repository add`."""
+    """A backup repository. The keys are the options of `slipway backup repository create`."""
 
     model_config = ConfigDict(alias_generator=lambda name: name.replace("_", "-"))
 

@@ -11,6 +11,7 @@ from pydantic import Field, field_validator
 from agent.access.scopes import SHARED
 from agent.backup import folder_verification
 from agent.backup.model import BackupKind
+from agent.backup.options import FROM, FROM_REPOSITORY, KIND
 from agent.backup.repository import (
     access,
     creation,
@@ -32,7 +33,7 @@ from agent.core.field_types import Name
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
 from agent.core.progress import report_output
-from agent.core.request_fields import Open
+from agent.core.request_fields import OPEN, Open, Option
 from agent.node import hypervisor
 from agent.storage import registry
 
@@ -83,16 +84,18 @@ class MaintenanceRequest(Request):
 
 
 class RepairRequest(Request):
-    """`delete_damaged` also deletes the backups that have lost data, even protected ones."""
+    """The repository to repair."""
 
     name: Name
-    delete_damaged: bool = False
+    delete_damaged: Annotated[
+        bool, Option("also delete the backups that have lost data, even protected ones")
+    ] = False
 
 
 class VerifyRequest(Request):
     """A repository, a directory or a storage. `own` skips other nodes' guests in a directory."""
 
-    target: str
+    target: Annotated[str, FROM]
     own: bool = False
 
 
@@ -100,11 +103,15 @@ class ChangeBackupRequest(Request):
     """A backup in a repository, and its new notes or protection."""
 
     guest: Open[str]
-    target: Open[str]
+    target: Annotated[str, OPEN, FROM_REPOSITORY]
     time: Open[str]
-    kind: Open[BackupKind | None] = None
-    notes: Open[Annotated[str, Field(max_length=1024)] | None] = None
-    protected: Open[bool | None] = None
+    kind: Annotated[BackupKind | None, OPEN, KIND] = None
+    notes: Annotated[
+        Annotated[str, Field(max_length=1024)] | None,
+        OPEN,
+        Option("notes; empty to remove them", "TEXT"),
+    ] = None
+    protected: Annotated[bool | None, OPEN, Option("prevent the backup's deletion")] = None
 
 
 class DueWork(LenientModel):
@@ -122,7 +129,9 @@ def add_repository(request: AddRequest) -> creation.AddedRepository:
     with suppress(SlipwayError):
         storages.update(each.name for each in hypervisor.list_pools())
     if request.name in storages:
-        raise SlipwayError(f"a storage is already named {request.name}", code=ErrorCode.CONFLICT)
+        raise SlipwayError(
+            f"a storage is already named {request.name}", code=ErrorCode.CONFLICT, field="name"
+        )
     values = {**request.settings, "secret": request.secret, "password": request.password}
     # Other members may not have this directory.
     if str(values.get("location")).startswith(("/", "storage:")):
@@ -165,7 +174,7 @@ def remove_repository(request: RepositoryRequest) -> Plan:
     if jobs := [name for name, job in read_section(JOBS).items() if job.to == request.name]:
         raise SlipwayError(
             f"these schedules back up to the repository {request.name}: {', '.join(jobs)}",
-            hint=f"Run: slipway backup schedule {jobs[0]} --remove",
+            hint=f"Run: slipway backup job delete {jobs[0]}",
             code=ErrorCode.CONFLICT,
         )
     plan = creation.delete_entry(request.name, dry_run=request.dry_run)

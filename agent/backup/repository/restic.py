@@ -67,6 +67,7 @@ class ResticError(SlipwayError):
             )
         super().__init__(message, where=f"repository {name}", hint=hint, code=code)
         self.status = status
+        self.field = "password" if status == WRONG_PASSWORD else ""
 
 
 @dataclass(frozen=True)

@@ -10,6 +10,7 @@ from typing import Annotated
 from pydantic import Field
 
 from agent.backup.model import Backup
+from agent.backup.options import FROM_REPOSITORY, TIME
 from agent.backup.repository import access, editing
 from agent.backup.transfer.mounts import mount_backup, requiring_fuse
 from agent.core.caller import Role
@@ -20,8 +21,8 @@ class FilesRequest(Request):
     """A path in a guest's backup in the repository `target`. The default is the newest backup."""
 
     guest: str
-    target: str
-    time: str | None = None
+    target: Annotated[str, FROM_REPOSITORY]
+    time: Annotated[str | None, TIME] = None
     path: Annotated[str, Field(pattern=r"^[^\x00]*$", max_length=4096)] = "/"
 
 

@@ -5,8 +5,11 @@ from __future__ import annotations
 import argparse
 from typing import Any
 
+from agent.commands.calls import call_operation
 from agent.commands.parsers import Subcommands, add_dry_run_option
 from agent.core.cli_help import add_command
+from agent.guests.container.model import ContainerDetails, ContainerQuery
+from agent.guests.container.operations import show_container
 
 
 def add_container_command(
@@ -23,3 +26,8 @@ def add_container_command(
 def select_container(options: argparse.Namespace) -> dict[str, Any]:
     """Return the values of those arguments, for a request."""
     return {"name": options.name, "dry_run": options.explain}
+
+
+def read_details(options: argparse.Namespace) -> ContainerDetails:
+    """Return the settings of the container that NAME names. Raises SlipwayError."""
+    return call_operation(options, show_container, ContainerQuery(name=options.name))

@@ -7,7 +7,7 @@ from typing import Any
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change
 from agent.commands.container.common import add_container_command, select_container
-from agent.commands.parsers import INTERNAL, Subcommands
+from agent.commands.parsers import Subcommands
 from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
@@ -18,7 +18,7 @@ NIC_KEYS = {"ip": "addresses", "gateway": "gateways"}
 
 
 def add_parsers(actions: Subcommands) -> None:
-    """Add `create`, `clone`, `template`, `delete` and `remove`."""
+    """Add `create`, `clone`, `template` and `delete`."""
     _add_create(actions)
     parser = add_container_command(
         actions,
@@ -42,25 +42,20 @@ def add_parsers(actions: Subcommands) -> None:
     add_request_options(parser, model.TemplateRequest)
     set_handler(parser, convert_container, report="Converted container {name}.")
 
-    summaries = {
-        "delete": "delete a container, its disks and its snapshots",
-        "remove": INTERNAL,
-    }
-    for name, summary in summaries.items():
-        parser = add_container_command(
-            actions,
-            name,
-            summary,
-            "Delete a container with its disks and all of its snapshots. This cannot be undone. "
-            "Backups are kept.",
-            f"{name} web",
-        )
-        set_handler(
-            parser,
-            delete_container,
-            question="Delete container {name} with its disk and all of its snapshots?",
-            report="Deleted container {name}.",
-        )
+    parser = add_container_command(
+        actions,
+        "delete",
+        "delete a container, its disks and its snapshots",
+        "Delete a container with its disks and all of its snapshots. This cannot be undone. "
+        "Backups are kept.",
+        "delete web",
+    )
+    set_handler(
+        parser,
+        delete_container,
+        question="Delete container {name} with its disk and all of its snapshots?",
+        report="Deleted container {name}.",
+    )
 
 
 def _add_create(actions: Subcommands) -> None:

@@ -5,10 +5,16 @@ from __future__ import annotations
 import argparse
 
 from agent.commands.calls import add_no_wait_option, call_change
-from agent.commands.container.common import add_container_command, select_container
+from agent.commands.container.common import add_container_command, read_details, select_container
+from agent.commands.output import (
+    add_list_command,
+    print_json,
+    print_table,
+)
 from agent.commands.parsers import Subcommands, add_command_group
 from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_terminal import set_handler
+from agent.core.progress import format_bytes
 from agent.guests.container import disks
 from agent.guests.container.model import ContainerRequest
 
@@ -22,6 +28,9 @@ def add_parsers(container_actions: Subcommands) -> None:
         "Manage the root disk and the volumes of a container.",
         "slipway container disk resize web rootfs +4G",
     )
+    parser = add_list_command(actions, "the disks of a container", list_disks, "web")
+    parser.add_argument("name", metavar="NAME", help="name of the container")
+
     parser = add_container_command(
         actions,
         "add",
@@ -88,6 +97,16 @@ def _add_disk_command(
         "disk", metavar="DISK", help="rootfs, the path of a volume, or the name of a detached disk"
     )
     return parser
+
+
+def list_disks(options: argparse.Namespace) -> int:
+    """Print the disks, including detached ones."""
+    found = read_details(options).disks
+    rows = (
+        (x.id, format_bytes(x.size_bytes), "attached" if x.path else "detached", x.location)
+        for x in found
+    )
+    return print_json(found) if options.json else print_table("DISK,SIZE,STATE,VOLUME", rows)
 
 
 def add_disk(options: argparse.Namespace) -> int:

@@ -5,7 +5,12 @@ from __future__ import annotations
 import argparse
 
 from agent.commands.calls import call_change
-from agent.commands.container.common import add_container_command, select_container
+from agent.commands.container.common import add_container_command, read_details, select_container
+from agent.commands.output import (
+    add_list_command,
+    print_json,
+    print_table,
+)
 from agent.commands.parsers import Subcommands, add_command_group
 from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_terminal import set_handler
@@ -22,6 +27,9 @@ def add_parsers(container_actions: Subcommands) -> None:
         "or MAC address, this replaces /etc/network/interfaces in the container.",
         "slipway container nic set web net0 --rate 100",
     )
+    parser = add_list_command(actions, "the NICs of a container", list_nics, "web")
+    parser.add_argument("name", metavar="NAME", help="name of the container")
+
     description = "Add a NIC. A running container gets it at its next start."
     parser = add_container_command(
         actions, "add", "add a NIC", description, "nic add web --vlan 20"
@@ -44,6 +52,13 @@ def add_parsers(container_actions: Subcommands) -> None:
     )
     parser.add_argument("nic", metavar="NIC", help="such as net1")
     set_handler(parser, remove_nic, report="Removed {nic} from container {name}.")
+
+
+def list_nics(options: argparse.Namespace) -> int:
+    """Print the NICs."""
+    found = read_details(options).nics
+    rows = ((x.id, x.mac, x.bridge, x.vlan, ",".join(x.addresses) or "dhcp") for x in found)
+    return print_json(found) if options.json else print_table("NIC,MAC,BRIDGE,VLAN,IP", rows)
 
 
 def add_nic(options: argparse.Namespace) -> int:

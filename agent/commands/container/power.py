@@ -7,7 +7,10 @@ from pathlib import Path
 
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
 from agent.commands.container.common import select_container
-from agent.commands.guest_selection import add_guests_arguments
+from agent.commands.guest_selection import (
+    add_guests_arguments,
+    add_power_command,
+)
 from agent.commands.parsers import INTERNAL, Subcommands
 from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
@@ -20,13 +23,17 @@ from agent.guests.container.migration.operations import migrate_to_node
 
 def add_parsers(actions: Subcommands) -> None:
     """Add `start`, `stop`, `reboot`, `suspend`, `resume`, `migrate`, and the commands of hooks."""
-    parser = _add(
-        actions, "start", "start a container", "Start a container, and wait until it runs."
+    parser = add_power_command(
+        actions,
+        "container",
+        "start",
+        "start a container",
+        "Start a container, and wait until it runs.",
     )
     set_handler(parser, start_container, report="Started container {name}.")
 
     description = "Shut down a container. If it is HA-managed, it stays stopped."
-    parser = _add(actions, "stop", "shut down a container", description)
+    parser = add_power_command(actions, "container", "stop", "shut down a container", description)
     add_request_options(parser, model.StopRequest)
     parser.add_argument(
         "--force-after-timeout",
@@ -40,16 +47,16 @@ def add_parsers(actions: Subcommands) -> None:
         "Shut down a container and start it. This applies all pending changes. After the timeout, "
         "it is killed."
     )
-    parser = _add(actions, "reboot", "restart a container", description)
+    parser = add_power_command(actions, "container", "reboot", "restart a container", description)
     add_request_options(parser, model.RebootRequest)
     set_handler(parser, reboot_container, report="Rebooted container {name}.")
 
     description = "Freeze the processes of a container. They keep their memory."
-    parser = _add(actions, "suspend", "pause a container", description)
+    parser = add_power_command(actions, "container", "suspend", "pause a container", description)
     set_handler(parser, suspend_container, report="Suspended container {name}.")
 
     description = "Let the processes of a suspended container continue."
-    parser = _add(actions, "resume", "resume a container", description)
+    parser = add_power_command(actions, "container", "resume", "resume a container", description)
     set_handler(parser, resume_container, report="Resumed container {name}.")
 
     parser = add_command(
@@ -66,12 +73,6 @@ def add_parsers(actions: Subcommands) -> None:
     add_no_wait_option(parser)
     set_handler(parser, migrate_container, report="Migrated container {name} to {node}.")
     _add_hooks(actions)
-
-
-def _add(actions: Subcommands, verb: str, summary: str, text: str) -> argparse.ArgumentParser:
-    parser = add_command(actions, verb, summary, text, f"slipway container {verb} web")
-    add_guests_arguments(parser, "container")
-    return parser
 
 
 def _add_hooks(actions: Subcommands) -> None:

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import argparse
-import json
 
 from agent.commands.calls import call_change, call_operation
-from agent.commands.container.common import add_container_command, select_container
+from agent.commands.container.common import add_container_command, read_details, select_container
 from agent.commands.guest_options import describe_metadata
 from agent.commands.guest_selection import add_filter_options, has_filter, show_selected_guests
+from agent.commands.output import (
+    print_json,
+    print_rows,
+)
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
@@ -72,25 +75,29 @@ def show_containers(options: argparse.Namespace) -> int:
         return show_selected_guests(options)
     rows = call_operation(options, operations.list_local_containers, Request())
     if options.json:
-        print(json.dumps([row.model_dump(mode="json") for row in rows], indent=2))
-        return 0
-    for row in rows:
-        memory = f"{row.memory_bytes >> 20} MiB" if row.memory_bytes else "all"
-        cores = f"{row.cores:g}" if row.cores else "all"
-        words = [f"{row.name:24}", f"{row.state:11}", f"{memory} memory"]
-        words += [f"{row.disk_bytes >> 20} MiB disk", f"{cores} cores"]
-        words += ["starts at boot"] if row.start_at_boot else []
-        print("  ".join([*words, *row.addresses]))
-    return 0
+        return print_json(rows)
+    return print_rows(
+        "NAME,STATE,MEMORY,DISK,CORES,AUTOSTART,IP",
+        (
+            (
+                f"{row.name:24}",
+                f"{row.state:11}",
+                f"{row.memory_bytes >> 20} MiB memory" if row.memory_bytes else "all memory",
+                f"{row.disk_bytes >> 20} MiB disk",
+                f"{row.cores:g} cores" if row.cores else "all cores",
+                "starts at boot" if row.start_at_boot else "",
+                "  ".join(row.addresses),
+            )
+            for row in rows
+        ),
+    )
 
 
 def show_container(options: argparse.Namespace) -> int:
     """Print a container's settings."""
-    query = model.ContainerQuery(name=options.name)
-    found = call_operation(options, operations.show_container, query)
+    found = read_details(options)
     if options.json:
-        print(json.dumps(found.model_dump(mode="json"), indent=2))
-        return 0
+        return print_json(found)
     rows = {
         "Name": found.name,
         "State": f"{found.state.lower()} on {found.node}{', HA-managed' if found.ha else ''}",

@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 import argparse
-import json
+import sys
 
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
 from agent.commands.container.common import add_container_command, select_container
+from agent.commands.output import (
+    format_minute,
+    print_json,
+    print_table,
+)
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.commands.request_options import add_request_options, read_request
-from agent.core.cli_terminal import set_handler
+from agent.core.cli_terminal import is_terminal, set_handler
 from agent.guests.container import model, operations
 
 
@@ -65,9 +70,13 @@ def manage_snapshots(options: argparse.Namespace) -> int:
         query = model.ContainerQuery(name=options.name)
         snapshots = call_operation(options, operations.list_container_snapshots, query)
         if getattr(options, "json", False):
-            print(json.dumps([each.model_dump(mode="json") for each in snapshots], indent=2))
-        else:
-            print("\n".join(each.name for each in snapshots) or "no snapshots")
+            return print_json(snapshots)
+        if is_terminal(sys.stdout):
+            rows = (
+                (x.name, x.created and format_minute(x.created), x.description) for x in snapshots
+            )
+            return print_table("SNAPSHOT,CREATED,DESCRIPTION", rows)
+        print("\n".join(each.name for each in snapshots) or "no snapshots")
         return 0
     named = {**select_container(options), "snapshot": options.snapshot}
     if options.remove:

@@ -1,11 +1,13 @@
-"""`slipway vm disk`."""
+"""`slipway vm disk` and `slipway vm cdrom`."""
 
 from __future__ import annotations
 
 import argparse
-import json
 
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
+from agent.commands.output import (
+    print_json,
+)
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.commands.request_options import add_request_options, read_request, read_values
 from agent.commands.vm.common import add_vm_arguments, select_vm
@@ -43,6 +45,21 @@ def add_parsers(commands: Subcommands) -> None:
     _add_attaching(actions)
     _add_changing(actions)
     _add_removing(actions)
+
+    parser = add_command(
+        commands,
+        "cdrom",
+        "add, change or remove one CD drive",
+        "Change the CD drive in a slot. `slipway vm set --iso` replaces the media of all drives.",
+        "slipway vm cdrom web sata2 --iso local:drivers.iso",
+    )
+    add_vm_arguments(parser)
+    parser.add_argument("slot", metavar="SLOT", help="its place, such as sata2")
+    choice = parser.add_mutually_exclusive_group(required=True)
+    choice.add_argument("--iso", metavar="[STORAGE:]NAME", help="its medium, or none")
+    choice.add_argument("--cloud-init", action="store_true", help="use it for cloud-init's seed")
+    choice.add_argument("--remove", action="store_true", help="remove the drive")
+    set_handler(parser, change_cd_drive, report="Changed drive {slot} of VM {name}.")
 
 
 def _add_attaching(actions: Subcommands) -> None:
@@ -122,6 +139,7 @@ def _add_changing(actions: Subcommands) -> None:
     add_vm_arguments(parser)
     parser.add_argument("disk", metavar="DISK", help="the disk's target, such as vdb")
     add_request_options(parser, DriveOptions)
+    parser.set_defaults(reject=parser.error)
     set_handler(parser, change_disk, report="Changed {disk} of VM {name}.")
 
 
@@ -164,8 +182,7 @@ def list_disks(options: argparse.Namespace) -> int:
     """Print the disks of a VM."""
     rows = call_operation(options, operations.list_vm_disks, VmQuery(name=options.name))
     if options.json:
-        print(json.dumps([row.model_dump(mode="json") for row in rows], indent=2))
-        return 0
+        return print_json(rows)
     print(f"{'DISK':<6} {'BUS':<7} {'SIZE':>11}  {'STATE':<10} VOLUME")
     for row in rows:
         size = "unknown" if row.size_bytes is None else format_bytes(row.size_bytes)
@@ -209,7 +226,7 @@ def change_disk(options: argparse.Namespace) -> int:
     """Change the given options of a disk, and keep its others. Raises SlipwayError."""
     values = read_values(DriveOptions, options)
     if not values:
-        raise SlipwayError("give an option to change, such as --no-backup", code=ErrorCode.INVALID)
+        options.reject("give an option to change, such as --no-backup")
     if values.keys() == {"backup"}:
         request = read_request(model.SetDiskRequest, options, disk=options.disk, **values)
         return call_change(options, operations.change_disk, request)
@@ -224,6 +241,13 @@ def change_disk(options: argparse.Namespace) -> int:
     drives = {drive.slot: {"options": drive.options.model_dump() | values}}
     change = SetRequest(**select_vm(options), drives=drives, revision=vm.revision)
     return call_change(options, change_vm_settings, change)
+
+
+def change_cd_drive(options: argparse.Namespace) -> int:
+    """Add, change or remove a CD drive."""
+    drive = {"iso": "" if options.iso == "none" else options.iso, "seed": options.cloud_init}
+    drives = {options.slot: None if options.remove else drive}
+    return call_change(options, change_vm_settings, SetRequest(**select_vm(options), drives=drives))
 
 
 def move_disk(options: argparse.Namespace) -> int:

@@ -1,4 +1,4 @@
-"""The subcommands of `slipway vm` that change whether a VM runs, and `console`."""
+"""The subcommands of `slipway vm` that change whether a VM runs, and those for its console."""
 
 from __future__ import annotations
 
@@ -7,10 +7,12 @@ import os
 
 from agent.cluster.names import local_node_name
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
-from agent.commands.guest_selection import add_guests_arguments
+from agent.commands.guest_selection import (
+    add_power_command,
+)
 from agent.commands.parsers import Subcommands
 from agent.commands.request_options import add_request_options, read_request
-from agent.commands.vm.common import select_vm
+from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
@@ -21,12 +23,15 @@ from agent.guests.vm import model, operations
 
 def add_parsers(actions: Subcommands) -> None:
     """Add the subcommands."""
-    parser = _add(actions, "start", "start a VM", "Start a VM, and wait until it runs.")
+    parser = add_power_command(
+        actions, "vm", "start", "start a VM", "Start a VM, and wait until it runs."
+    )
     add_no_wait_option(parser)
     set_handler(parser, start_vm, report="Started VM {name}.")
 
-    parser = _add(
+    parser = add_power_command(
         actions,
+        "vm",
         "stop",
         "shut down a VM",
         "Shut down a VM, and wait until it is off. Pacemaker powers off an HA-managed VM that has "
@@ -42,8 +47,9 @@ def add_parsers(actions: Subcommands) -> None:
     add_no_wait_option(parser)
     set_handler(parser, stop_vm, report="Stopped VM {name}.")
 
-    parser = _add(
+    parser = add_power_command(
         actions,
+        "vm",
         "reboot",
         "reboot a VM",
         "Ask a VM to reboot. If changes wait for a restart, shut it down and start it instead.",
@@ -52,10 +58,14 @@ def add_parsers(actions: Subcommands) -> None:
     add_no_wait_option(parser)
     set_handler(parser, reboot_vm, report="VM {name} is rebooting.")
 
-    parser = _add(actions, "suspend", "pause a VM", "Pause a VM. It keeps its RAM on the node.")
+    parser = add_power_command(
+        actions, "vm", "suspend", "pause a VM", "Pause a VM. It keeps its RAM on the node."
+    )
     set_handler(parser, suspend_vm, report="Suspended VM {name}.")
 
-    parser = _add(actions, "resume", "continue a paused VM", "Let a suspended VM continue.")
+    parser = add_power_command(
+        actions, "vm", "resume", "continue a paused VM", "Let a suspended VM continue."
+    )
     set_handler(parser, resume_vm, report="Resumed VM {name}.")
 
     parser = add_command(
@@ -69,11 +79,15 @@ def add_parsers(actions: Subcommands) -> None:
     parser.add_argument("--force", action="store_true", help="disconnect another session")
     set_handler(parser, open_console)
 
-
-def _add(actions: Subcommands, verb: str, summary: str, text: str) -> argparse.ArgumentParser:
-    parser = add_command(actions, verb, summary, text, f"slipway vm {verb} web")
-    add_guests_arguments(parser, "vm")
-    return parser
+    description, example = (
+        "Press keys on a VM's keyboard.",
+        "slipway vm send-keys web ctrl-alt-delete",
+    )
+    parser = add_command(actions, "send-keys", "press keys in a VM", description, example)
+    add_vm_arguments(parser)
+    parser.add_argument("keys", metavar="KEYS", help="QEMU's names of the keys, joined by hyphens")
+    parser.set_defaults(takes_secret=True)
+    set_handler(parser, send_keys)
 
 
 def start_vm(options: argparse.Namespace) -> int:
@@ -101,6 +115,12 @@ def suspend_vm(options: argparse.Namespace) -> int:
 def resume_vm(options: argparse.Namespace) -> int:
     """Let a paused VM continue."""
     return call_change(options, operations.continue_vm, model.VmRequest(**select_vm(options)))
+
+
+def send_keys(options: argparse.Namespace) -> int:
+    """Press keys."""
+    request = read_request(model.KeysRequest, options, keys=options.keys)
+    return call_change(options, operations.send_vm_keys, request)
 
 
 def open_console(options: argparse.Namespace) -> int:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import argparse
-import json
 from collections.abc import Iterator
 
 from agent.commands.calls import call_operation
 from agent.commands.guest_options import describe_metadata
 from agent.commands.guest_selection import add_filter_options, show_selected_guests
+from agent.commands.output import (
+    print_json,
+)
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -32,6 +34,9 @@ def add_parsers(actions: Subcommands) -> None:
         "slipway vm list --tag web --state running",
     )
     add_json_option(parser)
+    parser.add_argument(
+        "--cluster", action="store_true", help="list the VMs of all nodes; this is the default"
+    )
     add_filter_options(parser, "vm")
     set_handler(parser, show_selected_guests)
 
@@ -51,8 +56,7 @@ def show_vm(options: argparse.Namespace) -> int:
     """Print a VM's details."""
     vm = call_operation(options, operations.read_vm_details, model.VmQuery(name=options.name))
     if options.json:
-        print(json.dumps(vm.model_dump(mode="json"), indent=2))
-        return 0
+        return print_json(vm)
     for label, value in _list_rows(vm):
         for number, line in enumerate(value.splitlines()):
             print(f"{'' if number else label:{LABEL_WIDTH}} {line}")

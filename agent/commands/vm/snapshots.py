@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import argparse
-import json
 import time
 
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
+from agent.commands.output import (
+    print_json,
+)
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.commands.request_options import add_request_options, read_request
 from agent.commands.vm.common import add_vm_arguments, select_vm
@@ -48,6 +50,9 @@ def add_parsers(actions: Subcommands) -> None:
     add_vm_arguments(parser)
     parser.add_argument("snapshot", metavar="SNAPSHOT", help="name of the snapshot")
     add_request_options(parser, model.RollbackRequest)
+    parser.add_argument(
+        "--force", action="store_true", help="power off a running VM first; this is the default"
+    )
     add_no_wait_option(parser)
     set_handler(
         parser,
@@ -82,8 +87,7 @@ def run_snapshot(options: argparse.Namespace) -> int:
 def _list_snapshots(options: argparse.Namespace) -> int:
     rows = call_operation(options, operations.list_snapshots, VmQuery(name=options.name))
     if options.json:
-        print(json.dumps([row.model_dump(mode="json") for row in rows], indent=2))
-        return 0
+        return print_json(rows)
     print(f"{'SNAPSHOT':<24} {'CREATED':<19}  {'CONTENTS':<13} DESCRIPTION")
     for row in rows:
         created = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(row.created))

@@ -258,6 +258,7 @@ def check_name(name: str) -> str:
         raise ContainerError(
             f"invalid container name: {name!r}",
             hint="it is also the host name: use up to 63 of a-z, 0-9 and -, with no - at the ends",
+            field="name",
         )
     return name
 
@@ -266,12 +267,15 @@ def check_snapshot_name(label: str) -> str:
     """Return the name for a new snapshot. Raises ContainerError if it is invalid or reserved."""
     if not SNAPSHOT_NAME_PATTERN.fullmatch(label) or label.startswith(CLONE_SNAPSHOT_PREFIX):
         raise ContainerError(
-            f"invalid snapshot name: {label!r}", hint="use up to 63 letters, digits, - and _"
+            f"invalid snapshot name: {label!r}",
+            hint="use up to 63 letters, digits, - and _",
+            field="snapshot",
         )
     if label.startswith(SYNC_SNAPSHOT_PREFIX):
         raise ContainerError(
             f"snapshot names that begin with {SYNC_SNAPSHOT_PREFIX} are reserved for replication",
             hint="choose another name",
+            field="snapshot",
         )
     return label
 
@@ -324,7 +328,9 @@ def parse_gateways(
             for own in addresses
         )
         if not near and not gateway.is_link_local:
-            raise ContainerError(f"the gateway {text} is not in the container's subnet")
+            raise ContainerError(
+                f"the gateway {text} is not in the container's subnet", field="gateways"
+            )
     return tuple(texts)
 
 

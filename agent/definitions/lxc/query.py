@@ -151,8 +151,9 @@ def check_name_unused(name: str) -> None:
     if is_name_used(name):
         raise ContainerError(
             f"a container named {name} already exists",
-            hint=f"choose another name, or run: slipway container remove {name}",
+            hint=f"choose another name, or run: slipway container delete {name}",
             code=ErrorCode.CONFLICT,
+            field="name",
         )
 
 

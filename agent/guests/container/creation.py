@@ -141,7 +141,7 @@ def make_volume(record: ContainerMetadata, volume: VolumeSettings) -> ContainerD
 def check_path_unused(record: ContainerMetadata, path: str) -> None:
     """Raise ContainerError if the container has a volume at this path."""
     if any(disk.path == path for disk in record.volumes):
-        raise ContainerError(f"the container already has a volume at {path}")
+        raise ContainerError(f"the container already has a volume at {path}", field="path")
 
 
 def _hash_password(request: CreateRequest) -> str:
@@ -199,6 +199,8 @@ def _warn_about_uncopied_parts(source: Container, new: str) -> None:
     verdict = group_devices_by_action(source.config.parts, GuestOperation.CLONE)
     for part in verdict.omitted:
         warn(f"{new}: left out of the clone: {part}")
+    for part in verdict.refused:
+        warn(f"{new}: copied unchanged, so check that it suits the clone: {part}")
     for disk in source.disks:
         if not disk.disk.path:
             warn(f"{new}: left out of the clone: the detached disk {disk.disk}")

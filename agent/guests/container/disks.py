@@ -272,6 +272,7 @@ def check_can_lose_snapshots(disks: Iterable[DiskState], *, consent: bool) -> No
                 + ", ".join(state.snapshots),
                 hint="To delete them with the old disk, add --delete-snapshots.",
                 code=ErrorCode.CONFLICT,
+                field="delete_snapshots",
             )
 
 

@@ -83,7 +83,7 @@ class _ContainerDriver(Driver):
         if find_registration(make_guest_key("container", name)).job:
             raise ContainerError(
                 f"the container {name} is replicated, and its replicas have its name",
-                hint=f"run: slipway replicate remove {name}",
+                hint=f"run: slipway replicate delete {name}",
                 code=ErrorCode.CONFLICT,
             )
         return _plan_outside_ha(name, lambda each: renaming.plan_rename(each, new), dry_run=dry_run)

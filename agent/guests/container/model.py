@@ -51,6 +51,7 @@ class RebootRequest(ContainerRequest):
     """Names a container to reboot. `timeout` is its time to shut down, unless it has the usual."""
 
     timeout: ShutdownSeconds = None
+    force: Annotated[bool, OPEN, Option("kill its processes immediately")] = False
 
 
 class StopRequest(RebootRequest):
@@ -60,7 +61,6 @@ class StopRequest(RebootRequest):
     Pacemaker kills it.
     """
 
-    force: Annotated[bool, OPEN, Option("kill its processes immediately")] = False
     no_kill: Annotated[bool, OPEN, Option("fail after the timeout, and leave it running")] = False
 
 
@@ -85,6 +85,7 @@ class RollbackRequest(SnapshotRequest):
     """A rollback. With `force`, a running container is killed first."""
 
     force: Annotated[bool, OPEN, Option("kill a running container first")] = False
+    start: Annotated[bool, OPEN, Option("start the container afterwards")] = False
 
 
 class SnapshotDetails(LenientModel):

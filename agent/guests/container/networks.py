@@ -58,6 +58,7 @@ def change_nic(nic: ContainerNetwork, settings: NicSettings) -> ContainerNetwork
             raise ContainerError(
                 f"invalid MAC address: {settings.mac!r}",
                 hint="give a unicast address, such as 02:00:00:12:34:56",
+                field="mac",
             )
     if settings.addresses:
         nic = replace(nic, addresses=model.parse_addresses(settings.addresses))
@@ -77,7 +78,9 @@ def with_name_servers(nic: ContainerNetwork, dns: DnsSettings) -> ContainerNetwo
 def check_interface_unused(nic: ContainerNetwork, used: Mapping[int, ContainerNetwork]) -> None:
     """Raise ContainerError if another interface of the container has the NIC's name."""
     if nic.name in ("lo", *(x.name for x in used.values() if x.index != nic.index)):
-        raise ContainerError(f"the container already has an interface named {nic.name}")
+        raise ContainerError(
+            f"the container already has an interface named {nic.name}", field="interface"
+        )
 
 
 def plan_change_with_network_files(

@@ -219,7 +219,7 @@ def reboot_container(request: RebootRequest) -> Plan:
         if local_daemons.is_cluster_configured():
             # Without quorum, the container would stay stopped.
             require_quorate_cluster(local_node_name())
-        return _apply(request, power.plan_reboot(container, request.timeout))
+        return _apply(request, power.plan_reboot(container, request.timeout, force=request.force))
 
 
 @operation(
@@ -313,6 +313,13 @@ def delete_snapshot(request: SnapshotRequest) -> Plan:
 )
 def roll_back_to_snapshot(request: RollbackRequest) -> Plan:
     """Roll a container's disks back to a snapshot. Its settings stay as they are."""
+    done = _roll_back(request)
+    if request.start:
+        done += start("container", request.name, dry_run=request.dry_run)
+    return done
+
+
+def _roll_back(request: RollbackRequest) -> Plan:
     with lock_container(request.name, "rollback", skip=request.dry_run) as container:
         if request.force and container.seen.is_active:
             # The rollback is planned first, so that an impossible one does not stop the container.

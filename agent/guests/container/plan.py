@@ -23,7 +23,6 @@ from agent.core.preconditions import Precondition, require_absent, require_outpu
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.identity import with_identity
 from agent.definitions.guest_model.metadata import read_metadata, with_metadata
-from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.definitions.lxc import config as lxc
 from agent.definitions.lxc import nics
 from agent.definitions.lxc.model import (
@@ -118,13 +117,6 @@ def plan_clone(
             hint=f"run: slipway container stop {source.name}",
             code=ErrorCode.CONFLICT,
         )
-    if refused := group_devices_by_action(
-        ContainerConfig(source.configuration).parts, GuestOperation.CLONE
-    ).refused:
-        raise ContainerError(
-            f"{source.name} cannot be cloned with these parts: {', '.join(map(str, refused))}",
-            hint=f"remove them from {container_dir(source.name) / CONFIG_FILE} first",
-        )
     if linked and target:
         raise ContainerError("a linked clone stays on the storage of its source")
     copies = [DiskCopy(x, x.disk.name_for(name), target[1] if target else x.volumes) for x in disks]
@@ -182,7 +174,9 @@ def plan_snapshot(
     The snapshot exists once the root disk has it, so that comes last.
     """
     if label in seen.snapshots:
-        raise ContainerError(f"{seen.name} already has a snapshot {label}", code=ErrorCode.CONFLICT)
+        raise ContainerError(
+            f"{seen.name} already has a snapshot {label}", code=ErrorCode.CONFLICT, field="snapshot"
+        )
     disks = seen.list_attached(volumes)
     root, *extras = (disk.volume.plan_snapshot(label) for disk in disks)
     # The root disk may have its snapshot although that step has failed, so the others are kept.

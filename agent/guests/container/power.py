@@ -13,10 +13,12 @@ from agent.guests.driver import Shutdown
 HA_SECONDS = {"started": 240, "stopped": 960}
 
 
-def plan_reboot(container: Container, timeout: int | None = None) -> list[Command]:
+def plan_reboot(
+    container: Container, timeout: int | None = None, *, force: bool = False
+) -> list[Command]:
     """Plan to stop and start a running container, which applies all pending changes."""
     check_state(container, "RUNNING")
-    return [*power.plan_restart("container", container.name, Shutdown(timeout=timeout, kill=True))]
+    return [*power.plan_restart("container", container.name, Shutdown(force, timeout, kill=True))]
 
 
 def check_state(container: Container, wanted: str) -> None:

@@ -38,7 +38,12 @@ def obtain_cloud_image(reference: str, checksum: str = "", *, dry_run: bool = Fa
             return DiskImage(path, "qcow2", 0)
     transfer.verify_checksums(path, transfer.Origin(str(path), digests))
     if is_iso(path):
-        raise ImageError("the file is an ISO, not a cloud image", where=reference, hint="use --iso")
+        raise ImageError(
+            "the file is an ISO, not a cloud image",
+            where=reference,
+            hint="use --iso",
+            field="image",
+        )
     return inspect_image(path)
 
 
@@ -47,7 +52,7 @@ def find_iso(reference: str) -> Path:
     path = Path(reference) if reference.startswith("/") else store.find_image(reference).path
     require_regular_file(path)
     if not is_iso(path):
-        raise ImageError("the file is not an ISO", where=reference)
+        raise ImageError("the file is not an ISO", where=reference, field="isos")
     # libvirt gives the file to QEMU's user, but not the directories above it.
     search = ("setpriv", "--reuid", QEMU_USER, "--regid", QEMU_USER, "--init-groups", "test", "-e")
     if reference.startswith("/") and run([*search, path], check=False).status:
@@ -69,7 +74,12 @@ def _download_once(reference: str, checksum: str, dry_run: bool) -> Path:
         name = transfer.name_source_image(reference)
     path = store.locate_image(store.DEFAULT_STORAGE, name)
     if store.classify_name(name) == "iso":
-        raise ImageError("the file is an ISO, not a cloud image", where=reference, hint="use --iso")
+        raise ImageError(
+            "the file is an ISO, not a cloud image",
+            where=reference,
+            hint="use --iso",
+            field="image",
+        )
     if path.exists():
         return path
     if copies := [image for image in store.list_images() if image.name == name]:

@@ -17,7 +17,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.preconditions import require_output
 from agent.core.progress import report_output
-from agent.core.request_fields import Open
+from agent.core.request_fields import Open, Option
 from agent.core.urls import mask_secrets
 from agent.definitions.disk_dependencies import list_dependent_guests
 from agent.guests.images import store, transfer
@@ -40,9 +40,11 @@ class ListRequest(Request):
 class AddRequest(ChangeRequest):
     """Where a new image is stored. By default, its name is that of its source."""
 
-    storage: str = Field(store.DEFAULT_STORAGE, min_length=1)
-    name: str = ""
-    checksum: str = ""
+    storage: Annotated[str, Option("the storage that gets it", "STORAGE")] = Field(
+        store.DEFAULT_STORAGE, min_length=1
+    )
+    name: Annotated[str, Option("name in the storage; an ISO's ends in .iso", "NAME")] = ""
+    checksum: Annotated[str, Option("sha256:DIGEST or sha512:DIGEST", "CHECKSUM")] = ""
 
 
 class DownloadRequest(AddRequest):

@@ -53,8 +53,9 @@ def _check_template(destination: Destination, replace: bool) -> Path:
     if any(x.name == name and not (replace and x.path == path) for x in templates.entries()):
         raise SlipwayError(
             f"the template {name} already exists",
-            hint=f"To delete it, run: slipway template remove {name}",
+            hint=f"To delete it, run: slipway template delete {name}",
             code=ErrorCode.CONFLICT,
+            field="name",
         )
     return path
 

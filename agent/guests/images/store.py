@@ -138,13 +138,15 @@ def verify_new_image(file: Path, name: str, origin: str) -> None:
     """Raise ImageError unless the file can be stored under this name."""
     if classify_name(name) == "cloud":
         if is_iso(file):
-            raise ImageError("the file is an ISO, so its name must end in .iso", where=origin)
+            raise ImageError(
+                "the file is an ISO, so its name must end in .iso", where=origin, field="name"
+            )
         inspect_image(file, name=origin)
     elif not is_iso(file):
-        raise ImageError("the file is not an ISO", where=origin)
+        raise ImageError("the file is not an ISO", where=origin, field="name")
     elif (found := read_format(file)) != "raw":
         # libvirt probes the files in a storage's directory, and would follow a backing file.
-        raise ImageError(f"the file is not an ISO, but a {found} image", where=origin)
+        raise ImageError(f"the file is not an ISO, but a {found} image", where=origin, field="name")
 
 
 def plan_refresh(storage: str) -> Command:
@@ -159,6 +161,7 @@ def require_unused_name(path: Path) -> None:
             f"the storage already has an image {path.name}",
             hint=f"choose another name with --name, or run: slipway image delete {path.name}",
             code=ErrorCode.CONFLICT,
+            field="name",
         )
 
 

@@ -48,19 +48,26 @@ def parse_checksum(text: str) -> Digests:
     for algorithm in DIGEST_DIGITS:
         if named in ("", algorithm) and is_digest(algorithm, digest):
             return ((algorithm, digest),)
-    raise ImageError("the checksum is invalid", hint="use sha256:DIGEST or sha512:DIGEST")
+    raise ImageError(
+        "the checksum is invalid", hint="use sha256:DIGEST or sha512:DIGEST", field="checksum"
+    )
 
 
 def describe_url(url: str, checksum: str) -> tuple[str, Origin]:
     """Return the default name and the origin of an image on a web server. Raises ImageError."""
     if not url.startswith(("http://", "https://")) or not url.isprintable():
-        raise ImageError("only http and https URLs are supported")
+        raise ImageError("only http and https URLs are supported", field="source")
     if not checksum:
-        raise ImageError("a URL needs a checksum", where=url, hint="add --checksum sha256:DIGEST")
+        raise ImageError(
+            "a URL needs a checksum",
+            where=url,
+            hint="add --checksum sha256:DIGEST",
+            field="checksum",
+        )
     try:
         name = unquote(urlsplit(url).path).rpartition("/")[2]
     except ValueError:
-        raise ImageError("the URL is invalid", where=url) from None
+        raise ImageError("the URL is invalid", where=url, field="source") from None
     return make_file_name(name), Origin(url, parse_checksum(checksum))
 
 
@@ -89,26 +96,30 @@ def search_sources(name: str) -> Origin:
         f"no source offers the cloud image {name}",
         hint="\n  ".join((*reasons, "list the images with: slipway image list --available")),
         code=code,
+        field="source",
     )
+
+
+def write_verified_copy(origin: Origin, name: str, partial: Path) -> None:
+    """Download or copy a file, whose progress has this name. Raises SlipwayError or OSError."""
+    if origin.location.startswith("/"):
+        copy_local_template(Path(origin.location), partial)
+    else:
+        reporter = DownloadReporter()
+        HttpClient(origin.ca, config.load().templates.proxy).download(
+            origin.location,
+            partial,
+            origin.size_bytes,
+            lambda done, size: reporter.show(name, done, size),
+        )
+    verify_checksums(partial, origin)
 
 
 def transfer_image(origin: Origin, path: Path) -> None:
     """Download or copy an image to its path in a storage. Raises SlipwayError or OSError."""
-
-    def write(partial: Path) -> None:
-        if origin.location.startswith("/"):
-            copy_local_template(Path(origin.location), partial)
-        else:
-            reporter = DownloadReporter()
-            HttpClient(origin.ca, config.load().templates.proxy).download(
-                origin.location,
-                partial,
-                origin.size_bytes,
-                lambda done, size: reporter.show(path.name, done, size),
-            )
-        verify_checksums(partial, origin)
-
-    add_image(path, write, origin.location)
+    add_image(
+        path, lambda partial: write_verified_copy(origin, path.name, partial), origin.location
+    )
 
 
 def verify_checksums(path: Path, origin: Origin) -> None:
@@ -118,7 +129,9 @@ def verify_checksums(path: Path, origin: Origin) -> None:
             digest = hashlib.file_digest(file, algorithm).hexdigest()
         if digest != expected.lower():
             raise ImageError(
-                f"the file's {algorithm} is {digest}, not {expected}", where=origin.location
+                f"the file's {algorithm} is {digest}, not {expected}",
+                where=origin.location,
+                field="checksum",
             )
 
 

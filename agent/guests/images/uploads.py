@@ -16,8 +16,11 @@ from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest, Request, Secret, operation
 from agent.core.progress import report_output
-from agent.guests.images import staging
+from agent.core.request_fields import Option
+from agent.guests.images import staging, transfer
+from agent.guests.images.formats import require_regular_file
 from agent.guests.images.model import Checksum, Destination, PartialFile, RemoteFile
+from agent.guests.images.store import DEFAULT_STORAGE
 from agent.guests.templates.download import HttpClient
 from agent.guests.templates.node_fetcher import DownloadReporter
 from agent.node import config
@@ -86,6 +89,16 @@ class DownloadRequest(ChangeRequest):
     checksum: Checksum | None = None
 
 
+class TemplateRequest(Request):
+    """`source` is the URL of a root file system's archive, or its path on the node."""
+
+    source: Secret
+    name: Annotated[
+        str, Option("file name, such as mail.tar.zst; default: the source's", "NAME")
+    ] = ""
+    checksum: Annotated[str, Option("sha256:DIGEST or sha512:DIGEST; a URL needs it", "SUM")] = ""
+
+
 @operation("storage.upload.begin", role=ADMINISTRATOR, changes=True)
 def begin_upload(request: BeginRequest) -> Path:
     """Check the destination, and return the hidden file that receives the upload."""
@@ -145,6 +158,28 @@ def download_file(request: DownloadRequest) -> None:
     finally:
         partial.unlink(missing_ok=True)
     report_output(f"Stored {destination.name} in {destination.storage}.")
+
+
+@operation("template.upload", role=ADMINISTRATOR, changes=True, task=True)
+def add_template(request: TemplateRequest) -> None:
+    """Copy or download an archive into the node's templates."""
+    source = request.source.get_secret_value()
+    if source.startswith("/"):
+        require_regular_file(Path(source))
+        name, origin = Path(source).name, transfer.Origin(
+            source, transfer.parse_checksum(request.checksum)
+        )
+    else:
+        name, origin = transfer.describe_url(source, request.checksum)
+    destination = Destination(storage=DEFAULT_STORAGE, kind="template", name=request.name or name)
+    path = staging.check_destination(destination, replace=False)
+    partial = staging.create_partial_file(destination, path, None)
+    try:
+        transfer.write_verified_copy(origin, destination.name, partial)
+        staging.keep_file(destination, partial, None, replace=False)
+    finally:
+        partial.unlink(missing_ok=True)
+    report_output(f"Stored {destination.name}.")
 
 
 @operation("storage.inspect-url", role=ADMINISTRATOR, changes=False)

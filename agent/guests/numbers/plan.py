@@ -102,6 +102,7 @@ def plan_reservation(
             f"a guest with the number {new.number} already exists",
             hint="To list the numbers, run: slipway guest numbers",
             code=ErrorCode.CONFLICT,
+            field="number",
         )
     _check_key_unused(entries, keys, new.key)
     return (*(x for x in entries if x.number != new.number and x.key != new.key), new)
@@ -124,4 +125,5 @@ def _check_key_unused(entries: Sequence[Entry], keys: Collection[str], key: str)
             f"a guest named {parse_guest_key(key)[1]} already exists",
             hint="Names are unique in a cluster; see: slipway guest list --cluster",
             code=ErrorCode.CONFLICT,
+            field="name",
         )

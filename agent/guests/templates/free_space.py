@@ -53,5 +53,5 @@ def _no_room(path: Path, missing: int, free: int) -> NoSpaceError:
         f"not enough disk space: {missing / 1e6:.1f} MB are needed, and "
         f"{free / 1e6:.1f} MB are free",
         where=str(path.parent),
-        hint="free some space, for example with: slipway template remove NAME",
+        hint="free some space, for example with: slipway template delete NAME",
     )

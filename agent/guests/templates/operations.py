@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Annotated
 
 from agent.access.scopes import SHARED
 from agent.core.caller import Role
@@ -10,6 +11,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.progress import report_note, report_output
+from agent.core.request_fields import Option
 from agent.guests.templates.catalogue import TemplateError
 from agent.guests.templates.node_fetcher import make_fetcher
 from agent.guests.templates.store import TemplateStore
@@ -48,14 +50,14 @@ class AvailableList(LenientModel):
 class SourceRequest(Request):
     """Names the only source to use; by default, all are tried."""
 
-    source: str | None = None
+    source: Annotated[str | None, Option("use only this source", "SOURCE")] = None
 
 
 class FetchRequest(SourceRequest):
     """Names templates to download. `wanted` adds those in the node's configuration."""
 
     names: tuple[str, ...] = ()
-    wanted: bool = False
+    wanted: Annotated[bool, Option("download those in the node's configuration")] = False
 
 
 class TemplateRequest(Request):
@@ -102,7 +104,7 @@ def download_templates(request: FetchRequest) -> None:
     if not request.names and not request.wanted:
         raise TemplateError(
             "no template was named",
-            hint="slipway template fetch debian/13/amd64",
+            hint="slipway template download debian/13/amd64",
             code=ErrorCode.INVALID,
         )
     settings = config.load().templates

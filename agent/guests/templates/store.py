@@ -75,7 +75,7 @@ class TemplateStore:
         if entry is None:
             raise TemplateError(
                 f"the node has no template {name}",
-                hint=f"run: slipway template fetch {name}",
+                hint=f"run: slipway template download {name}",
                 code=ErrorCode.NOT_FOUND,
             )
         return entry

@@ -100,9 +100,11 @@ def _merge_addresses(before: NicAddresses, settings: AddressChange) -> NicAddres
         )
     ]
     for gateway in set(asked) - set(reached):
-        raise _invalid(f"the gateway {gateway} is not in the subnet of a static address")
+        raise _invalid(
+            f"the gateway {gateway} is not in the subnet of a static address", "gateways"
+        )
     if len({each.version for each in reached}) < len(reached):
-        raise _invalid("give at most one gateway each for IPv4 and IPv6")
+        raise _invalid("give at most one gateway each for IPv4 and IPv6", "gateways")
     automatic = [each for each in addresses if each in AUTOMATIC]
     every = dict.fromkeys((*automatic, *map(str, static)))
     return NicAddresses(addresses=tuple(every), gateways=tuple(map(str, reached)))
@@ -119,5 +121,5 @@ def _hash_password(password: str, previous: str) -> str:
     return password and run(argv, input=f"{password}\n").stdout.strip()
 
 
-def _invalid(message: str) -> SlipwayError:
-    return SlipwayError(message, code=ErrorCode.INVALID)
+def _invalid(message: str, field: str = "") -> SlipwayError:
+    return SlipwayError(message, code=ErrorCode.INVALID, field=field)

@@ -145,7 +145,7 @@ def _check_request(request: CreateRequest, bridge: str) -> None:
     if request.secure_boot and request.firmware == "bios":
         raise SlipwayError("Secure Boot needs UEFI", code=ErrorCode.INVALID)
     if request.checksum and not request.image:
-        raise SlipwayError("a checksum needs an image", code=ErrorCode.INVALID)
+        raise SlipwayError("a checksum needs an image", code=ErrorCode.INVALID, field="checksum")
 
 
 def _with_defaults(request: CreateRequest, os: str) -> CreateRequest:
@@ -186,6 +186,7 @@ def _list_disk_sizes(request: CreateRequest, os: str, image: DiskImage | None) -
         raise SlipwayError(
             f"the first disk must have at least the image's size, {-(-smallest >> 20)} MiB",
             code=ErrorCode.INVALID,
+            field="disks",
         )
     yield from sizes
 

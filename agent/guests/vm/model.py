@@ -152,13 +152,13 @@ class DriveChange(Model):
 
 
 class VolumeNaming(Model):
-    """The name and format of new volumes.
+    """The name and format of new volumes."""
 
-    Attributes:
-        volume_prefix: They are named PREFIX-0, PREFIX-1 and so on, and not after the VM.
-    """
-
-    volume_prefix: Open[NewName | None] = None
+    volume_prefix: Annotated[
+        NewName | None,
+        OPEN,
+        Option("name new volumes PREFIX-0 and so on, not after the VM", "PREFIX"),
+    ] = None
     format: Annotated[
         Literal["raw", "qcow2"] | None, OPEN, Option("format of a new file; default: qcow2")
     ] = None

@@ -125,7 +125,9 @@ def prepare_nic_edit(vm: Vm, name: str, settings: NicSettings) -> Edit:
         check_filterable(vm.name, settings.bridge)
     if any(nic.mac == settings.mac and nic.name != name for nic in list_nics(vm)):
         raise SlipwayError(
-            f"another NIC of the VM has the MAC address {settings.mac}", code=ErrorCode.CONFLICT
+            f"another NIC of the VM has the MAC address {settings.mac}",
+            code=ErrorCode.CONFLICT,
+            field="mac",
         )
     ovs_bridges = ovs.list_bridges()
 

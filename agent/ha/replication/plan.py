@@ -103,8 +103,11 @@ def add_unreplicated_devices(
         and part.source
         and is_shared(part.source, storages)
     )
-    omitted = tuple(map(str, (*verdict.omitted, *shared)))
-    return replace(what, refused=tuple(map(str, verdict.refused)), omitted=omitted)
+    # Without the other refused parts, the replica still has all data of the guest's disks.
+    refused = [x for x in verdict.refused if x.kind in (DeviceKind.BACKING_FILE, DeviceKind.LUN)]
+    others = (part for part in verdict.refused if part not in refused)
+    omitted = tuple(map(str, (*verdict.omitted, *others, *shared)))
+    return replace(what, refused=tuple(map(str, refused)), omitted=omitted)
 
 
 def plan_job(
@@ -217,7 +220,7 @@ def require_runnable_job(
     if found is None:
         raise SlipwayError(
             f"{format_guest_key(what.key)} is not replicated",
-            hint=f"slipway replicate add {parse_guest_key(what.key)[1]} NODE…",
+            hint=f"slipway replicate create {parse_guest_key(what.key)[1]} NODE…",
             code=ErrorCode.NOT_FOUND,
         )
     _check_here(what, cluster.own)

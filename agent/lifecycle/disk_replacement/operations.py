@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from pydantic import Field
 
 from agent.core.caller import Role
@@ -10,6 +12,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.progress import report_output
+from agent.core.request_fields import Option
 from agent.definitions.disk_dependencies import check_unused_by_guests
 from agent.lifecycle.disk_replacement.preparation import generate_esp_uuid, prepare_replacement_plan
 from agent.node.disk import query as disk_query
@@ -19,15 +22,15 @@ from agent.storage.ceph.replacement import CephReplacement, plan_ceph_replacemen
 
 
 class DisksRequest(Request):
-    """The old disk or "missing", the new disk, and whether data on the new one may be erased.
-
-    `accept_data_loss` permits erasing a disk of Ceph that may have the last copy of some data.
-    """
+    """The old disk or "missing", the new disk, and whether data on the new one may be erased."""
 
     old: str
     new: str
-    wipe: bool = False
-    accept_data_loss: bool = False
+    wipe: Annotated[bool, Option("erase all data on the new disk")] = False
+    accept_data_loss: Annotated[
+        bool,
+        Option("with --wipe, erase a disk of Ceph although it may have the last copy of some data"),
+    ] = False
 
 
 class ReplacementRequest(DisksRequest):

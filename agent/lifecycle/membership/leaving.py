@@ -93,8 +93,8 @@ def find_leave_obstacles(seen: GuestStateBeforeLeave) -> Iterator[ProblemWithRem
         if len(job.nodes) == 1:
             yield ProblemWithRemedy(
                 what=f"{format_guest_key(key)} of {job.nodes[0]} has its only replica here",
-                todo=f"on {job.nodes[0]}: slipway replicate add {parse_guest_key(key)[1]} NODE, "
-                f"with another node; or: slipway replicate remove {parse_guest_key(key)[1]}",
+                todo=f"on {job.nodes[0]}: slipway replicate create {parse_guest_key(key)[1]} NODE, "
+                f"with another node; or: slipway replicate delete {parse_guest_key(key)[1]}",
             )
     for key in plan.find_ownership_conflicts(state):
         yield ProblemWithRemedy(

@@ -163,7 +163,7 @@ def _check_shared_storages(node: str) -> None:
         raise SlipwayError(
             f"only members can use the storage {STORAGE}",
             hint="Migrate the guests that use it, or move their disks, and then run on this node: "
-            f"slipway storage remove {STORAGE}",
+            f"slipway storage delete {STORAGE}",
             code=ErrorCode.CONFLICT,
         )
     if any(isinstance(each, SharedLvm) for each in storages.values()):

@@ -6,6 +6,7 @@ import time
 from contextlib import ExitStack
 from datetime import date
 from pathlib import Path
+from typing import Annotated
 
 from pydantic import field_validator
 
@@ -21,6 +22,7 @@ from agent.core.lock import file_lock
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.progress import report_output
+from agent.core.request_fields import Option
 from agent.lifecycle.upgrade import checks, order, query, releases, rollback, steps, trigger
 from agent.lifecycle.upgrade.checks import CheckName, FailedCheck
 from agent.lifecycle.upgrade.model import (
@@ -58,13 +60,13 @@ class StartRequest(ReleaseRequest):
     """`accept` names the checks that may fail. With `pause`, the upgrade waits after one node."""
 
     accept: tuple[CheckName, ...] = ()
-    pause: bool = False
+    pause: Annotated[bool, Option("wait for `resume` after one node")] = False
 
 
 class ResumeRequest(Request):
     """`skip` names a node that the upgrade leaves out."""
 
-    skip: str = ""
+    skip: Annotated[str, Option("continue without this node", "NODE")] = ""
 
 
 class RollbackRequest(Request):

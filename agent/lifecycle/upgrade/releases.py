@@ -48,7 +48,7 @@ APT = (
     "--option=Dir::Etc::SourceParts=-",
     "--option=APT::Get::List-Cleanup=0",
     "--option=Acquire::Retries=3",
-    # system.proxy is for the Internet. Releases and their index come from the site's own servers.
+    # system.proxy is for the Internet. Releases usually come from the site's own servers.
     "--option=Acquire::http::Proxy=DIRECT",
     "--option=Acquire::https::Proxy=DIRECT",
 )
@@ -118,9 +118,14 @@ def fetch_releases(repository: str) -> tuple[Release, ...]:
     """Download the index of a repository, oldest release first. Raises SlipwayError."""
     address = f"{repository.rstrip('/')}/{INDEX}"
     try:
-        answer = requests.get(
-            address, timeout=TIMEOUT, proxies={"http": "", "https": "", "all": ""}
-        )
+        try:
+            answer = requests.get(
+                address, timeout=TIMEOUT, proxies={"http": "", "https": "", "all": ""}
+            )
+        except requests.ConnectionError:
+            if not requests.utils.get_environ_proxies(address):
+                raise
+            answer = requests.get(address, timeout=TIMEOUT)
         answer.raise_for_status()
         return _parse(answer.content)
     except (requests.RequestException, ValidationError) as error:
@@ -186,6 +191,7 @@ def read_medium_releases(repository: Path) -> tuple[Release, ...]:
             where=str(repository),
             hint="Slipway's ISO has one",
             code=ErrorCode.NOT_FOUND,
+            field="source",
         ) from None
 
 
@@ -290,8 +296,8 @@ def list_held() -> set[str]:
 def download_release(name: str, source: str, *, zfs: bool) -> None:
     """Download all packages of a release without installing them. Raises SlipwayError."""
     write_atomically(SOURCES, _sources(name, source))
-    _update(APT)
-    run_after_dpkg_lock_wait([*APT, *DIST_UPGRADE_ARGUMENTS, "--download-only", *_wanted(zfs)])
+    apt = _update(APT)
+    run_after_dpkg_lock_wait([*apt, *DIST_UPGRADE_ARGUMENTS, "--download-only", *_wanted(zfs)])
 
 
 def disable_release_apt_source() -> None:
@@ -300,7 +306,19 @@ def disable_release_apt_source() -> None:
         write_atomically(SOURCES, text + DISABLED)
 
 
-def _update(apt: Sequence[str]) -> None:
+def _update(apt: Sequence[str]) -> Sequence[str]:
+    """Read the release's index directly, or else through apt's proxy. Returns apt's command."""
+    try:
+        _read_index(apt)
+    except CommandFailed:
+        if not re.search(r'(?im)^Acquire::https?::Proxy "[^"]', run(["apt-config", "dump"]).stdout):
+            raise
+        apt = [word for word in apt if not word.endswith("::Proxy=DIRECT")]
+        _read_index(apt)
+    return apt
+
+
+def _read_index(apt: Sequence[str]) -> None:
     try:
         run_after_dpkg_lock_wait([*apt, "update", "--error-on=any"])
     except CommandFailed as error:

@@ -75,7 +75,9 @@ def replace_setting(before: AlertSettings, name: str, value: object) -> AlertSet
     except ValidationError as error:
         reasons = "; ".join(each["msg"] for each in error.errors(include_input=False))
         raise SlipwayError(
-            f"invalid value for {name.replace('_', '-')}: {reasons}", code=ErrorCode.INVALID
+            f"invalid value for {name.replace('_', '-')}: {reasons}",
+            code=ErrorCode.INVALID,
+            field=name,
         ) from None
 
 

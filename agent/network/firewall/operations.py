@@ -22,11 +22,13 @@ from agent.configuration import (
     read_section,
 )
 from agent.core.caller import Role
+from agent.core.cli_options import split_unless_empty
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.lock import file_lock
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Request, Secret, operation
 from agent.core.progress import warn
+from agent.core.request_fields import Option
 from agent.definitions.guest_model.vm import Vm
 from agent.network.firewall import enforcement, plan, query
 from agent.network.firewall.model import (
@@ -102,8 +104,15 @@ class SetRequest(ChangeRequest):
     """New settings for all nodes. None leaves one unchanged."""
 
     enabled: bool | None = None
-    policy: Policy | None = None
-    management: Addresses | None = None
+    policy: Annotated[Policy | None, Option("action if no rule matches", parse=str.lower)] = None
+    management: Annotated[
+        Addresses | None,
+        Option(
+            "addresses, networks and @SETS that may use SSH, the web UI and the API",
+            "ADDRESS",
+            parse=split_unless_empty,
+        ),
+    ] = None
 
 
 class SetNodeRequest(ChangeRequest):
@@ -117,13 +126,30 @@ class SetGuestRequest(ChangeRequest):
     """New values for the fields of GuestFirewall. None leaves one unchanged."""
 
     name: GuestName
-    enabled: bool | None = None
-    policy_in: Policy | None = None
-    policy_out: Policy | None = None
-    mac_filter: bool | None = None
-    addresses: Addresses | None = None
-    router: bool | None = None
-    stateful: bool | None = None
+    enabled: Annotated[bool | None, Option("filter this guest")] = None
+    policy_in: Annotated[
+        Policy | None, Option("action for incoming traffic that no rule matches", parse=str.lower)
+    ] = None
+    policy_out: Annotated[
+        Policy | None, Option("action for outgoing traffic that no rule matches", parse=str.lower)
+    ] = None
+    mac_filter: Annotated[
+        bool | None, Option("drop frames from other MAC addresses than its own")
+    ] = None
+    addresses: Annotated[
+        Addresses | None,
+        Option(
+            "its only source addresses, networks and @SETS, or '' for all",
+            "ADDRESS",
+            parse=split_unless_empty,
+        ),
+    ] = None
+    router: Annotated[bool | None, Option("let it send DHCP replies and router advertisements")] = (
+        None
+    )
+    stateful: Annotated[
+        bool | None, Option("track its connections, so that replies need no rules")
+    ] = None
 
 
 class SetAddressesRequest(ChangeRequest):

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from ipaddress import IPv4Address
-from typing import Any
+from typing import Annotated, Any
 
 from pydantic import TypeAdapter, ValidationError
 
 from agent.cluster.names import local_node_name
 from agent.configuration import change_section, read_local_section, read_section
 from agent.core.caller import Role
+from agent.core.cli_options import split_unless_empty
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.hints import request_run
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, operation
+from agent.core.request_fields import Option
 from agent.definitions.lxc.query import is_vlan_aware, list_bridges
 from agent.network.guest_networks.apply import apply_networks
 from agent.network.guest_networks.links import read_links
@@ -41,11 +43,20 @@ class NetworkRequest(ChangeRequest):
 class SettingsRequest(NetworkRequest):
     """Values for the fields of GuestNetwork; None leaves one unchanged."""
 
-    vlan: int | None = None
-    bridge: str | None = None
-    nat: str | None = None
-    dhcp: bool | None = None
-    nodes: tuple[str, ...] | None = None
+    vlan: Annotated[int | None, Option("VLAN ID, from 2 to 4094", "ID")] = None
+    bridge: Annotated[str | None, Option("the nodes' bridge that carries the VLAN", "BRIDGE")] = (
+        None
+    )
+    nat: Annotated[
+        str | None, Option("gateway and subnet, such as 10.10.0.1/24", "ADDRESS/PREFIX")
+    ] = None
+    dhcp: Annotated[
+        bool | None, Option("lease the upper half of the NAT subnet to guests; a new network does")
+    ] = None
+    nodes: Annotated[
+        tuple[str, ...] | None,
+        Option("limit the network to these nodes; '' means all", "NODE", parse=split_unless_empty),
+    ] = None
 
     def dump_settings(self) -> dict[str, Any]:
         """Return the values that were given."""
@@ -121,6 +132,7 @@ def add_network(request: SettingsRequest) -> Plan:
                 f"the network {request.name} already exists",
                 hint=f"To change it, run: slipway network set {request.name}",
                 code=ErrorCode.CONFLICT,
+                field="name",
             )
         return _check_possible_here(request, _with_network(old, request, request.dump_settings()))
 
@@ -221,8 +233,11 @@ def _with_network(old: Networks, request: NetworkRequest, values: Mapping[str, A
     except ValidationError as error:
         first = error.errors()[0]
         where = " ".join(part for part in first["loc"] if isinstance(part, str))
+        field = ".".join(map(str, first["loc"][1:]))
         reason = first["msg"].removeprefix("Value error, ")
-        raise SlipwayError(reason, where=where or None, code=ErrorCode.INVALID) from None
+        raise SlipwayError(
+            reason, where=where or None, code=ErrorCode.INVALID, field=field
+        ) from None
 
 
 def _check_possible_here(request: NetworkRequest, networks: Networks) -> Networks:

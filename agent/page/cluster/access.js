@@ -1,7 +1,6 @@
 /* The roles that are granted to users and groups. */
 
 import { guests } from "../core/cluster.js";
-import { flags } from "../core/form.js";
 import { compareText } from "../core/format.js";
 import { query } from "../core/store.js";
 import { card, facts, loaded, quiet } from "../widgets/basic.js";
@@ -16,8 +15,8 @@ export function guestWords() {
     return guests().map(({ kind, name }) => `${kind}/${name}`).sort(compareText);
 }
 
-function grantFlags({ users: user, groups: group, pool, guest }) {
-    return flags({ user, group, pool, guest, cluster: !pool && !guest });
+function grantOptions({ users: [user] = [], groups: [group] = [], pool, guest }) {
+    return { user, group, cluster: !pool && !guest };
 }
 
 function describeScope({ pool, guest }) {
@@ -33,7 +32,7 @@ export const grantForm = ({ pools, guests: words, pool }) => ({
     title: "Grant a role", submit: "Grant", success: "Granted the role", operation: "acl.grant",
     fields: ({ scope, kind }) => [
         { name: "kind", label: "Grant to", type: "select", options: [{ value: "users", label: "A user" }, { value: "groups", label: "A group" }], value: "users", required: true, half: true },
-        { name: "account", label: kind === "groups" ? "Group" : "User", required: true, half: true, errors: /\b(users|groups)\.\d|account/ },
+        { name: "account", label: kind === "groups" ? "Group" : "User", required: true, half: true, sets: ["users", "groups"] },
         {
             name: "role", label: "Role", type: "select", options: ROLES, value: "viewer", required: true,
             help: "A viewer reads. An operator also starts, stops and migrates guests. An administrator changes everything.",
@@ -43,20 +42,19 @@ export const grantForm = ({ pools, guests: words, pool }) => ({
         scope === "guest" && { name: "guest", label: "Guest", type: "select", options: words, required: true, half: true },
     ],
     request: ({ kind, account, scope: _scope, ...rest }) => ({ [kind]: [account], ...rest }),
-    command: request => ["acl", "grant", request.role, ...grantFlags(request)],
+    command: request => ["acl grant", grantOptions(request)],
 });
 
 export const revokeForm = grant => ({
     title: "Revoke the role?", submit: "Revoke", success: "Revoked the role", operation: "acl.revoke",
     danger: `The role ${grant.role} of ${describeGrantee(grant)} on ${describeScope(grant)} will be revoked.`,
     request: { users: grant.user ? [grant.user] : [], groups: grant.group ? [grant.group] : [], pool: grant.pool, guest: grant.guest },
-    command: request => ["acl", "revoke", ...grantFlags(request)],
+    command: request => ["acl revoke", grantOptions(request)],
 });
 
 export const showRightsForm = () => ({
     title: "Check a user's rights", submit: "Check", operation: "acl.show",
     fields: [{ name: "user", label: "User", required: true }],
-    command: ({ user }) => ["acl", "show", user],
     result: rights => facts([
         ["User", rights.user], ["Whole cluster", rights.role ?? "no role"],
         ...Object.entries(rights.pools).map(([name, role]) => [`Pool ${name}`, role]), ...Object.entries(rights.guests),

@@ -25,19 +25,18 @@ const keyOf = name => name.replaceAll("_", "-");
 
 /* The service does not reveal secrets. Their fields start empty, and a checkbox deletes one. */
 function settingFields(setting, value, values) {
-    const field = { ...setting, errors: new RegExp(`value for ${keyOf(setting.name)}:`) };
     if (setting.type !== "password")
-        return [{ ...field, value }];
+        return [{ ...setting, value }];
     const clear = `clear_${setting.name}`;
     return [
-        { ...field, placeholder: value ? "Unchanged" : "", disabled: values[clear] },
+        { ...setting, placeholder: value ? "Unchanged" : "", disabled: values[clear] },
         value && { name: clear, label: `Delete: ${setting.label}`, type: "checkbox", advanced: setting.advanced },
     ];
 }
 
 function settingStep({ name, type }, changed) {
     const key = keyOf(name);
-    const step = (request, words = []) => ({ operation: "alerts.set", request: { key, ...request }, command: ["alerts", "set", key, ...words] });
+    const step = (request, words = []) => ({ operation: "alerts.set", request: { key, ...request }, command: ["alerts set", { value: words }] });
     if (changed[`clear_${name}`])
         return step({ secret: "" });
     if (!(name in changed))
@@ -54,7 +53,7 @@ export const alertSettingsForm = settings => ({
 
 export const testAlertsForm = () => ({
     title: "Send a test notification", text: "This sends a message on each channel, and shows each server's reply.", submit: "Send",
-    operation: "alerts.test", request: {}, command: ["alerts", "test"],
+    operation: "alerts.test", request: {},
     async run(_values, { signal }) {
         const lines = [];
         const failed = await call("alerts.test", {}, { signal, onMessage: ({ text }) => lines.push(text) });
@@ -73,12 +72,12 @@ export const silenceForm = options => ({
         durationField("time", "Duration", "4h"),
     ],
     request: values => ({ name: values.name, seconds: parseDuration(values.time) }),
-    command: ({ name }, values) => ["alerts", "silence", name, values.time],
+    command: (_request, values) => ["alerts silence", { time: values.time }],
 });
 
 export const endSilenceForm = name => ({
     title: `End the silence of ${name}?`, text: "Notifications about it will be sent again.", submit: "End silence", success: "Ended the silence",
-    operation: "alerts.silence", request: { name }, command: ["alerts", "silence", name, "--end"],
+    operation: "alerts.silence", request: { name }, command: ["alerts silence", { end: true }],
 });
 
 function silencesCard(silences) {

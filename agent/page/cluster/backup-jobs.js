@@ -1,7 +1,6 @@
 /* Backup schedules, and the age of each guest's last backup. */
 
 import { nodes } from "../core/cluster.js";
-import { flags } from "../core/form.js";
 import { count, duration, time } from "../core/format.js";
 import { query } from "../core/store.js";
 import { KEEP_ALL } from "../guest/backups.js";
@@ -28,12 +27,11 @@ export function backupJobForm({ guests, targets, repositories, taken }, schedule
         fields: ({ all, target }) => [
             !job && nameField(taken),
             {
-                name: "calendar", label: "Schedule", value: job?.on ?? "daily", options: CALENDARS, required: true, errors: /calendar/,
+                name: "calendar", label: "Schedule", value: job?.on ?? "daily", options: CALENDARS, required: true,
                 help: "A systemd calendar event, such as daily or Sat 03:00.",
             },
             {
-                name: "target", label: "Backup target", value: job?.to ?? repositories[0] ?? targets[0], options: [...repositories, ...targets], required: true,
-                errors: /backup directory|^storage /, help: "A repository, a storage, or the path of a directory.",
+                name: "target", label: "Backup target", value: job?.to ?? repositories[0] ?? targets[0], options: [...repositories, ...targets], required: true, help: "A repository, a storage, or the path of a directory.",
             },
             !repositories.includes(target) && { name: "keep", label: "Backups to keep per guest", type: "number", min: 1, value: job?.keep ?? 7, required: true },
             { name: "all", label: "Back up all guests, also future ones", type: "checkbox", value: !job?.guests.length },
@@ -41,14 +39,13 @@ export function backupJobForm({ guests, targets, repositories, taken }, schedule
         ],
         danger: ({ keep }) => job && keep < job.keep && `The next run will delete all but the newest ${count(keep, "backup")} of each guest.`,
         request: ({ all: _all, ...values }) => ({ name: schedule?.name, keep: values.target === job?.to && job.keep === KEEP_ALL ? KEEP_ALL : undefined, ...values }),
-        command: ({ name, calendar, target, keep, guests: chosen = [] }) => ["backup", "schedule", name, ...chosen, ...flags({ on: calendar, to: target, keep })],
+        command: ({ guests: chosen }) => [`backup job ${job ? "set" : "create"}`, { all: !chosen?.length }],
     };
 }
 
 export function runBackupJobForm({ name, job: { to: target, keep, guests } }, members, repositories = []) {
     const step = (request, node) => ({
         operation: "backup.run", node, request: { target, keep, ...request },
-        command: ["backup", "run", ...guests, ...flags({ all: request.all, to: target, keep })],
     });
     return {
         title: `Run backup job ${name}?`, submit: "Run now", success: `Finished backup job ${name}`,
@@ -60,7 +57,7 @@ export function runBackupJobForm({ name, job: { to: target, keep, guests } }, me
 
 export const removeBackupJobForm = ({ name }) => ({
     title: `Delete backup job ${name}?`, danger: `The job ${name} will make no more backups. Its existing backups are kept.`, submit: "Delete",
-    success: `Deleted backup job ${name}`, operation: "backup.schedule.remove", request: { name }, command: ["backup", "schedule", name, "--remove"],
+    success: `Deleted backup job ${name}`, operation: "backup.schedule.remove", request: { name }, command: ["backup job delete"],
 });
 
 function jobsCard(rows) {

@@ -38,7 +38,7 @@ export function namedRows(entries) {
 /* The name of a new object. Some operations would silently replace an existing one. */
 export function nameField(taken = [], more = {}) {
     return {
-        name: "name", label: "Name", required: true, errors: /cannot be called|the name must|already exists/,
+        name: "name", label: "Name", required: true,
         validate: name => taken.includes(name) && "This name is already in use.", ...more,
     };
 }

@@ -2,7 +2,6 @@
  * `settings` are those of the operation firewall.show. */
 
 import { h } from "../core/dom.js";
-import { flags } from "../core/form.js";
 import { count } from "../core/format.js";
 import { may } from "../core/rights.js";
 import { subscribe } from "../core/store.js";
@@ -18,21 +17,16 @@ const GROUP = "group:";
 const NEW_RULE = { action: "accept", direction: "in", enabled: true };
 export const ADDRESSES_HELP = "IP addresses, networks, and address sets as @NAME.";
 
-export function placeFlags({ level, name }) {
-    return level === "cluster" ? [] : flags({ [level.replace("_", "-")]: name });
+function listGiven(rule) {
+    return Object.entries(rule).filter(([name, value]) => name !== "spellings" && value !== NEW_RULE[name] && value?.length);
 }
 
-function joined(list) {
-    return list?.length ? list.join(",") : undefined;
+function ruleOptions({ level, name, rule: { group, action, enabled, log, ...rule } }) {
+    return { ...Object.fromEntries(listGiven(rule)), action, enabled, log, use_group: group, [level]: name };
 }
 
-function ruleWords(place, { rule, position }) {
-    return [...rule.action ? [rule.action] : [], ...placeFlags(place), ...flags({
-        "use-group": rule.group, direction: rule.direction === "out" && "out", protocol: rule.protocol,
-        ports: joined(rule.ports), "source-ports": joined(rule.source_ports), source: joined(rule.source),
-        destination: joined(rule.destination), interface: rule.interface, log: rule.log, disabled: !rule.enabled,
-        comment: rule.comment || undefined, position,
-    })];
+function describeRule({ action, ...rule }) {
+    return [action ?? "use", ...listGiven(rule).flat()].join(" ");
 }
 
 function ruleFields(place, settings, rule, position) {
@@ -75,7 +69,7 @@ export const addRuleForm = (place, settings) => ({
     title: "Add a firewall rule", submit: "Add", success: "Added the rule", operation: "firewall.rule.add",
     fields: ruleFields(place, settings, NEW_RULE),
     request: values => ({ ...place, rule: toRule(values), position: values.position }),
-    command: request => ["firewall", "rule", "add", ...ruleWords(place, request)],
+    command: request => ["firewall rule add", ruleOptions(request)],
 });
 
 /* `expected` makes the change fail if another administrator has changed or renumbered the rule. */
@@ -83,25 +77,25 @@ export const editRuleForm = (place, settings, rule, number) => ({
     title: `Edit rule ${number}`, edit: true, success: "Saved the rule", operation: "firewall.rule.replace",
     fields: ruleFields(place, settings, rule, number),
     request: (values, changed) => ({ ...place, number, expected: rule, rule: toRule(values), position: changed.position || undefined }),
-    command: request => ["firewall", "rule", "replace", number, ...ruleWords(place, request)],
+    command: request => ["firewall rule replace", ruleOptions(request)],
 });
 
 export const moveRuleForm = (place, rule, number, position) => ({
     title: `Move rule ${number}`, success: "Moved the rule", operation: "firewall.rule.replace",
     request: { ...place, number, expected: rule, rule, position },
-    command: request => ["firewall", "rule", "replace", number, ...ruleWords(place, request)],
+    command: request => ["firewall rule replace", ruleOptions(request)],
 });
 
 export const removeRuleForm = (place, rule, number) => ({
     title: `Delete rule ${number}?`, submit: "Delete", success: "Deleted the rule", operation: "firewall.rule.remove",
-    danger: `This rule will be deleted: ${ruleWords({ level: "cluster" }, { rule }).join(" ").replaceAll("--", "")}`,
+    danger: `This rule will be deleted: ${describeRule(rule)}`,
     request: { ...place, number, expected: rule },
-    command: ["firewall", "rule", "remove", number, ...placeFlags(place)],
+    command: ["firewall rule remove", { [place.level]: place.name }],
 });
 
 export const confirmFirewallForm = () => ({
     title: "Keep the firewall change", success: "Confirmed the firewall change", operation: "firewall.confirm",
-    request: {}, command: ["firewall", "confirm"],
+    request: {},
 });
 
 function ruleId({ level, name }) {

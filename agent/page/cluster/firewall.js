@@ -1,12 +1,11 @@
 /* The firewall of the cluster and its nodes, with security groups and address sets. */
 
 import { h } from "../core/dom.js";
-import { flags } from "../core/form.js";
 import { query } from "../core/store.js";
 import { card, facts, label, loaded, quiet } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { actionColumn, adminButton, formItem, nameField, namedRows } from "./controls.js";
-import { ADDRESSES_HELP, addRuleButton, addRuleForm, confirmationAlert, placeFlags, ruleTable } from "./firewall-rules.js";
+import { ADDRESSES_HELP, addRuleButton, addRuleForm, confirmationAlert, ruleTable } from "./firewall-rules.js";
 
 const CLUSTER = { level: "cluster", name: "" };
 const POLICIES = ["drop", "accept"];
@@ -17,7 +16,7 @@ export const switchFirewallForm = enabled => ({
     text: enabled && `All nodes will enforce the rules of nodes and guests. ${TIMER}`,
     danger: !enabled && "The traffic of all nodes and guests will no longer be filtered. The rules are kept.",
     success: `${enabled ? "Enabled" : "Disabled"} the firewall`, operation: "firewall.set", request: { enabled },
-    command: ["firewall", enabled ? "enable" : "disable"],
+    command: [`firewall ${enabled ? "enable" : "disable"}`],
 });
 
 export const firewallSettingsForm = settings => ({
@@ -30,14 +29,13 @@ export const firewallSettingsForm = settings => ({
         },
     ],
     request: (_values, changed) => changed,
-    command: ({ policy, management }) => ["firewall", "set", ...flags({ policy, management: management?.join(",") })],
 });
 
 export const nodePolicyForm = (name, policy) => ({
     title: `Edit the firewall policy of ${name}`, text: TIMER, edit: true, success: "Saved the policy", operation: "firewall.node",
     fields: [{ name: "policy", label: "Policy if no rule matches", type: "select", options: POLICIES, value: policy, placeholder: "As in the cluster" }],
     request: values => ({ name, policy: values.policy ?? null }),
-    command: request => ["firewall", "node", name, "--policy", request.policy ?? "cluster"],
+    command: request => ["firewall node", { policy: request.policy ?? "cluster" }],
 });
 
 /* A group is created with its first rule. */
@@ -61,13 +59,13 @@ export const addressSetForm = (taken, set) => ({
         { name: "comment", label: "Comment", value: set?.comment },
     ],
     request: (values, changed) => ({ name: set?.name ?? values.name, addresses: values.addresses, comment: changed.comment }),
-    command: ({ name, addresses, comment }) => ["firewall", "address-set", name, addresses.join(","), ...flags({ comment })],
+    command: ({ addresses }) => ["firewall address-set", { addresses: addresses.join(",") }],
 });
 
 export const removeEntryForm = place => ({
     title: `Delete ${place.name}?`, submit: "Delete", success: `Deleted ${place.name}`, operation: "firewall.remove", request: place,
     danger: place.level === "group" ? `The security group ${place.name} and its rules will be deleted.` : `The address set ${place.name} will be deleted.`,
-    command: ["firewall", "remove", ...placeFlags(place)],
+    command: ["firewall delete", { [place.level]: place.name }],
 });
 
 function stateLabel({ enabled }) {

@@ -1,13 +1,12 @@
 /* HA groups, and the guests that are HA-managed. */
 
 import { clusterPart, overview } from "../core/cluster.js";
-import { flags } from "../core/form.js";
 import { alert, card, failure, link, quiet, stateLabel } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { actionColumn, adminButton, formItem, nameField, nodeNames } from "./controls.js";
 
 export const enableHaForm = () => ({
-    title: "Enable HA?", submit: "Enable HA", success: "Enabled HA", operation: "ha.enable", request: {}, command: ["ha", "enable"],
+    title: "Enable HA?", submit: "Enable HA", success: "Enabled HA", operation: "ha.enable", request: {},
     text: "This enables fencing on all nodes, so that HA-managed guests can fail over.",
     danger: "From now on, its watchdog resets a node that loses quorum, with all guests that run on it.",
 });
@@ -28,13 +27,13 @@ export function haGroupForm(members, taken, group) {
             { name: "restricted", label: "Never run its guests on other nodes", type: "checkbox", value: group?.restricted },
         ],
         request: values => ({ name: group?.name ?? values.name, nodes: priorities(values), restricted: values.restricted }),
-        command: ({ name, nodes, restricted }) => ["ha", "group", "add", name, ...Object.entries(nodes).map(pair => pair.join("=")), ...flags({ restricted })],
+        command: ({ nodes }) => ["ha group create", { nodes: Object.entries(nodes).map(pair => pair.join("=")) }],
     };
 }
 
 export const removeHaGroupForm = ({ name }) => ({
     title: `Delete HA group ${name}?`, danger: `The group ${name} and its priorities will be deleted.`, submit: "Delete",
-    success: `Deleted HA group ${name}`, operation: "ha.group.remove", request: { name }, command: ["ha", "group", "remove", name],
+    success: `Deleted HA group ${name}`, operation: "ha.group.remove", request: { name },
 });
 
 function groupsCard({ groups }) {

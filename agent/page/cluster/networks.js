@@ -1,16 +1,11 @@
 /* Guest networks, with the port forwards and DHCP reservations of those that use NAT. */
 
-import { flags } from "../core/form.js";
 import { query } from "../core/store.js";
 import { card, loaded } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { actionColumn, adminButton, formItem, nameField, namedRows, nodeNames } from "./controls.js";
 
 const KINDS = [{ value: "vlan", label: "VLAN on a bridge of the nodes" }, { value: "nat", label: "Private subnet with NAT" }];
-
-function networkFlags({ vlan, bridge, nat, dhcp, nodes }) {
-    return flags({ vlan, bridge, nat, dhcp: dhcp === true, "no-dhcp": dhcp === false, nodes: nodes?.join(",") });
-}
 
 /* `network` is undefined for a new one. */
 export const networkForm = (members, network) => ({
@@ -25,7 +20,7 @@ export const networkForm = (members, network) => ({
                 { name: "bridge", label: "Bridge", value: network?.bridge ?? "vmbr0", required: true, half: true },
             ]
             : [
-                { name: "nat", label: "Gateway and subnet", value: network?.nat, placeholder: "10.10.0.1/24", required: true, errors: /subnet|gateway/ },
+                { name: "nat", label: "Gateway and subnet", value: network?.nat, placeholder: "10.10.0.1/24", required: true },
                 { name: "dhcp", label: "Lease the upper half of the subnet by DHCP", type: "checkbox", value: network?.dhcp ?? true },
             ],
         members.length > 1 &&
@@ -33,29 +28,26 @@ export const networkForm = (members, network) => ({
     ],
     request: ({ kind: _kind, nodes, ...values }, changed) =>
         network ? { name: network.name, ...changed } : { ...values, nodes: nodes?.length ? nodes : undefined },
-    command: request => ["network", network ? "set" : "add", request.name, ...networkFlags(request)],
 });
 
 export const removeNetworkForm = ({ name }) => ({
     title: `Delete network ${name}?`, danger: `The network ${name} will be deleted on all nodes, with its port forwards and reservations.`,
-    submit: "Delete", success: `Deleted network ${name}`, operation: "network.remove", request: { name }, command: ["network", "remove", name],
+    submit: "Delete", success: `Deleted network ${name}`, operation: "network.remove", request: { name },
 });
 
 export const addForwardForm = ({ name }) => ({
     title: `Forward a port to ${name}`, submit: "Add", success: "Added the port forward", operation: "network.forward.add",
     fields: [
-        { name: "port", label: "Port of the nodes", type: "number", min: 1, max: 65535, required: true, half: true, errors: /need port|already/ },
+        { name: "port", label: "Port of the nodes", type: "number", min: 1, max: 65535, required: true, half: true, sets: ["forwards"] },
         { name: "protocol", label: "Protocol", type: "select", options: ["tcp", "udp"], value: "tcp", required: true, half: true },
-        { name: "to", label: "Address and port of the guest", placeholder: "10.10.0.10:80", required: true, errors: /address|subnet/ },
+        { name: "to", label: "Address and port of the guest", placeholder: "10.10.0.10:80", required: true },
     ],
     request: values => ({ name, ...values }),
-    command: ({ port, protocol, to }) => ["network", "forward", "add", name, port, to, "--protocol", protocol],
 });
 
 export const removeForwardForm = ({ name }, { port, protocol, to }) => ({
     title: "Delete the port forward?", danger: `Port ${port}/${protocol} of the nodes will no longer lead to ${to}.`, submit: "Delete",
     success: "Deleted the port forward", operation: "network.forward.remove", request: { name, port, protocol },
-    command: ["network", "forward", "remove", name, port, "--protocol", protocol],
 });
 
 export const addReservationForm = ({ name }) => ({
@@ -65,13 +57,11 @@ export const addReservationForm = ({ name }) => ({
         { name: "address", label: "IPv4 address", required: true, half: true },
     ],
     request: values => ({ name, ...values }),
-    command: ({ mac, address }) => ["network", "reservation", "add", name, mac, address],
 });
 
 export const removeReservationForm = ({ name }, mac) => ({
     title: "Delete the reservation?", danger: `The NIC ${mac} will lose its reserved address.`, submit: "Delete",
     success: "Deleted the reservation", operation: "network.reservation.remove", request: { name, mac },
-    command: ["network", "reservation", "remove", name, mac],
 });
 
 function natCard(network) {

@@ -1,6 +1,5 @@
 /* Pools, which group guests for permissions. */
 
-import { flags } from "../core/form.js";
 import { query } from "../core/store.js";
 import { card, loaded } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
@@ -10,7 +9,6 @@ import { actionColumn, adminButton, formItem, nameField } from "./controls.js";
 export const createPoolForm = () => ({
     title: "Create a pool", submit: "Create", success: "Created the pool", operation: "pool.create",
     fields: [nameField(), { name: "comment", label: "Comment" }],
-    command: ({ name, comment }) => ["pool", "create", name, ...flags({ comment })],
 });
 
 /* free: the guests that are in no pool. */
@@ -21,11 +19,11 @@ export const editPoolForm = ({ name, comment, guests }, free) => ({
         { name: "guests", label: "Guests", type: "checkboxes", options: [...guests, ...free], value: guests, help: "A guest can be in only one pool." },
     ],
     steps(values, changed) {
-        const step = (request, action, words) => ({ operation: "pool.set", request: { name, ...request }, command: ["pool", action, name, ...words] });
+        const step = (request, action, guests) => ({ operation: "pool.set", request: { name, ...request }, command: [`pool ${action}`, { guests }] });
         const add = values.guests.filter(guest => !guests.includes(guest));
         const remove = guests.filter(guest => !values.guests.includes(guest));
         return [
-            "comment" in changed && step({ comment: changed.comment }, "set", flags({ comment: changed.comment })),
+            "comment" in changed && step({ comment: changed.comment }, "set"),
             add.length > 0 && step({ add }, "add", add), remove.length > 0 && step({ remove }, "remove", remove),
         ];
     },
@@ -33,7 +31,7 @@ export const editPoolForm = ({ name, comment, guests }, free) => ({
 
 export const deletePoolForm = ({ name }) => ({
     title: `Delete pool ${name}?`, danger: `The pool ${name} and all roles granted on it will be deleted. It must have no guests.`,
-    submit: "Delete", success: `Deleted pool ${name}`, operation: "pool.delete", request: { name }, command: ["pool", "delete", name],
+    submit: "Delete", success: `Deleted pool ${name}`, operation: "pool.delete", request: { name },
 });
 
 export function poolsTab() {

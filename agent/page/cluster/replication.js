@@ -17,16 +17,16 @@ export const replicationForm = (guests, members, job) => ({
         durationField("every", "Interval", durationWord(job?.every ?? 900)),
     ],
     request: ({ guest = job.guest, nodes, every }) => ({ guest, nodes, every: parseDuration(every) }),
-    command: ({ guest, nodes }, { every }) => ["replicate", "add", guest, ...nodes, "--every", every],
+    command: (_request, { every }) => ["replicate create", { every }],
 });
 
 export const replicateNowForm = guest => ({
-    title: `Replicate ${guest}`, success: `Replicated ${guest}`, operation: "replicate.run", request: { guest }, command: ["replicate", "run", guest],
+    title: `Replicate ${guest}`, success: `Replicated ${guest}`, operation: "replicate.run", request: { guest },
 });
 
 export const removeReplicationForm = guest => ({
     title: `Stop replicating ${guest}?`, danger: `The job will be deleted for all target nodes, so ${guest} can no longer fail over to a replica.`,
-    submit: "Delete job", success: "Deleted the replication job", operation: "replicate.remove", request: { guest }, command: ["replicate", "remove", guest],
+    submit: "Delete job", success: "Deleted the replication job", operation: "replicate.remove", request: { guest },
 });
 
 function age(job) {

@@ -2,7 +2,6 @@
 
 import { clusterPart, overview } from "../core/cluster.js";
 import { h } from "../core/dom.js";
-import { flags } from "../core/form.js";
 import { count, duration, time } from "../core/format.js";
 import { may } from "../core/rights.js";
 import { query } from "../core/store.js";
@@ -15,13 +14,13 @@ export const virtualIpForm = current => ({
     title: "Edit the virtual IP", edit: true, success: "Saved the virtual IP",
     text: "The virtual IP moves to another node if its node fails, so the web UI stays reachable at one address.",
     fields: [{
-        name: "address", label: "Address", value: current, placeholder: "192.0.2.9/24", errors: /address|subnet|network/,
+        name: "address", label: "Address", value: current, placeholder: "192.0.2.9/24",
         help: "Leave it empty to remove the virtual IP.",
     }],
     danger: ({ address }) => current && address !== current && `Connections to ${current} will be closed.`,
     steps: ({ address }) => [address
-        ? { operation: "cluster.address.set", request: { address }, command: ["cluster", "address", "set", address] }
-        : { operation: "cluster.address.remove", request: {}, command: ["cluster", "address", "remove"] }],
+        ? { operation: "cluster.address.set", request: { address } }
+        : { operation: "cluster.address.remove", request: {} }],
 });
 
 export const joinTokenForm = () => ({
@@ -32,7 +31,7 @@ export const joinTokenForm = () => ({
         node && { name: "replace", label: `It replaces the offline member ${node}`, type: "checkbox" },
     ],
     request: ({ node, lifetime, replace }) => ({ node, replace, seconds: parseDuration(lifetime) }),
-    command: ({ node, replace }, { lifetime }) => ["token", "create", ...flags({ node, ttl: lifetime, replace })],
+    command: (_request, { lifetime }) => ["token create", { ttl: lifetime }],
     result: token => [
         alert("info", "Copy the token now. It is a secret, and is not shown again."), codeBlock(token, "secret"),
         quiet("On the new node, run ", h("code", {}, "slipway join"), " and paste the token."),
@@ -41,7 +40,7 @@ export const joinTokenForm = () => ({
 
 export const revokeJoinTokenForm = ({ id }) => ({
     title: "Revoke the join token?", danger: `No node will be able to join with the token ${id}.`, submit: "Revoke",
-    success: "Revoked the join token", operation: "token.revoke", request: { id }, command: ["token", "revoke", id],
+    success: "Revoked the join token", operation: "token.revoke", request: { id },
 });
 
 function virtualIp({ address, node }) {

@@ -1,6 +1,5 @@
 /* The REST API, and the tokens with which programs use it. */
 
-import { flags } from "../core/form.js";
 import { time } from "../core/format.js";
 import { rights } from "../core/rights.js";
 import { query } from "../core/store.js";
@@ -15,7 +14,7 @@ export const switchApiForm = enabled => ({
     title: `${enabled ? "Enable" : "Disable"} the REST API?`, submit: enabled ? "Enable" : "Disable", success: `${enabled ? "Enabled" : "Disabled"} the REST API`,
     text: enabled && "All nodes will accept API requests from the network.",
     danger: !enabled && "Programs will no longer reach the API on any node. The tokens are kept.",
-    operation: enabled ? "api.enable" : "api.disable", request: {}, command: ["api", enabled ? "enable" : "disable"],
+    operation: enabled ? "api.enable" : "api.disable", request: {},
 });
 
 export const createTokenForm = user => ({
@@ -28,7 +27,7 @@ export const createTokenForm = user => ({
         { name: "comment", label: "Comment" },
     ],
     request: ({ lifetime, ...values }) => ({ ...values, expires: lifetime === "never" ? 0 : Math.floor(Date.now() / 1000) + parseDuration(lifetime) }),
-    command: (_request, { name, lifetime, ...rest }) => ["api", "token", "create", name, ...flags({ ...rest, ttl: lifetime })],
+    command: (_request, { lifetime }) => ["api token create", { ttl: lifetime }],
     result: ({ token, secret }) => [
         alert("info", "Copy the token now. Its secret is not shown again."), codeBlock(`${token.user}@pam!${token.name}=${secret}`, "secret"),
     ],
@@ -36,7 +35,7 @@ export const createTokenForm = user => ({
 
 export const revokeTokenForm = ({ user, name }) => ({
     title: `Revoke API token ${name}?`, danger: `Programs that use the token ${name} of ${user} will lose their access.`, submit: "Revoke",
-    success: `Revoked API token ${name}`, operation: "api.token.revoke", request: { user, name }, command: ["api", "token", "revoke", name, "--user", user],
+    success: `Revoked API token ${name}`, operation: "api.token.revoke", request: { user, name },
 });
 
 function expiry({ expires }) {

@@ -1,21 +1,8 @@
-/* The values of a form, and the calls and commands that follow from them. This module needs no browser. */
+/* The values of a form, and the calls that follow from them. This module needs no browser. */
 
 import { bytes } from "./format.js";
 
-const MASK = "********";
 const UNITS = { K: 2 ** 10, M: 2 ** 20, G: 2 ** 30, T: 2 ** 40 };
-
-/* Command-line options from { name: value }. True gives a flag, and a list repeats the option. Undefined, null and
- * false give nothing. */
-export function flags(options) {
-    return Object.entries(options).flatMap(([name, value]) => [value].flat().flatMap(one => {
-        if (one === undefined || one === null || one === false)
-            return [];
-        if (one === true)
-            return [`--${name}`];
-        return String(one).startsWith("-") ? [`--${name}=${one}`] : [`--${name}`, String(one)];
-    }));
-}
 
 /* A size as the command line accepts it, such as 4G. */
 export function sizeWord(bytes) {
@@ -23,10 +10,6 @@ export function sizeWord(bytes) {
         return undefined;
     const unit = Object.keys(UNITS).findLast(name => bytes > 0 && bytes % UNITS[name] === 0);
     return unit ? `${bytes / UNITS[unit]}${unit}` : String(bytes);
-}
-
-function quote(word) {
-    return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
 /* A property of a form may be a function of the values. */
@@ -159,25 +142,8 @@ export function listSteps(form, { values, changed }) {
     }];
 }
 
-/* The equivalent commands as text, without secrets. */
-export function formatCommands(form, { fields, values, changed }) {
-    const secrets = fields.filter(field => field.type === "password" || field.secret).map(field => field.name);
-    const mask = found => Object.fromEntries(Object.entries(found).map(
-        ([name, value]) => [name, secrets.includes(name) && value ? MASK : value]));
-    return listSteps(form, { values: mask(values), changed: mask(changed) }).filter(step => step.command).map(step => {
-        const line = ["slipway", ...step.command].map(word => quote(String(word))).join(" ");
-        return step.node ? `${line}  # on ${step.node}` : line;
-    }).join("\n");
-}
-
-/* The name of the field that an error of the service concerns, or undefined. */
-export function findErrorField({ fields, values }, error) {
-    const named = fields.filter(field => field.name);
-    const place = (error.where ?? "").replace(/^on \S+(: |$)/, "").replace(/^--/, "").replaceAll("-", "_").split(".");
-    const words = error.message.split(/[\s,;:"'`]+/);
-    const quoted = named.filter(({ name }) => typeof values[name] === "string" && words.includes(values[name]));
-    const found = named.find(field => field.errors?.test(`${error.where ?? ""}: ${error.message}`)) ??
-        named.findLast(field => place.includes(field.name)) ??
-        (quoted.length === 1 && ["invalid", "conflict", "not-found"].includes(error.code) ? quoted[0] : undefined);
-    return found?.name;
+/* The name of the form's field that an error of the service concerns, or undefined. */
+export function findErrorField({ fields }, error) {
+    const find = word => fields.find(field => field.name === word) ?? fields.find(field => field.sets?.includes(word));
+    return (error.field ?? "").split(".").map(find).findLast(Boolean)?.name;
 }

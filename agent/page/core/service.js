@@ -10,9 +10,9 @@ const PARALLEL_POLLS = 16;
 
 /* An operation's failure. The code "cancelled" means that the user has cancelled the call or its task. */
 export class ServiceError extends Error {
-    constructor({ message, where = null, hint = null, code = "failed" }) {
+    constructor({ message, where = null, hint = null, code = "failed", field = "" }) {
         super(message);
-        Object.assign(this, { where, hint, code });
+        Object.assign(this, { where, hint, code, field });
     }
 }
 

@@ -20,7 +20,7 @@ export function sizeFields({ cores, memory, disk }, offer) {
     return [
         { name: "cores", label: "Cores", type: "number", min: 1, value: cores, follow: true, required: true, half: true },
         memoryField(offer, { value: memory, follow: true, required: true }),
-        { name: "disk", label: "Disk size", type: "size", value: disk, follow: true, required: true, half: true, errors: /first disk|disks\.0/ },
+        { name: "disk", label: "Disk size", type: "size", value: disk, follow: true, required: true, half: true, sets: ["disks"] },
     ];
 }
 

@@ -1,7 +1,7 @@
 /* A new container from a container template. */
 
-import { flags, sizeWord } from "../core/form.js";
-import { addressFields, bridgeField, newNameField, passwordFlags, poolField, splitLines, sshKeysField, unlessEmpty, vlanField } from "../guest/fields.js";
+import { sizeWord } from "../core/form.js";
+import { addressFields, bridgeField, newNameField, poolField, splitLines, sshKeysField, unlessEmpty, vlanField } from "../guest/fields.js";
 import { AT_BOOT_FIELD, GIB, START_FIELD, TAGS_FIELD, creation, sizeFields, sourceHint } from "./common.js";
 import { findOffer, listNames, nodeField, proposedStorageField } from "./placement.js";
 
@@ -25,8 +25,4 @@ export const containerForm = choices => ({
     request: ({ node: _node, cores, memory, disk, ssh_keys: keys, tags, ...rest }) => ({
         ...rest, cores: String(cores), memory: sizeWord(memory), disk: sizeWord(disk), ssh_keys: splitLines(keys), tags: unlessEmpty(tags),
     }),
-    command: ({ name, password, ssh_keys: keys, addresses, gateways, tags, start_at_boot: atBoot, ...rest }) => [
-        "container", "create", name,
-        ...flags({ ...rest, ip: addresses, gateway: gateways, "ssh-key": keys, tags: tags?.join(","), "start-at-boot": atBoot }), ...passwordFlags(password),
-    ],
 });

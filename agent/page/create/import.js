@@ -2,7 +2,6 @@
 
 import { nodes } from "../core/cluster.js";
 import { h } from "../core/dom.js";
-import { flags } from "../core/form.js";
 import { bridgeField, newNameField } from "../guest/fields.js";
 import { alert, link } from "../widgets/basic.js";
 import { findOffer, nodeField, proposedStorageField } from "./placement.js";
@@ -23,7 +22,7 @@ export const importForm = choices => ({
         const choice = (name, label, options) => ({ name, label, type: "select", options, placeholder: "As in the source", advanced: true, half: true });
         return [
             {
-                name: "file", label: "File on the node", required: true, placeholder: "/srv/export/web.ova", errors: /No such file|not exist|format/,
+                name: "file", label: "File on the node", required: true, placeholder: "/srv/export/web.ova",
                 validate: path => !path.startsWith("/") && "Enter an absolute path.",
             },
             { ...nodeField(choices.offers()), label: "Node with the file", value: nodes().find(node => node.isLocal)?.name },
@@ -36,7 +35,5 @@ export const importForm = choices => ({
         ];
     },
     request: ({ node: _node, bridge, ...rest }) => ({ ...rest, bridges: bridge && { "": bridge } }),
-    command: ({ file, name, new_identity: isCopy, storage, bridges, system, disk_bus: bus, firmware }) => [
-        "guest", "import", file, ...flags({ [isCopy ? "as" : "name"]: name, storage, bridge: bridges?.[""], system, "disk-bus": bus, firmware }),
-    ],
+    command: ({ name, new_identity: isCopy, bridges }) => ["guest import", { ...isCopy && { name: undefined, copy: name }, bridge: bridges?.[""] }],
 });

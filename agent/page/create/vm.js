@@ -1,9 +1,6 @@
 /* A new VM from a cloud image, or for an installation from an ISO. */
 
-import { flags, sizeWord } from "../core/form.js";
-import { cloudInitFlags } from "../guest/cloud-init.js";
-import { addressFields, bridgeField, newNameField, poolField, splitLines, sshKeysField, switches, unlessEmpty, vlanField } from "../guest/fields.js";
-import { nicFlags } from "../guest/nics.js";
+import { addressFields, bridgeField, newNameField, poolField, splitLines, sshKeysField, unlessEmpty, vlanField } from "../guest/fields.js";
 import { AT_BOOT_FIELD, GIB, START_FIELD, TAGS_FIELD, creation, sizeFields, sourceHint } from "./common.js";
 import { findOffer, listNames, nodeField, proposedStorageField } from "./placement.js";
 
@@ -35,17 +32,6 @@ function toRequest(choices, values) {
     };
 }
 
-function toCommand({ name, image, checksum, isos, os, storage, pool, firmware, hardware, disks, tags, kvm, start, ...request }) {
-    return [
-        "vm", "create", name,
-        ...flags({
-            image: image?.replace(/\/\/[^/]*@/, "//USER:PASSWORD@"), checksum, iso: isos, os, storage, disk: disks.map(sizeWord), cores: hardware.cores,
-            memory: sizeWord(hardware.memory_bytes), firmware, pool, tags: tags?.join(","), "no-kvm": kvm === false, "start-at-boot": request.start_at_boot,
-        }),
-        ...nicFlags(request.nic), ...cloudInitFlags(request.cloud_init ?? {}), ...switches({ start }),
-    ];
-}
-
 function imageFields(choices, stored, { image }) {
     const options = [
         ...stored, ...choices.downloads().map(name => ({ value: name, label: `${name} (download)` })),
@@ -53,7 +39,7 @@ function imageFields(choices, stored, { image }) {
     ];
     return [
         { name: "image", label: "Cloud image", type: "select", options, value: stored.length === 1 ? stored[0] : undefined, required: true, half: true },
-        image === OTHER && { name: "location", label: "URL or path", required: true, placeholder: "https://example.org/debian-13.qcow2", errors: /image|download|file/ },
+        image === OTHER && { name: "location", label: "URL or path", required: true, placeholder: "https://example.org/debian-13.qcow2", sets: ["image", "source"] },
         image === OTHER && { name: "checksum", label: "Checksum", placeholder: "None", help: "The image's SHA-256 or SHA-512 digest." },
     ];
 }
@@ -74,7 +60,6 @@ export const cloudVmForm = choices => ({
         ...toRequest(choices, values), image: values.location ?? values.image, checksum: values.checksum,
         cloud_init: { user: values.user, password: values.password, ssh_keys: splitLines(values.ssh_keys) },
     }),
-    command: toCommand,
 });
 
 export const isoVmForm = choices => ({
@@ -92,5 +77,4 @@ export const isoVmForm = choices => ({
         ];
     },
     request: values => ({ ...toRequest(choices, values), isos: [values.iso, values.drivers].filter(Boolean), os: values.os }),
-    command: toCommand,
 });

@@ -2,7 +2,6 @@
 
 import { formItem } from "../cluster/controls.js";
 import { nodes } from "../core/cluster.js";
-import { flags } from "../core/form.js";
 import { bytes, count, time } from "../core/format.js";
 import { mayOnAnyPool } from "../core/rights.js";
 import { query } from "../core/store.js";
@@ -32,7 +31,6 @@ export const backupForm = ({ name }, offer) => ({
     ],
     danger: ({ keep, target }) => keep && `All but the newest ${count(keep, "backup")} of ${name} in ${target} will be deleted.`,
     request: ({ target, keep = KEEP_ALL }) => ({ guests: [name], target, keep }),
-    command: ({ target, keep }) => ["backup", "run", name, ...flags({ to: target, keep })],
 });
 
 /* `backup` is an item of storage.contents with its `node` and `storage`. `usual` is the storage of the guest's first disk. */
@@ -46,7 +44,6 @@ export const restoreCopyForm = (guest, backup, offer, usual, pools) => ({
         poolField(pools()),
     ],
     request: values => ({ guest: guest.name, target: backup.storage, time: backup.name, ...values }),
-    command: ({ name, storage, pool }) => ["backup", "restore", guest.name, ...flags({ from: backup.storage, time: backup.name, as: name, storage, pool })],
     done: thenGo(({ name }) => ["guests", guest.kind, name]),
 });
 
@@ -60,7 +57,6 @@ export const replaceForm = (guest, backup, offer) => ({
         isActive(guest) && guestStep(guest, "stop"),
         {
             operation: "backup.replace", request: { guest: guest.name, target: backup.storage, time: backup.name, storage },
-            command: ["backup", "replace", guest.name, ...flags({ from: backup.storage, time: backup.name, storage })],
         },
     ],
 });

@@ -1,17 +1,9 @@
 /* What Slipway configures inside a guest: cloud-init for a VM, and DNS for a container. */
 
-import { flags } from "../core/form.js";
 import { count } from "../core/format.js";
 import { card, facts, quiet } from "../widgets/basic.js";
 import { formButton } from "./controls.js";
-import { dnsFields, listFlags, passwordFlags, splitLines, sshKeysField, switches } from "./fields.js";
-
-export function cloudInitFlags({ enabled, user, password, ssh_keys: keys, nameservers, search_domains: domains }) {
-    return [
-        ...switches({ "cloud-init": enabled }), ...flags({ user }), ...passwordFlags(password),
-        ...listFlags({ "ssh-key": keys, nameserver: nameservers, "search-domain": domains }),
-    ];
-}
+import { dnsFields, splitLines, sshKeysField } from "./fields.js";
 
 /* `current` is null if the VM does not use cloud-init. */
 export const cloudInitForm = ({ name }, current) => ({
@@ -29,13 +21,11 @@ export const cloudInitForm = ({ name }, current) => ({
     ],
     danger: ({ enabled }) => current && !enabled && "The VM's cloud-init settings will be deleted.",
     request: (_values, changed) => ({ name, cloud_init: { ...changed, ssh_keys: splitLines(changed.ssh_keys) } }),
-    command: request => ["vm", "set", name, ...cloudInitFlags(request.cloud_init)],
 });
 
 export const dnsForm = ({ name }, dns) => ({
     title: `Edit the DNS settings of ${name}`, edit: true, success: `Saved ${name}`, operation: "container.set", fields: dnsFields(dns),
     request: (_values, changed) => ({ name, ...changed }),
-    command: request => ["container", "set", name, ...flags({ nameservers: request.nameservers?.join(","), "search-domains": request.search_domains?.join(",") })],
 });
 
 function dnsFacts({ nameservers, search_domains: domains }) {

@@ -22,9 +22,9 @@ export function isActive(guest) {
     return ["running", "paused"].includes(guest.state);
 }
 
-/* A form's step that runs `slipway KIND VERB NAME`, for an operation with the same words. */
-export function guestStep({ kind, name }, verb, request = {}, words = []) {
-    return { operation: `${kind}.${verb}`, request: { name, ...request }, command: [kind, ...verb.split("."), name, ...words] };
+/* A form's step that runs `slipway KIND VERB NAME`, for an operation with the same words. more: see core/command.js. */
+export function guestStep({ kind, name }, verb, request = {}, more = {}) {
+    return { operation: `${kind}.${verb}`, request: { name, ...request }, command: [`${kind} ${verb.replace(".", " ")}`, more] };
 }
 
 /* Run a step on a container's own node. Deletions and rollbacks would otherwise act on this node's replica of it. */

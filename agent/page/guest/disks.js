@@ -1,7 +1,7 @@
 /* The disks of a VM or container. */
 
 import { formItem } from "../cluster/controls.js";
-import { flags, sizeWord } from "../core/form.js";
+import { sizeWord } from "../core/form.js";
 import { bytes } from "../core/format.js";
 import { query } from "../core/store.js";
 import { buttons, card, label, loaded } from "../widgets/basic.js";
@@ -35,8 +35,8 @@ export const addDiskForm = (guest, offer, usual) => ({
         guest.kind === "vm" && { ...BUS_FIELD, advanced: true },
     ],
     steps: ({ path, size, storage, bus }) => [guest.kind === "vm"
-        ? guestStep(guest, "disk.add", { size_bytes: size, storage, bus }, [sizeWord(size), ...flags({ storage, bus })])
-        : guestStep(guest, "disk.add", { path, size: sizeWord(size), storage }, [path, sizeWord(size), ...flags({ storage })])],
+        ? guestStep(guest, "disk.add", { size_bytes: size, storage, bus }, { size: sizeWord(size) })
+        : guestStep(guest, "disk.add", { path, size: sizeWord(size), storage })],
 });
 
 export const resizeDiskForm = (guest, disk) => ({
@@ -47,7 +47,7 @@ export const resizeDiskForm = (guest, disk) => ({
         validate: size => size < disk.size_bytes && "A disk cannot shrink.",
     }],
     steps: ({ size }) => [guestStep(
-        guest, "disk.resize", { disk: disk.id, ...guest.kind === "vm" ? { size_bytes: size } : { size: sizeWord(size) } }, [disk.id, sizeWord(size)])],
+        guest, "disk.resize", { disk: disk.id, ...guest.kind === "vm" ? { size_bytes: size } : { size: sizeWord(size) } }, { size: sizeWord(size) })],
 });
 
 export const moveDiskForm = (guest, disk, offer) => ({
@@ -56,37 +56,35 @@ export const moveDiskForm = (guest, disk, offer) => ({
         storageField({ storages: offer()?.storages.filter(storage => storage.name !== disk.storage) }, guest.kind),
         guest.kind === "vm"
             ? { name: "keep_source", label: "Keep the old volume as a detached disk", type: "checkbox" }
-            : { name: "delete_snapshots", label: "Delete the disk's snapshots, which cannot move", type: "checkbox", errors: /snapshot/ },
+            : { name: "delete_snapshots", label: "Delete the disk's snapshots, which cannot move", type: "checkbox" },
     ],
     danger: values => values.delete_snapshots && `The snapshots of ${disk.title} will be deleted.`,
-    steps: values => [guestStep(guest, "disk.move", { disk: disk.id, ...values }, [
-        disk.id, values.storage, ...flags({ "keep-source": values.keep_source, "delete-snapshots": values.delete_snapshots }),
-    ])],
+    steps: values => [guestStep(guest, "disk.move", { disk: disk.id, ...values })],
 });
 
 export const diskBackupForm = (guest, { id, title, backup }) => ({
     title: backup ? `Exclude ${title} from backups?` : `Include ${title} in backups?`, submit: backup ? "Exclude" : "Include", success: `Changed ${title}`,
     danger: backup && `New backups will not contain ${title}, and a guest that is restored from them will lack it.`,
-    steps: () => [guestStep(guest, "disk.set", { disk: id, backup: !backup }, [id, backup ? "--no-backup" : "--backup"])],
+    steps: () => [guestStep(guest, "disk.set", { disk: id, backup: !backup })],
 });
 
 export const detachDiskForm = (guest, disk) => ({
     title: `Detach ${disk.title}?`, submit: "Detach", success: `Detached ${disk.title}`,
     danger: `${guest.name} loses access to ${disk.title}. The data is kept until you delete the disk, but is no longer backed up.`,
-    steps: () => [guestStep(guest, "disk.detach", { disk: disk.id }, [disk.id])],
+    steps: () => [guestStep(guest, "disk.detach", { disk: disk.id })],
 });
 
 export const attachDiskForm = (guest, disk) => ({
     title: `Attach ${disk.title}`, submit: "Attach", success: `Attached ${disk.title}`, fields: [guest.kind === "vm" ? BUS_FIELD : PATH_FIELD],
     steps: ({ bus, path }) => [guest.kind === "vm"
-        ? guestStep(guest, "disk.attach", { volume: disk.id, bus }, [disk.id, ...flags({ bus })])
-        : guestStep(guest, "disk.attach", { disk: disk.id, path }, [disk.id, path])],
+        ? guestStep(guest, "disk.attach", { volume: disk.id, bus })
+        : guestStep(guest, "disk.attach", { disk: disk.id, path })],
 });
 
 export const deleteDiskForm = (guest, disk) => ({
     title: `Delete ${disk.title}?`, submit: "Delete", confirm: guest.name, success: `Deleted ${disk.title}`,
     danger: `All data on ${disk.volume} in the storage ${disk.storage} will be erased. This cannot be undone.`,
-    steps: () => [guestStep(guest, "disk.delete", { [guest.kind === "vm" ? "volume" : "disk"]: disk.id }, [disk.id])],
+    steps: () => [guestStep(guest, "disk.delete", { [guest.kind === "vm" ? "volume" : "disk"]: disk.id })],
 });
 
 function describeState({ state, backup }) {

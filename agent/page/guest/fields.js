@@ -1,6 +1,5 @@
 /* The fields that the forms for new and existing guests share, and their options on the command line. */
 
-import { flags } from "../core/form.js";
 import { bytes } from "../core/format.js";
 import { may, mayOnPool } from "../core/rights.js";
 import { query } from "../core/store.js";
@@ -57,7 +56,7 @@ export function vlanField(value, more) {
 export function addressFields({ addresses, gateways } = {}, more = {}) {
     return [
         { name: "addresses", label: "IP addresses", type: "list", value: addresses, placeholder: "DHCP", help: "For example: 192.0.2.10/24", half: true, ...more },
-        { name: "gateways", label: "Gateways", type: "list", value: gateways, half: true, errors: /gateway/, ...more },
+        { name: "gateways", label: "Gateways", type: "list", value: gateways, half: true, ...more },
     ];
 }
 
@@ -69,11 +68,11 @@ export function dnsFields({ nameservers, search_domains: domains } = {}) {
 }
 
 export function newNameField(name = "name") {
-    return { name, label: "Name", required: true, errors: /already (exists|has|in use)|invalid (guest |container )?name/ };
+    return { name, label: "Name", required: true, sets: ["name", "new", "new_name"] };
 }
 
 export function sshKeysField(keys = []) {
-    return { name: "ssh_keys", label: "SSH public keys", type: "textarea", rows: 2, value: keys.join("\n"), placeholder: "One key on each line", errors: /SSH|ssh_keys/ };
+    return { name: "ssh_keys", label: "SSH public keys", type: "textarea", rows: 2, value: keys.join("\n"), placeholder: "One key on each line" };
 }
 
 export function splitLines(text) {
@@ -85,26 +84,11 @@ export function unlessEmpty(list) {
     return list?.length ? list : undefined;
 }
 
-/* --NAME or --no-NAME for each of { name: value } that is defined. */
-export function switches(options) {
-    return Object.entries(options).filter(([, on]) => on !== undefined).map(([name, on]) => `--${on ? "" : "no-"}${name}`);
-}
-
-/* Options of `slipway vm`, which clears a list with the word "none". */
-export function listFlags(options) {
-    return flags(Object.fromEntries(Object.entries(options).map(([name, list]) => [name, list?.length === 0 ? "none" : list])));
-}
-
-/* The command line reads a password from standard input. */
-export function passwordFlags(password) {
-    return password ? ["--password-file", "-"] : [];
-}
-
 /* A guest's memory. Proxmox VE's users type MiB, so a new value must fit into the node's RAM. */
 export function memoryField(offer, more) {
     const isTooLarge = value => value !== more.value && offer?.memory_bytes > 0 && value > offer.memory_bytes;
     return {
-        name: "memory", label: "Memory", type: "size", half: true, errors: /memory|RAM/, ...more,
+        name: "memory", label: "Memory", type: "size", half: true, sets: ["memory_bytes"], ...more,
         validate: value => isTooLarge(value) &&
             `This is ${bytes(value)}, but ${offer.node} has ${bytes(offer.memory_bytes)} of RAM. For MiB, add the unit, as in 2048M.`,
     };

@@ -2,11 +2,9 @@
 
 import { adminButton } from "../cluster/controls.js";
 import { ADDRESSES_HELP, addRuleButton, confirmationAlert, ruleTable } from "../cluster/firewall-rules.js";
-import { flags } from "../core/form.js";
 import { query } from "../core/store.js";
 import { alert, card, facts, label, link, loaded, quiet } from "../widgets/basic.js";
 import { yesNo } from "./controls.js";
-import { switches } from "./fields.js";
 
 const POLICIES = ["drop", "accept"];
 const DEFAULTS = { enabled: true, policy_in: "drop", policy_out: "accept", mac_filter: true, addresses: [], router: false };
@@ -26,10 +24,6 @@ export function guestFirewallForm({ name }, current) {
             { name: "router", label: "Permit DHCP replies and router advertisements", type: "checkbox", value: start.router, advanced: true },
         ],
         request: (_values, changed) => ({ name, ...changed }),
-        command: request => [
-            "firewall", "guest", name, ...flags({ "policy-in": request.policy_in, "policy-out": request.policy_out, addresses: request.addresses?.join(",") }),
-            ...switches({ enabled: request.enabled, "mac-filter": request.mac_filter, router: request.router }),
-        ],
     };
 }
 

@@ -3,13 +3,11 @@
 import { adminButton, nodeNames } from "../cluster/controls.js";
 import { removeReplicationForm, replicateNowForm, replicationForm } from "../cluster/replication.js";
 import { clusterPart, overview } from "../core/cluster.js";
-import { flags } from "../core/form.js";
 import { duration } from "../core/format.js";
 import { may } from "../core/rights.js";
 import { alert, button, card, cards, emptyState, facts, failure, link, quiet, stateLabel } from "../widgets/basic.js";
 import { perform } from "../widgets/form.js";
 import { formButton, isActive, yesNo } from "./controls.js";
-import { switches } from "./fields.js";
 
 function haFields(groups, ha) {
     return [
@@ -24,18 +22,16 @@ export const addHaForm = (guest, groups) => ({
     text: `If its node fails, the guest is started on another one. Its disks must be shared or replicated.${isActive(guest) ? "" : " The guest will be started now."}`,
     fields: haFields(groups),
     request: values => ({ guest: guest.name, ...values }),
-    command: ({ group, failback, max_restarts: restarts }) => ["ha", "add", guest.name, ...flags({ group, failback, "max-restarts": restarts })],
 });
 
 export const editHaForm = ({ name, ha }, groups) => ({
     title: `Edit the HA settings of ${name}`, edit: true, success: "Saved the HA settings", operation: "ha.set", fields: haFields(groups, ha),
     request: (_values, changed) => ({ guest: name, ...changed, ...changed.max_restarts === "" && { max_restarts: "unlimited" } }),
-    command: ({ group, failback, max_restarts: restarts }) => ["ha", "set", name, ...flags({ group, "max-restarts": restarts }), ...switches({ failback })],
 });
 
 export const removeHaForm = ({ name }) => ({
     title: `Disable HA for ${name}?`, submit: "Disable HA", success: `${name} is no longer HA-managed`, operation: "ha.remove",
-    danger: `${name} stays as it is, but will no longer fail over.`, request: { guest: name }, command: ["ha", "remove", name],
+    danger: `${name} stays as it is, but will no longer fail over.`, request: { guest: name },
 });
 
 function haCard(guest, { enabled, why_off: reason, groups: all }) {

@@ -1,13 +1,13 @@
 /* A guest's CPU, memory, options and devices. */
 
-import { flags, sizeWord } from "../core/form.js";
+import { sizeWord } from "../core/form.js";
 import { bytes } from "../core/format.js";
 import { may } from "../core/rights.js";
 import { card, cards, facts, loaded } from "../widgets/basic.js";
 import { cloudInitCard, dnsCard } from "./cloud-init.js";
 import { formButton, yesNo } from "./controls.js";
 import { disksCard } from "./disks.js";
-import { listFlags, memoryField, offerOf, switches } from "./fields.js";
+import { memoryField, offerOf } from "./fields.js";
 import { nicsCard } from "./nics.js";
 import { pendingAlert } from "./summary.js";
 
@@ -31,8 +31,6 @@ export const vmSizeForm = (guest, hardware, offer = offerOf(guest)) => ({
         { name: "nested", label: "Nested virtualization", type: "checkbox", value: hardware.nested, advanced: true },
     ],
     request: (_values, changed) => ({ name: guest.name, hardware: { ...changed, cpu: changed.cpu || undefined } }),
-    command: ({ hardware: { cores, memory_bytes: memory, cpu, sockets, max_cores: most, nested } }) =>
-        ["vm", "set", guest.name, ...flags({ cores, memory: sizeWord(memory), cpu, sockets, "max-cores": most }), ...switches({ nested })],
 });
 
 export const containerSizeForm = (guest, settings, offer = offerOf(guest)) => ({
@@ -45,7 +43,6 @@ export const containerSizeForm = (guest, settings, offer = offerOf(guest)) => ({
     request: (_values, { cores, memory, swap }) => ({
         name: guest.name, cores: cores === "" ? "all" : cores?.toString(), memory: sizeWord(memory), swap: sizeWord(swap),
     }),
-    command: ({ name, ...sizes }) => ["container", "set", name, ...flags(sizes)],
 });
 
 /* The start order delays other guests, so it needs `hasClusterRole`. */
@@ -64,11 +61,6 @@ export const optionsForm = (guest, { metadata, start_at_boot: atBoot, hardware, 
         { name: "protected", label: "Protect the guest and its disks against deletion", type: "checkbox", value: metadata.protected },
     ],
     request: (_values, { boot, display, agent, ...common }) => ({ name: guest.name, ...common, ...hardware && { hardware: { boot, display }, devices: { agent } } }),
-    command: request => [
-        guest.kind, "set", guest.name,
-        ...flags({ "start-order": request.start_order, "start-delay": request.start_delay, boot: request.hardware?.boot?.join(","), display: request.hardware?.display }),
-        ...switches({ "start-at-boot": request.start_at_boot, agent: request.devices?.agent, protected: request.protected }),
-    ],
 });
 
 function fileName(path) {
@@ -92,7 +84,6 @@ export function mediaForm(guest, isos, offer) {
             return { name, label: `CD drive ${index + 1}`, type: "select", value, placeholder: "Empty", options: [...inserted, ...offered?.filter(one => one !== value) ?? []] };
         }),
         request: values => ({ name: guest.name, isos: names.map(name => values[name]).filter(Boolean) }),
-        command: request => ["vm", "set", guest.name, ...listFlags({ iso: request.isos })],
     };
 }
 

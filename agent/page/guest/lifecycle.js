@@ -1,7 +1,6 @@
 /* Cloning, renaming and deleting a guest, and making it a template. */
 
 import { formItem } from "../cluster/controls.js";
-import { flags } from "../core/form.js";
 import { mayOnAnyPool, mayOnGuest } from "../core/rights.js";
 import { currentLocation, go } from "../core/router.js";
 import { guestStep, isActive, onOwnNode } from "./controls.js";
@@ -24,7 +23,7 @@ export function cloneFields(guest, offer, pools, { linked }) {
 }
 
 export function cloneStep(guest, { name, linked, storage, pool }) {
-    return guestStep(guest, "clone", { [guest.kind === "vm" ? "new_name" : "new"]: name, linked, storage, pool }, [name, ...flags({ linked, storage, pool })]);
+    return guestStep(guest, "clone", { [guest.kind === "vm" ? "new_name" : "new"]: name, linked, storage, pool });
 }
 
 export const cloneForm = (guest, offer, pools) => ({
@@ -39,7 +38,7 @@ export const renameForm = guest => ({
     title: `Rename ${guest.name}`, submit: "Rename", edit: true, success: ({ name }) => `Renamed ${guest.name} to ${name}`,
     text: "It keeps its firewall, backup schedules, permissions and backups.",
     fields: [{ ...newNameField(), value: guest.name }],
-    steps: ({ name }) => [guestStep(guest, "rename", { new: name }, [name])],
+    steps: ({ name }) => [guestStep(guest, "rename", { new: name })],
     done: thenGo(({ name }) => ["guests", guest.kind, name]),
 });
 
@@ -48,7 +47,7 @@ export function templateForm(guest) {
     return {
         title: `Convert ${guest.name} to ${undo ? "an ordinary guest" : "a template"}?`, submit: "Convert", success: `Converted ${guest.name}`,
         text: undo ? "It can then be started again." : "A template cannot start. It is the source of clones, until you convert it back.",
-        steps: () => [guestStep(guest, "template", guest.kind === "vm" ? { template: !undo } : { undo }, flags({ undo }))],
+        steps: () => [guestStep(guest, "template", guest.kind === "vm" ? { template: !undo } : { undo }, { undo })],
     };
 }
 
@@ -61,8 +60,8 @@ export function deleteForm(guest, { protected: isProtected }) {
         danger: `${name} will be ${isActive(guest) ? "powered off and " : ""}deleted with all its disks, snapshots and replicas. Its backups are kept.`,
         steps: () => [
             // Pacemaker would restart a container that is only killed.
-            !isProtected && guest.ha && kind === "container" && { operation: "ha.remove", request: { guest: name }, command: ["ha", "remove", name] },
-            !isProtected && isActive(guest) && guestStep(guest, "stop", { force: true }, ["--force"]),
+            !isProtected && guest.ha && kind === "container" && { operation: "ha.remove", request: { guest: name } },
+            !isProtected && isActive(guest) && guestStep(guest, "stop", { force: true }),
             onOwnNode(guest, guestStep(guest, kind === "vm" ? "delete" : "remove")),
         ],
         done: thenGo(() => ["guests"]),

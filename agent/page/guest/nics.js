@@ -1,17 +1,12 @@
 /* The network interfaces of a VM or container. */
 
 import { formItem } from "../cluster/controls.js";
-import { flags } from "../core/form.js";
 import { buttons, card, label } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { formButton, guestStep, menuColumn } from "./controls.js";
-import { addressFields, bridgeField, listFlags, offerOf, switches, vlanField } from "./fields.js";
+import { addressFields, bridgeField, offerOf, vlanField } from "./fields.js";
 
 const MODELS = ["virtio", "e1000e", "e1000", "rtl8139", "vmxnet3"];
-
-export function nicFlags({ addresses, gateways, connected, ...rest }) {
-    return [...flags(rest), ...switches({ connected }), ...listFlags({ ip: addresses, gateway: gateways })];
-}
 
 /* An emptied number is 0. A container's addresses replace its gateways, so they are sent together. */
 function toSettings(kind, values, changed) {
@@ -33,14 +28,14 @@ export function nicForm(guest, nic, offer, hasAddresses) {
         fields: () => [
             bridgeField(offer(), nic?.bridge), vlanField(nic?.vlan), ...hasAddresses ? addressFields(nic) : [],
             isVm && { name: "connected", label: "Connected", type: "checkbox", value: nic?.connected ?? true },
-            { name: "mac", label: "MAC address", value: nic?.mac, required: Boolean(nic), placeholder: "Automatic", half: true, advanced: true, errors: /MAC/ },
+            { name: "mac", label: "MAC address", value: nic?.mac, required: Boolean(nic), placeholder: "Automatic", half: true, advanced: true },
             isVm && { name: "model", label: "Model", type: "select", options: [...new Set([...MODELS, nic?.model].filter(Boolean))], value: nic?.model, placeholder: "Default", half: true, advanced: true },
             number("rate", "Rate limit in Mbit/s", "None"), number("mtu", "MTU", "Like the network"),
         ],
         steps(values, changed) {
             const settings = toSettings(guest.kind, values, nic ? changed : { ...changed, bridge: values.bridge });
             const request = { ...nic && { nic: nic.id }, ...isVm ? { settings } : settings };
-            return [guestStep(guest, nic ? "nic.set" : "nic.add", request, [...nic ? [nic.id] : [], ...nicFlags(settings)])];
+            return [guestStep(guest, nic ? "nic.set" : "nic.add", request)];
         },
     };
 }
@@ -48,7 +43,7 @@ export function nicForm(guest, nic, offer, hasAddresses) {
 export const removeNicForm = (guest, nic) => ({
     title: `Remove ${nic.id}?`, submit: "Remove", success: `Removed ${nic.id}`,
     danger: `${guest.name} loses its connection to ${nic.bridge}, and the MAC address ${nic.mac}.`,
-    steps: () => [guestStep(guest, "nic.remove", { nic: nic.id }, [nic.id])],
+    steps: () => [guestStep(guest, "nic.remove", { nic: nic.id })],
 });
 
 export function nicsCard(guest, { nics, cloud_init: cloudInit }) {

@@ -14,7 +14,7 @@ export const guestPoolForm = (guest, pools, current) => ({
     text: "The roles that are granted on a pool apply to all its guests.",
     fields: [{ name: "pool", label: "Pool", type: "select", options: pools, value: current, placeholder: "None" }],
     request: ({ pool }) => pool ? { name: pool, add: [wordOf(guest)], move: true } : { name: current, remove: [wordOf(guest)] },
-    command: ({ name, add }) => add ? ["pool", "add", name, wordOf(guest), "--move"] : ["pool", "remove", name, wordOf(guest)],
+    command: ({ add }) => [`pool ${add ? "add" : "remove"}`, { guests: wordOf(guest) }],
 });
 
 export function guestGrantForm(guest) {

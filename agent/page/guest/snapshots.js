@@ -1,7 +1,6 @@
 /* A guest's snapshots. */
 
 import { formItem, nameField } from "../cluster/controls.js";
-import { flags } from "../core/form.js";
 import { time } from "../core/format.js";
 import { query } from "../core/store.js";
 import { buttons, card, label, loaded } from "../widgets/basic.js";
@@ -12,13 +11,13 @@ export const snapshotForm = (guest, taken) => ({
     title: `Take a snapshot of ${guest.name}`, submit: "Take snapshot", success: "Took the snapshot", operation: `${guest.kind}.snapshot.create`,
     fields: [
         nameField(taken, {
-            name: "snapshot", placeholder: "before-upgrade", help: "Letters, digits, hyphens and underscores.", errors: /snapshot name|already/,
+            name: "snapshot", placeholder: "before-upgrade", help: "Letters, digits, hyphens and underscores.",
         }),
         { name: "description", label: "Description" },
         guest.kind === "vm" && isActive(guest) && { name: "memory", label: "Include the RAM", type: "checkbox", help: "After a rollback, the VM then continues instead of booting." },
     ],
     request: values => ({ name: guest.name, ...values }),
-    command: ({ snapshot, description, memory }) => [guest.kind, "snapshot", guest.name, snapshot, ...flags({ description, memory })],
+    command: [`${guest.kind} snapshot`],
 });
 
 /* Pacemaker would restart a container that is only killed. */
@@ -26,7 +25,7 @@ function listContainerSteps(guest, snapshot, start) {
     const force = isActive(guest) && !guest.ha;
     return [
         guest.ha && guestStep(guest, "stop"),
-        onOwnNode(guest, guestStep(guest, "rollback", { snapshot, force }, [snapshot, ...flags({ force })])),
+        onOwnNode(guest, guestStep(guest, "rollback", { snapshot, force })),
         start && guestStep(guest, "start"),
     ];
 }
@@ -36,14 +35,14 @@ export const rollbackForm = (guest, { name: snapshot, memory }) => ({
     danger: `${isActive(guest) ? `${guest.name} will be powered off. ` : ""}All changes to its disks${guest.kind === "vm" ? " and settings" : ""} since the snapshot will be lost.`,
     fields: [!memory && !guest.template && { name: "start", label: "Start the guest afterwards", type: "checkbox", value: isActive(guest) }],
     steps: ({ start }) => guest.kind === "vm"
-        ? [guestStep(guest, "rollback", { snapshot, start }, [snapshot, ...flags({ start })])]
+        ? [guestStep(guest, "rollback", { snapshot, start })]
         : listContainerSteps(guest, snapshot, start),
 });
 
 export const deleteSnapshotForm = ({ kind, name, node }, { name: snapshot }) => onOwnNode({ kind, node }, {
     title: `Delete snapshot ${snapshot}?`, submit: "Delete", success: `Deleted snapshot ${snapshot}`, operation: `${kind}.snapshot.remove`,
     danger: `You can then no longer roll ${name} back to ${snapshot}. Its current data is not affected.`,
-    request: { name, snapshot }, command: [kind, "snapshot", name, snapshot, "--remove"],
+    request: { name, snapshot }, command: [`${kind} snapshot`, { remove: true }],
 });
 
 export function snapshotsTab(guest) {

@@ -2,7 +2,6 @@
 
 import { usageCharts } from "../charts/usage.js";
 import { h } from "../core/dom.js";
-import { flags } from "../core/form.js";
 import { bytes, count, duration, percent } from "../core/format.js";
 import { href } from "../core/router.js";
 import { alert, bar, buttons, card, cards, facts, label, link, loaded, quiet } from "../widgets/basic.js";
@@ -15,7 +14,6 @@ export const notesForm = ({ kind, name }, metadata) => ({
         { name: "description", label: "Notes", type: "textarea", rows: 6, value: metadata.description },
     ],
     request: (_values, changed) => ({ name, ...changed }),
-    command: ({ tags, description }) => [kind, "set", name, ...flags({ tags: tags?.join(","), description })],
 });
 
 /* The changes that wait for a reboot, or null. */

@@ -1,7 +1,7 @@
 /* Power and migration actions, for one guest and for several. */
 
 import { nodes } from "../core/cluster.js";
-import { flags, listSteps } from "../core/form.js";
+import { listSteps } from "../core/form.js";
 import { count } from "../core/format.js";
 import { mayOnGuest } from "../core/rights.js";
 import { ServiceError, call } from "../core/service.js";
@@ -19,7 +19,6 @@ function powerForm(guest, verb, title, extra) {
     return {
         title: `${title} ${guest.name}`, submit: title, operation: `${guest.kind}.${verb}`,
         request: values => ({ name: guest.name, ...values }),
-        command: ({ force }) => [guest.kind, verb, guest.name, ...flags({ force })],
         ...extra,
     };
 }
@@ -59,13 +58,12 @@ export function migrateForm(guest) {
             targetField(guest.node),
             !isVm && { name: "storage", label: "Storage for local disks", placeholder: "The same as now", advanced: true },
             !isVm && {
-                name: "delete_snapshots", type: "checkbox", label: "Delete the snapshots of copied disks", errors: /snapshot/,
+                name: "delete_snapshots", type: "checkbox", label: "Delete the snapshots of copied disks",
             },
         ],
         danger: values => values.delete_snapshots && `The snapshots of the local disks of ${guest.name} are deleted.`,
         request: values => ({ [isVm ? "guest" : "name"]: guest.name, ...values }),
-        command: ({ node, storage, delete_snapshots: deletes }) =>
-            [guest.kind, "migrate", guest.name, node, ...flags({ storage, "delete-snapshots": deletes })],
+        command: ({ node }) => [`${guest.kind} migrate`, { name: [guest.name, node] }],
         success: ({ node }) => `Migrated ${guest.name} to ${node}`,
     };
 }

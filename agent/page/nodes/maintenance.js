@@ -1,7 +1,6 @@
 /* Drains a node, and returns it to service. */
 
 import { clusterPart } from "../core/cluster.js";
-import { flags } from "../core/form.js";
 import { may } from "../core/rights.js";
 import { query } from "../core/store.js";
 import { alert, button, label, loaded, quiet } from "../widgets/basic.js";
@@ -29,12 +28,11 @@ export const drainForm = (node, showPlan) => ({
     text: "Its guests will migrate to other nodes. Containers that are not HA-managed will be shut down, and will start again when maintenance ends.",
     fields: () => [{ content: showPlan?.() }, { name: "stay", label: "Do not migrate the guests back afterwards", type: "checkbox" }],
     request: ({ stay }) => ({ node, stay, timeout: TIMEOUT_SECONDS }),
-    command: ({ stay }) => ["maintenance", "on", node, ...flags({ stay })],
 });
 
 export const endMaintenanceForm = node => ({
     title: `End the maintenance of ${node}`, success: `${node} is in service again; its guests return within minutes`,
-    operation: "maintenance.off", request: { node }, command: ["maintenance", "off", node],
+    operation: "maintenance.off", request: { node },
 });
 
 function stateOf(name) {

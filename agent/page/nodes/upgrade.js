@@ -2,7 +2,6 @@
 
 import { actionColumn, adminButton, formItem } from "../cluster/controls.js";
 import { clusterPart, nodes, overview } from "../core/cluster.js";
-import { flags } from "../core/form.js";
 import { count, time } from "../core/format.js";
 import { call } from "../core/service.js";
 import { query } from "../core/store.js";
@@ -14,18 +13,14 @@ const CHECKS = ["members", "guests", "processor", "memory", "disks", "space", "z
 const STEP_NAMES = { fetching: "downloading", emptying: "draining", starting: "rebooting", filling: "returning guests", returning: "rolling back" };
 const STEP_COLORS = { done: "green", failed: "red", waiting: "grey", skipped: "grey" };
 const RELEASE_FIELDS = [
-    { name: "source", label: "Source", placeholder: "That of the last release", errors: /source|repository|no release on/, help: "The URL of a repository, or the path of an ISO image on this node." },
+    { name: "source", label: "Source", placeholder: "That of the last release", help: "The URL of a repository, or the path of an ISO image on this node." },
     { name: "release", label: "Release", placeholder: "The newest" },
 ];
-
-function releaseWords({ release, source }) {
-    return [...release ? [release] : [], ...flags({ from: source })];
-}
 
 export const checkUpgradeForm = () => ({
     title: "Check for an upgrade", text: "This runs the preflight checks, and changes nothing.", submit: "Check", operation: "upgrade.check",
     fields: RELEASE_FIELDS,
-    command: request => ["upgrade", "check", ...releaseWords(request)],
+    command: request => ["upgrade check", { place: request.source }],
     async run(request, { signal }) {
         const lines = [];
         const failed = await call("upgrade.check", request, { signal, onMessage: ({ kind, text }) => kind === "output" && lines.push(text) });
@@ -45,20 +40,20 @@ export const startUpgradeForm = () => ({
         { name: "pause", label: "Pause after the first node", type: "checkbox" },
         { name: "accept", label: "Continue even if these checks fail", type: "checkboxes", options: CHECKS, advanced: true },
     ],
-    command: request => ["upgrade", "start", ...releaseWords(request), ...flags({ pause: request.pause, accept: request.accept })],
+    command: request => ["upgrade start", { place: request.source }],
 });
 
 /* skip: the node to leave out, if any. */
 export const resumeUpgradeForm = skip => ({
     title: skip ? `Continue the upgrade without ${skip}?` : "Resume the upgrade?", submit: "Resume", success: "Resumed the upgrade",
     text: skip ? `${skip} will keep its current release.` : "The upgrade continues, and retries the nodes that failed.",
-    operation: "upgrade.resume", request: { skip }, command: ["upgrade", "resume", ...flags({ skip })],
+    operation: "upgrade.resume", request: { skip },
 });
 
 export const rollBackForm = node => ({
     title: `Roll back ${node}?`, submit: "Roll back", success: `Started the rollback of ${node}`, confirm: node,
     danger: `${node} will be drained and rebooted into its previous release. Packages that were installed since the upgrade are removed.`,
-    operation: "upgrade.rollback", request: { node }, command: ["upgrade", "rollback", node],
+    operation: "upgrade.rollback", request: { node },
 });
 
 function describeUpdates(node) {

@@ -1,7 +1,6 @@
 /* The forms that set Ceph up, and that add, remove and replace its disks. */
 
 import { nodes } from "../core/cluster.js";
-import { flags } from "../core/form.js";
 import { call } from "../core/service.js";
 
 const WIPE_WORD = "erase";
@@ -44,7 +43,7 @@ export function initCephForm(members) {
             },
         ],
         request: values => ({ disks: listDisks(values), wipe: values.wipe, network: values.network, monitor: values.monitor }),
-        command: ({ disks, ...options }) => ["ceph", "init", ...nameDisks(disks), ...flags(options)],
+        command: ({ disks }) => ["ceph init", { disks: nameDisks(disks) }],
     };
 }
 
@@ -59,14 +58,13 @@ export const addCephDiskForm = members => ({
         ...wipeFields(values, "Erase the disk if it contains data"),
     ],
     request: ({ disk, wipe }) => ({ disk, wipe }),
-    command: ({ disk, wipe }) => ["ceph", "add-disk", disk, ...flags({ wipe })],
 });
 
 export const removeCephDiskForm = ({ name }) => ({
     title: `Remove ${name} from Ceph?`, submit: "Remove", success: `${name} was removed`,
     text: "Its data will first be copied to the other disks, which can take hours. The disk is not erased.",
     danger: "Ceph will lose the disk's capacity. The removal continues even if you cancel the task.",
-    operation: "ceph.remove-disk", request: { disk: name }, command: ["ceph", "remove-disk", name],
+    operation: "ceph.remove-disk", request: { disk: name },
 });
 
 export function replaceCephDiskForm({ name, node }) {
@@ -80,7 +78,7 @@ export function replaceCephDiskForm({ name, node }) {
         ],
         operation: "disk.replace.plan", node,
         request: values => ({ old: name, new: values.new, wipe: values.wipe }),
-        command: request => ["disk", "replace", name, request.new, ...flags({ wipe: request.wipe })],
+        command: ["disk replace"],
         // The plan identifies the new disk, so that no other disk that gets its name is erased.
         async run(values, options) {
             const plan = await call(form.operation, form.request(values), { ...options, node });

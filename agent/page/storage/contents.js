@@ -21,7 +21,6 @@ export const deleteBackupForm = ({ node, storage }, { guest: key, name: when }) 
     return {
         title: "Delete the backup?", danger: `The backup of ${guest} from ${when} will be deleted from ${storage}. This cannot be undone.`,
         submit: "Delete", success: "Deleted the backup", operation: "backup.delete", node, request: { guest, kind, target: storage, time: when },
-        command: ["backup", "delete", guest, when, "--from", storage],
     };
 };
 

@@ -1,6 +1,5 @@
 /* The forms that upload, download and delete ISOs and cloud images. A `place` is { node, storage }. */
 
-import { flags } from "../core/form.js";
 import { CHECKSUM_FIELD, parseChecksum, upload } from "./upload.js";
 
 function checksumWord(text) {
@@ -15,14 +14,12 @@ export const uploadImageForm = ({ node, storage }, taken) => ({
     fields: ({ file }) => [
         { name: "file", label: "ISO or cloud image", type: "file", required: true },
         {
-            name: "name", label: "Name", value: file?.name.replace(/[^\w.+-]/g, "_"), follow: true, required: true,
-            errors: /an ISO/, help: "The name of an ISO ends in .iso.",
+            name: "name", label: "Name", value: file?.name.replace(/[^\w.+-]/g, "_"), follow: true, required: true, help: "The name of an ISO ends in .iso.",
         },
         CHECKSUM_FIELD,
     ],
     danger: ({ name }) => taken.includes(name) && `The existing image ${name} will be overwritten.`,
     request: ({ file, name, checksum }) => ({ storage, name, file: `/path/to/${file.name}`, checksum: checksumWord(checksum) }),
-    command: ({ file, ...options }) => ["image", "upload", file, ...flags(options)],
     run: ({ file, name, checksum }, options) => upload({ node, destination: { storage, kind: "image", name }, file, checksum }, options),
 });
 
@@ -31,17 +28,15 @@ export const downloadImageForm = ({ node, storage }, listOffers) => ({
     title: `Download an image to ${storage}`, submit: "Download", success: "Downloaded the image", node, operation: "image.download",
     fields: ({ source }) => [
         {
-            name: "source", label: "URL or cloud image", required: true, options: listOffers?.() ?? [], secret: /^\w+:\/\/.*[@?]/.test(source),
-            errors: /server|no source|connect/, help: `${node} downloads the file. Enter a URL, or a name such as debian/13.`,
+            name: "source", label: "URL or cloud image", required: true, options: listOffers?.() ?? [], secret: /^\w+:\/\/.*[@?]/.test(source), help: `${node} downloads the file. Enter a URL, or a name such as debian/13.`,
         },
-        { name: "name", label: "Name", placeholder: "That of the source", errors: /already has/ },
+        { name: "name", label: "Name", placeholder: "That of the source" },
         source?.includes("://") ? { ...CHECKSUM_FIELD, placeholder: "", required: true } : CHECKSUM_FIELD,
     ],
     request: ({ source, name, checksum }) => ({ source, storage, name, checksum: checksumWord(checksum) }),
-    command: ({ source, ...options }) => ["image", "download", source, ...flags(options)],
 });
 
 export const deleteImageForm = ({ node, storage }, name) => ({
     title: `Delete ${name}?`, danger: `The image ${name} will be deleted from ${storage}. This cannot be undone.`, submit: "Delete",
-    success: `Deleted ${name}`, node, operation: "image.delete", request: { image: `${storage}:${name}` }, command: ({ image }) => ["image", "delete", image],
+    success: `Deleted ${name}`, node, operation: "image.delete", request: { image: `${storage}:${name}` },
 });

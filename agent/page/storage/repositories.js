@@ -2,7 +2,6 @@
 
 import { actionColumn, adminButton, formItem, nodeNames } from "../cluster/controls.js";
 import { findGuest, nodes } from "../core/cluster.js";
-import { flags } from "../core/form.js";
 import { bytes, time } from "../core/format.js";
 import { query } from "../core/store.js";
 import { listPools, newNameField, poolField, queryOffer, storageField } from "../guest/fields.js";
@@ -27,9 +26,6 @@ export function editBackupForm({ node, storage, guest: key, name: when, ...backu
             { name: "protected", label: "Protect it from retention and deletion", type: "checkbox", value: backup.protected },
         ],
         request: (_values, changed) => ({ guest, kind, target: storage, time: when, ...changed }),
-        command: request => [
-            "backup", "set", guest, when, ...flags({ from: storage, notes: request.notes, protected: request.protected, "no-protected": request.protected === false }),
-        ],
     };
 }
 
@@ -46,7 +42,6 @@ export function restoreBackupForm(backup, members, offerOn, pools, isTaken) {
             poolField(pools()),
         ],
         request: ({ node: _node, ...values }) => ({ guest, target: backup.storage, time: backup.name, ...values }),
-        command: ({ name, storage, pool }) => ["backup", "restore", guest, ...flags({ from: backup.storage, time: backup.name, as: name, storage, pool })],
     };
 }
 
@@ -55,7 +50,7 @@ export function testBackupForm({ node, storage, guest: key, name: when, created 
     return {
         title: `Test the backup of ${guest}?`, submit: "Test", success: `The backup of ${guest} has booted`, operation: "backup.test", node,
         text: `The backup of ${time(created)} is restored on ${node} as a temporary copy, booted without a network, and deleted again.`,
-        request: { guest, target: storage, time: when }, command: ["backup", "test", guest, ...flags({ from: storage, time: when })],
+        request: { guest, target: storage, time: when },
     };
 }
 

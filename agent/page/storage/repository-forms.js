@@ -1,7 +1,6 @@
 /* The forms that add, edit, verify, maintain and remove a backup repository. */
 
 import { nameField } from "../cluster/controls.js";
-import { flags } from "../core/form.js";
 
 export const PERIODS = ["last", "daily", "weekly", "monthly", "yearly"];
 /* For each type, the beginning of a location, an example, and the names of its login. */
@@ -19,7 +18,7 @@ function connectionFields(kind, old) {
     return [
         {
             name: "location", label: "Location", value: old.location, required: true, help: `For example: ${example}`,
-            validate: text => !text.startsWith(prefix) && `It must begin with ${prefix}`, errors: /location|directory|mounted|reachable|no storage/,
+            validate: text => !text.startsWith(prefix) && `It must begin with ${prefix}`,
         },
         username && { name: "username", label: username, value: old.username, required: kind === "s3", half: true },
         secret && {
@@ -61,35 +60,31 @@ function toSettings(changed) {
     return Object.fromEntries(Object.entries(changed).map(([name, value]) => [name, value === "" ? null : typeof value === "number" ? String(value) : value]));
 }
 
-function settingFlags({ append_only: isAppendOnly, ca_certificate: certificate, ...settings }, secret) {
-    return flags({
-        ...Object.fromEntries(Object.entries(settings).map(([name, value]) => [name.replaceAll("_", "-"), value ?? ""])),
-        [isAppendOnly ? "append-only" : "no-append-only"]: isAppendOnly !== undefined,
-        "ca-certificate": certificate === null ? "" : certificate && "ca.crt", "secret-file": secret && "-",
-    });
+function settingOptions(settings, secret) {
+    const given = Object.fromEntries(Object.entries(settings).map(([name, value]) => [name, value === null ? "" : value]));
+    return { ...given, ca_certificate: given.ca_certificate && "ca.crt", secret_file: secret && "-" };
 }
 
 /* choices: { members, others }, the names of the nodes and of the other repositories. */
 export const addRepositoryForm = choices => ({
     title: "Add a backup repository", submit: "Add", success: "Added the repository", operation: "backup.repository.add",
     fields: ({ kind, append_only: isAppendOnly }) => [
-        nameField(choices.others, { half: true, errors: /already (exists|named)/ }),
+        nameField(choices.others, { half: true }),
         {
             name: "kind", label: "Type", type: "select", value: "storage", required: true, half: true,
             options: Object.entries(LOCATIONS).map(([value, { title }]) => ({ value, label: title })),
         },
         ...connectionFields(kind, {}),
         {
-            name: "password", label: "Encryption password", type: "password", errors: /password is wrong|needs a password|already has a repository/,
+            name: "password", label: "Encryption password", type: "password",
             help: "Keep it outside the cluster. If the cluster has a backup certificate, a new repository needs none: the certificate's key opens it.",
         },
         ...maintenanceFields(choices, {}, isAppendOnly),
     ],
     request: (_values, { name, kind: _kind, secret, password, ...changed }) => ({ name, settings: toSettings(changed), secret, password }),
-    command: ({ name, settings: { location, ...settings }, secret, password }) => [
-        "backup", "repository", "add", name, location, ...settingFlags(settings, secret),
-        ...flags({ "password-file": password && (secret ? "password.txt" : "-"), "hide-password": !password }),
-    ],
+    command: ({ settings, secret, password }) => ["backup repository create", {
+        ...settingOptions(settings, secret), password_file: password && (secret ? "password.txt" : "-"), hide_password: !password,
+    }],
 });
 
 /* In the following forms, the first argument is an element of the result of backup.repository.list. */
@@ -102,18 +97,18 @@ export const editRepositoryForm = ({ name, kind, settings: old }, choices) => ({
         return keepsFewer && counts.some(([, after]) => after) && "The next maintenance will delete the backups that this retention does not keep.";
     },
     request: (_values, { secret, ...changed }) => ({ name, settings: toSettings(changed), secret }),
-    command: ({ settings, secret }) => ["backup", "repository", "set", name, ...settingFlags(settings, secret)],
+    command: ({ settings, secret }) => ["backup repository set", settingOptions(settings, secret)],
 });
 
 export const verifyRepositoryForm = ({ name }) => ({
     title: `Verify ${name}?`, text: "This reads all data in the repository, which can take hours. Backups continue meanwhile.", submit: "Verify",
-    success: `Found no damage in ${name}`, operation: "backup.verify", request: { target: name }, command: ["backup", "verify", "--from", name],
+    success: `Found no damage in ${name}`, operation: "backup.verify", request: { target: name },
 });
 
 export const maintainRepositoryForm = ({ name }) => ({
     title: `Run the maintenance of ${name}?`, submit: "Run now", success: `Maintained ${name}`,
     text: "This verifies a part of the data, updates the off-site copy, and deletes the backups that have expired.",
-    operation: "backup.repository.maintain", request: { name }, command: ["backup", "repository", "maintain", name],
+    operation: "backup.repository.maintain", request: { name },
 });
 
 export const repairRepositoryForm = ({ name }) => ({
@@ -122,11 +117,10 @@ export const repairRepositoryForm = ({ name }) => ({
     fields: [{ name: "delete_damaged", label: "Delete the backups that have lost data", type: "checkbox" }],
     danger: values => values.delete_damaged && "Every backup that has lost data will be deleted, even if it is protected.",
     request: values => ({ name, ...values }),
-    command: request => ["backup", "repository", "repair", name, ...flags({ "delete-damaged": request.delete_damaged })],
 });
 
 export const removeRepositoryForm = ({ name }) => ({
     title: `Remove repository ${name}?`, submit: "Remove", confirm: name, success: `Removed repository ${name}; its data was kept`,
     danger: `The stored password of ${name} will be deleted. Its backups are kept, but can be read only with that password or the key of the backup certificate.`,
-    operation: "backup.repository.remove", request: { name }, command: ["backup", "repository", "remove", name],
+    operation: "backup.repository.remove", request: { name },
 });

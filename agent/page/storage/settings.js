@@ -1,7 +1,6 @@
 /* The forms that add, edit and remove a storage. */
 
 import { nameField } from "../cluster/controls.js";
-import { flags } from "../core/form.js";
 import { KINDS } from "./kinds.js";
 
 function needsSecret(kind, username) {
@@ -16,16 +15,10 @@ function nodesField(members, kind, value) {
     };
 }
 
-/* The option of a list is singular, and repeated. */
-function settingFlags({ kind, ...settings }) {
-    const option = (name, value) => (Array.isArray(value) ? name.slice(0, -1) : name).replaceAll("_", "-");
-    return flags(Object.fromEntries(Object.entries(settings).map(([name, value]) => [option(name, value), value])));
-}
-
 export const addStorageForm = (members, taken) => ({
     title: "Add a storage", submit: "Add", success: "Added the storage", operation: "storage.add",
     fields: ({ kind, username }) => [
-        nameField(taken, { half: true, errors: /the name must|already/ }),
+        nameField(taken, { half: true }),
         {
             name: "kind", label: "Type", type: "select", value: "nfs", required: true, half: true,
             options: Object.entries(KINDS).map(([value, { title }]) => ({ value, label: title })),
@@ -35,9 +28,7 @@ export const addStorageForm = (members, taken) => ({
         nodesField(members, kind),
     ],
     request: ({ name, nodes, secret, ...storage }) => ({ name, storage, secret, nodes: nodes?.toSorted() }),
-    command: ({ name, storage, secret, nodes }) => [
-        "storage", "add", storage.kind, name, ...settingFlags(storage), ...flags({ "secret-file": secret && "-", nodes: nodes?.join(",") || undefined }),
-    ],
+    command: ({ storage, secret, nodes }) => [`storage create ${storage.kind}`, { ...storage, secret_file: secret && "-", nodes: nodes?.join(",") || undefined }],
 });
 
 export function isEditable({ kind, storage }, members) {
@@ -53,11 +44,11 @@ export const editStorageForm = ({ name, kind, storage, nodes: limited }, members
         needsSecret(kind, storage.username) && { name: "secret", label: KINDS[kind].secret, type: "password", placeholder: "Unchanged" },
     ],
     request: (_values, { nodes, secret }) => ({ name, nodes: nodes?.toSorted(), secret }),
-    command: ({ nodes, secret }) => ["storage", "set", name, ...flags({ nodes: nodes?.join(","), "secret-file": secret && "-" })],
+    command: ({ secret }) => ["storage set", { secret_file: secret && "-" }],
 });
 
 export const removeStorageForm = name => ({
     title: `Remove storage ${name}?`, submit: "Remove", success: `Removed storage ${name}; its data was kept`, operation: "storage.remove",
     danger: `All nodes will disconnect from ${name}, and its settings and stored password will be deleted. The data on it is kept.`,
-    request: { name, all_nodes: true }, command: ["storage", "remove", name, "--all-nodes"],
+    request: { name, all_nodes: true },
 });

@@ -6,7 +6,7 @@ const PART_BYTES = 720 * 1024;
 const ALGORITHMS = { 64: "sha256", 128: "sha512" };
 
 export const CHECKSUM_FIELD = {
-    name: "checksum", label: "Checksum", placeholder: "Optional", help: "The file's SHA-256 or SHA-512 digest.", errors: /checksum|digest/,
+    name: "checksum", label: "Checksum", placeholder: "Optional", help: "The file's SHA-256 or SHA-512 digest.",
     validate: text => !parseChecksum(text) && "Enter 64 or 128 hexadecimal digits.",
 };
 

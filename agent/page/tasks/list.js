@@ -38,7 +38,7 @@ export function taskDuration({ started, ended, state }) {
 export const cancelForm = task => ({
     title: `Cancel ${taskTitle(task)}`, submit: "Cancel the task", success: "The task is being cancelled",
     danger: "The task stops and undoes its work. If that is no longer possible, it finishes instead.",
-    operation: "task.cancel", request: { id: task.id }, command: ["task", "cancel", task.id],
+    operation: "task.cancel", request: { id: task.id },
 });
 
 export function cancelButton(task) {

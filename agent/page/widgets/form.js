@@ -1,7 +1,8 @@
 /* Displays and submits forms, in a dialog or within a view. docs/development.md describes a form's properties. */
 
+import { formatCommands } from "../core/command.js";
 import { h } from "../core/dom.js";
-import { FormState, findErrorField, formatCommands, listSteps, resolve } from "../core/form.js";
+import { FormState, findErrorField, listSteps, resolve } from "../core/form.js";
 import { bytes, capitalize } from "../core/format.js";
 import { call } from "../core/service.js";
 import { redraw, refresh } from "../core/store.js";
@@ -165,7 +166,7 @@ class Session {
                  loss ? alert("warning", loss) : null,
                  h("div", { id: `${id}-main` }, group(reading.fields.filter(field => !field.advanced))),
                  advanced.length > 0 && details(`${id}-advanced`, "Advanced", group(advanced)),
-                 (form.command || form.steps) && details(`${id}-equivalent`, "Equivalent command", codeBlock(
+                 (form.operation || form.steps) && details(`${id}-equivalent`, "Equivalent command", codeBlock(
                      isComplete ? formatCommands(form, reading) || "# Nothing has changed." : "# Complete the form first.",
                      `${id}-command`)));
     }

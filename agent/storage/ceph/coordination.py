@@ -154,7 +154,7 @@ def check_storage_name() -> bool:
     if any(each.to_storage() != GUEST_STORAGE for each in entries):
         raise SlipwayError(
             f"Ceph's storage is named {STORAGE}, and another storage has that name",
-            hint=f"Move its disks, and run: slipway storage remove {STORAGE}",
+            hint=f"Move its disks, and run: slipway storage delete {STORAGE}",
             code=ErrorCode.CONFLICT,
         )
     return bool(entries)

@@ -6,6 +6,7 @@ import logging
 import socket
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Annotated
 
 from pydantic import Field, IPvAnyAddress, IPvAnyNetwork
 
@@ -16,6 +17,7 @@ from agent.core.files import write_atomically
 from agent.core.model import Model
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.core.progress import report_note, report_output
+from agent.core.request_fields import Option
 from agent.core.wait import Backoff, poll_until, retry_with_backoff
 from agent.node.ceph import STORAGE
 from agent.runtime.dispatch import router
@@ -44,6 +46,9 @@ ADMISSION_RETRIES = Backoff(first=1, longest=5, total=75)
 log = logging.getLogger(__name__)
 
 
+_WIPE = Option("erase disks that contain data")
+
+
 class AddDiskRequest(ChangeRequest):
     """A disk of the node that runs the operation. `wipe` permits erasing data on it.
 
@@ -51,7 +56,7 @@ class AddDiskRequest(ChangeRequest):
     """
 
     disk: str = Field(min_length=1, max_length=MAX_DISK_NAME)
-    wipe: bool = False
+    wipe: Annotated[bool, _WIPE] = False
     network: IPvAnyNetwork | None = None
     monitor: IPvAnyAddress | None = None
 
@@ -64,17 +69,18 @@ class NodeDisk(Model):
 
 
 class InitRequest(ChangeRequest):
-    """The first disks.
-
-    Attributes:
-        network: The network for Ceph's traffic; by default that of Corosync's link 0.
-        monitor: The address of the third monitor of two nodes; by default the quorum device's.
-    """
+    """The first disks."""
 
     disks: tuple[NodeDisk, ...] = Field(max_length=1024)
-    wipe: bool = False
-    network: IPvAnyNetwork | None = None
-    monitor: IPvAnyAddress | None = None
+    wipe: Annotated[bool, _WIPE] = False
+    network: Annotated[
+        IPvAnyNetwork | None,
+        Option(f"network for Ceph's traffic; default: {DEFAULT_NETWORK}", "CIDR"),
+    ] = None
+    monitor: Annotated[
+        IPvAnyAddress | None,
+        Option("the third monitor of two nodes; default: the quorum device's address", "ADDRESS"),
+    ] = None
 
 
 class RemoveDiskRequest(ChangeRequest):

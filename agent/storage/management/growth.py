@@ -178,7 +178,7 @@ def _plan_btrfs(name: str, path: Path, names: Sequence[str]) -> Iterator[Command
 
 def _check_not_root(name: str, disks: Sequence[str], is_root: bool) -> None:
     if disks and is_root:
-        hint = "Create another pool on the disk, and add that with: slipway storage add"
+        hint = "Create another pool on the disk, and add that with: slipway storage create"
         raise _refuse(name, "the node boots from its pool, which takes no further disk", hint)
 
 

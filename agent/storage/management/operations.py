@@ -9,6 +9,7 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from typing import Annotated
 
 from pydantic import NonNegativeInt, SecretStr
 
@@ -23,6 +24,7 @@ from agent.core.lock import file_lock
 from agent.core.node_entries import remove_nodes, select_by_name, select_for_node
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import format_bytes, report_note, warn
+from agent.core.request_fields import Option
 from agent.node.systemd import Systemd
 from agent.runtime.dispatch import router
 from agent.storage import connection, registry, usage
@@ -75,15 +77,15 @@ class SetStorageRequest(ChangeRequest):
     name: str
     nodes: tuple[str, ...] | None = None
     secret: Secret | None = None
-    wwids: tuple[Wwid, ...] = ()
-    portals: tuple[Host, ...] = ()
+    wwids: Annotated[tuple[Wwid, ...], Option("the WWID of a further LUN", "WWID", "wwid")] = ()
+    portals: Annotated[tuple[Host, ...], Option("a further portal", "PORTAL", "portal")] = ()
 
 
 class GrowRequest(ChangeRequest):
     """A storage, and blank disks for it. A thin pool gains `size_bytes`, or else all it can."""
 
     name: str
-    disks: tuple[str, ...] = ()
+    disks: Annotated[tuple[str, ...], Option("a blank disk", "DISK", "disk")] = ()
     size_bytes: NonNegativeInt = 0
 
 
@@ -204,10 +206,13 @@ def register_storage(request: AddStorageRequest) -> Plan:
             "and -",
             where=where,
             code=ErrorCode.INVALID,
+            field="name",
         )
     # A backup target may be either, so they share their names.
     if name in read_local_section(load_sections()["backup-repositories"]):
-        raise SlipwayError(f"a backup repository is already named {name}", code=ErrorCode.CONFLICT)
+        raise SlipwayError(
+            f"a backup repository is already named {name}", code=ErrorCode.CONFLICT, field="name"
+        )
     node, members = local_node_name(), _check_members(request.nodes)
     with _lock_storages(request):
         new = local.LocalStorage(storage, _check_secret(request))
@@ -284,6 +289,7 @@ def _check_secret(request: AddStorageRequest) -> str:
             "the secret must be one line" if secret else "the storage needs a password or key",
             hint="give --secret-file FILE, or --secret-file - for standard input",
             code=ErrorCode.INVALID,
+            field="secret",
         )
     return secret
 
@@ -327,7 +333,7 @@ def unregister_storage(request: RemoveStorageRequest) -> Plan:
     if kept := [x for x in members if name in select_for_node(entries, x)]:
         report_note(
             f"The storage {name} stays on {', '.join(kept)}. To remove it everywhere, run: "
-            f"slipway storage remove {name} --all-nodes"
+            f"slipway storage delete {name} --all-nodes"
         )
     return Plan()
 

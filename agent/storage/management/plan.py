@@ -1,4 +1,4 @@
-"""Plans how `slipway storage add` and `remove` change the cluster's configuration."""
+"""Plans how `slipway storage create` and `delete` change the cluster's configuration."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from agent.storage.model import Lvm, SharedLvm, ThinPool
 def name_conflict_error(name: str) -> SlipwayError:
     """Return the error for a name that is taken."""
     return SlipwayError(
-        "a storage with this name already exists", where=f"storage {name}", code=ErrorCode.CONFLICT
+        "a storage with this name already exists",
+        where=f"storage {name}",
+        code=ErrorCode.CONFLICT,
+        field="name",
     )
 
 

@@ -57,6 +57,6 @@ def check_storages_can_leave(
                 f"other members also use the storage {name}, whose volume group this node would "
                 "change without the cluster's lock",
                 hint="Migrate the VMs that use it, or move their disks, and then run on this node: "
-                f"slipway storage remove {name}",
+                f"slipway storage delete {name}",
                 code=ErrorCode.CONFLICT,
             )

@@ -124,7 +124,7 @@ class RbdFileSystem(Ext4Image):
         if not isinstance(server, Rbd) or server.pool != self.pool:
             raise ContainerError(
                 f"this node has no storage {self.storage} with the Ceph pool {self.pool}",
-                hint="Add it with: slipway storage add",
+                hint="Add it with: slipway storage create",
                 code=ErrorCode.NOT_FOUND,
             )
         return RbdVolume(storage=self.storage, name=self.stored_name, server=server)

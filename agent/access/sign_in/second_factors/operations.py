@@ -83,7 +83,7 @@ def fetch_secret(user: str, secret: str) -> str:
             return router.call(send_secret, SecretRequest(user=user, secret=secret), node)
     raise TransientError(
         f"no member that responds has the second factor of {user}",
-        hint=f"Start the other members, or run: slipway sign-in remove {user}",
+        hint=f"Start the other members, or run: slipway sign-in delete {user}",
     )
 
 
@@ -91,7 +91,7 @@ def publish_secret(records: RecordStore, user: str) -> None:
     """Make this node's secret the cluster's. Raises SlipwayError if the cluster has another."""
     text = files.read_secrets()[user]
     if not is_intact(text):
-        hint = f"Run `slipway sign-in remove {user}`, and enrol the account again."
+        hint = f"Run `slipway sign-in delete {user}`, and enrol the account again."
         raise SlipwayError(f"the second factor of {user} on this node is damaged", hint=hint)
     own = take_fingerprints(text)
 
@@ -99,7 +99,7 @@ def publish_secret(records: RecordStore, user: str) -> None:
         if current and current.shared and current.shared.secret != own.secret:
             raise SlipwayError(
                 f"the cluster already has another second factor for {user}",
-                hint=f"To delete both, run: slipway sign-in remove {user}",
+                hint=f"To delete both, run: slipway sign-in delete {user}",
                 code=ErrorCode.CONFLICT,
             )
         shared = own.without_used(current.shared if current else None)

@@ -158,7 +158,7 @@ def _check_movable(
         (
             replicas and node not in replicas,
             f"it is replicated, but not to {node}",
-            f"slipway replicate add {name} {' '.join(replicas or ())} {node}",
+            f"slipway replicate create {name} {' '.join(replicas or ())} {node}",
         ),
         (
             request.storage and (replicas or container.resource),

@@ -144,7 +144,7 @@ def check_migration(moving: MigratingGuest, node: str, cluster: MigrationMembers
         raise SlipwayError(
             f"{node} has no replica of {format_guest_key(moving.key)}, so the VM would lose its "
             f"snapshots on ZFS: {', '.join(moving.zfs_snapshots)}",
-            hint="Delete the snapshots, or run: slipway replicate add "
+            hint="Delete the snapshots, or run: slipway replicate create "
             + " ".join((name, *sorted({node, *moving.keeps} - {cluster.own}))),
             code=ErrorCode.CONFLICT,
         )
@@ -205,7 +205,7 @@ def _check_ha(
     if resource.local and node not in moving.keeps:
         raise SlipwayError(
             f"{what} has local disks and no replica on {node}",
-            hint=f"slipway replicate add {name} {node}",
+            hint=f"slipway replicate create {name} {node}",
             code=ErrorCode.CONFLICT,
         )
     if group is None:
@@ -213,7 +213,7 @@ def _check_ha(
     if group.restricted and node not in group.nodes:
         raise SlipwayError(
             f"{what} is restricted to its group {group.name}: {', '.join(group.nodes)}",
-            hint=f"slipway ha group add {group.name} NODE=PRIORITY… with {node}",
+            hint=f"slipway ha group create {group.name} NODE=PRIORITY… with {node}",
             code=ErrorCode.CONFLICT,
         )
     better = [
@@ -224,7 +224,7 @@ def _check_ha(
     if resource.failback and better:
         raise SlipwayError(
             f"{what} would fail back at once: its group {group.name} prefers {', '.join(better)}",
-            hint=f"change the priorities: slipway ha group add {group.name} {node}=999 …",
+            hint=f"change the priorities: slipway ha group create {group.name} {node}=999 …",
             code=ErrorCode.CONFLICT,
         )
 
@@ -318,7 +318,7 @@ def _check_target(moving: MigratingGuest, node: str, target: MigrationTarget) ->
         if volume.pool not in target.pools:
             raise SlipwayError(
                 f"{node} has no storage {volume.pool} for the disk {disk}",
-                hint=f"on {node}: slipway storage add",
+                hint=f"on {node}: slipway storage create",
                 code=ErrorCode.NOT_FOUND,
             )
         if _label(moving, disk) in target.volumes and node not in moving.keeps:

@@ -97,6 +97,7 @@ def _check_request(vm: VmState, request: CreateRequest) -> None:
             f"the VM {vm.name} already has {what}",
             hint=f"A VM can have {MAX_SNAPSHOTS} snapshots; see: slipway vm snapshot {vm.name}",
             code=ErrorCode.CONFLICT,
+            field="snapshot",
         )
     checks.check_settled(vm)
     checks.check_rollback_finished(vm)

@@ -24,5 +24,5 @@ def evaluate_names(found: Overview) -> Iterator[Problem]:
             name=f"schedule/{job}/guests",
             level="warning",
             what=f"the backup schedule {job} names guests that do not exist: {', '.join(names)}",
-            todo=f"slipway backup schedule {job} --help",
+            todo=f"slipway backup job set {job} --help",
         )

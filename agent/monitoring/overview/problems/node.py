@@ -88,7 +88,7 @@ def _evaluate_backups(node: str, rows: Sequence[dict[str, Any]]) -> Iterator[Pro
     unscheduled = [row["guest"] for row in rows if not row["schedules"]]
     if unscheduled:
         what = f"{node}: no backup schedule includes {', '.join(unscheduled)}"
-        todo = "slipway backup schedule nightly --on daily --to STORAGE"
+        todo = "slipway backup job create nightly --on daily --to STORAGE"
         yield Problem(name=f"{node}/unscheduled", level="info", what=what, todo=todo, node=node)
     for row in rows:
         failure = row.get("failure")

@@ -1,13 +1,20 @@
 /* Imports every module of the page, fills in each example's form, and prints the outcome as JSON for test_forms.py. */
 
-import { readdirSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
 
 import { overview } from "../../../../agent/page/core/cluster.js";
+import { listWords, nameCommand } from "../../../../agent/page/core/command.js";
 import { FormState, listSteps } from "../../../../agent/page/core/form.js";
 
 const PAGE = new URL("../../../../agent/page/", import.meta.url);
 const EXAMPLES = new URL("examples/", import.meta.url);
 const NODES = ["node1", "node2"];
+const SYNTAX = JSON.parse(readFileSync(0, "utf8"));
+
+function addWords(step) {
+    const name = nameCommand(step).join(" ");
+    return { ...step, name, words: SYNTAX[name] && listWords(step, SYNTAX[name]) };
+}
 
 function listModules(directory) {
     return readdirSync(directory, { recursive: true }).filter(path => path.endsWith(".js")).sort();
@@ -21,7 +28,7 @@ function complete(makeForm, parameters, input) {
     const reading = state.read();
     const unknown = Object.keys(input).filter(name => !(name in reading.inputs)).map(name => [name, "There is no such field."]);
     const errors = { ...reading.errors, ...Object.fromEntries(unknown) };
-    return { errors, steps: Object.keys(errors).length ? [] : listSteps(form, reading) };
+    return { errors, steps: Object.keys(errors).length ? [] : listSteps(form, reading).map(addWords) };
 }
 
 /* Without a page, no source is loaded, so a source's state can be set. */

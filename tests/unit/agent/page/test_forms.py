@@ -5,12 +5,12 @@ from __future__ import annotations
 import io
 import json
 import re
-import subprocess
 from pathlib import Path
 
 import pytest
 
 from agent.__main__ import dispatch
+from agent.commands.syntax import SyntaxRequest, read_syntax
 from agent.core.operation import load_operations
 from agent.core.process import run
 from agent.runtime.dispatch import router
@@ -24,7 +24,10 @@ NAMED_OPERATION = re.compile(
 # The password or key of every example, which a command reads from standard input.
 SECRET = "s3cret"
 # The results of the queries that commands make before their call.
-ANSWERS = {"maintenance.table": {"node": "node2", "takers": [], "rows": []}}
+ANSWERS = {
+    "backup.schedule.list": [{"name": "old", "job": {"on": "weekly", "to": "nas"}, "next_run": 0}],
+    "maintenance.table": {"node": "node2", "takers": [], "rows": []},
+}
 
 
 class Submitted(BaseException):
@@ -34,7 +37,12 @@ class Submitted(BaseException):
 @pytest.fixture(scope="module")
 def page():
     script = Path(__file__).with_name("describe.js")
-    return json.loads(subprocess.run(["node", script], stdout=subprocess.PIPE, check=True).stdout)
+
+    def describe(syntax):
+        return json.loads(run(["node", script], input=json.dumps(syntax)).stdout)
+
+    names = {step["name"] for example in describe({})["examples"] for step in example["steps"]}
+    return describe({x: read_syntax(SyntaxRequest(words=x.split())).model_dump() for x in names})
 
 
 def describe_call(operation, request, node):
@@ -59,7 +67,7 @@ def call_of_command(words, monkeypatch):
 def compare_step(step, monkeypatch):
     operation = OPERATIONS[step["operation"]]
     sent = describe_call(operation, operation.parse_request(step["request"]), step.get("node", ""))
-    typed = call_of_command(step["command"], monkeypatch)
+    typed = call_of_command(step["words"][1:], monkeypatch)
     # The page says on which node to type a command, and a command may look up a guest's kind.
     typed |= {key: sent[key] for key in ("called on", "kind") if key in sent and not typed.get(key)}
     differences = {key: (sent.get(key), typed.get(key)) for key in sent | typed}

@@ -6,6 +6,7 @@ import fcntl
 import json
 import os
 import shutil
+import socket
 import time
 from collections.abc import Iterator
 from functools import partial
@@ -241,6 +242,20 @@ def test_a_release_bypasses_the_proxy_and_a_stale_copy_and_may_leave_its_server(
     releases.disable_release_apt_source()
     run([*releases.APT, "update", "--error-on=any"])
     assert releases.last_repository() == address
+
+
+def test_a_release_that_only_the_proxy_reaches(node: Path, keys: SiteKeys, monkeypatch) -> None:
+    publish(node, keys, "1.0")
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        address = f"http://127.0.0.1:{closed.getsockname()[1]}"
+        # A file server takes the whole URL of a request to a proxy for a path.
+        shutil.copytree(node, node.parent / "proxy" / address)
+        with served(node.parent / "proxy", "127.0.0.1") as proxy:
+            Path("/etc/apt/apt.conf.d/90proxy").write_text(f'Acquire::http::Proxy "{proxy}";')
+            monkeypatch.setenv("http_proxy", proxy)
+            assert releases.fetch_releases(address)
+            releases.download_release("1.0", f"{address}/1.0", zfs=False)
 
 
 def test_a_locked_package_database_is_waited_for(node: Path, monkeypatch) -> None:

@@ -190,8 +190,8 @@ EXPECTED = {
     "cloud-image": ("", "cloud-image-seed.iso"),
     "linked-clone": ("backing file of vda", "linked-clone.qcow2"),
     "lun": ("LUN", ""),
-    "mounts": ("mount /srv/photos", ""),
-    "passthrough": ("shared directory", "host device PCI"),
+    "mounts": ("", "mount /srv/photos"),
+    "passthrough": ("", "host device PCI"),
     "several-disks": ("", "disk vdc"),
     "windows11": ("", "windows11.qcow2"),
 }

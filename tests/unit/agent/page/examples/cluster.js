@@ -19,7 +19,7 @@ const RULE = {
     destination: [], interface: "net0", log: true, enabled: false, comment: "The shop's site",
 };
 const CHOICES = { repositories: ["vault"], guests: ["db", "web"], targets: ["nas"], taken: [] };
-const JOB = { name: "nightly", job: { on: "Sat 03:00", to: "/srv/backups", keep: 3, guests: ["web"] } };
+const JOB = { name: "old", job: { on: "Sat 03:00", to: "/srv/backups", keep: 3, guests: ["web"] } };
 const NAT = { name: "lab", nat: "10.10.0.1/24", dhcp: true, nodes: ["node1"] };
 const ALERTS = { mail: ["root"], sender: "a@example.org", webhook_format: "auto", heartbeat: "********" };
 

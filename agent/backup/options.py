@@ -1,0 +1,23 @@
+"""The options that several requests about backups declare."""
+
+from __future__ import annotations
+
+from agent.core.request_fields import Option
+
+TARGET_HELP = "backup target: a repository, a directory, or the name of a storage"
+
+
+def _positive(text: str) -> int:
+    if int(text) < 1:
+        raise ValueError(text)
+    return int(text)
+
+
+TO = Option(TARGET_HELP, "TARGET", "to", dest="place")
+FROM = Option(TARGET_HELP, "TARGET", "from", dest="place")
+FROM_REPOSITORY = Option("name of the repository", "REPOSITORY", "from", dest="place")
+TIME = Option("time of the backup, as `list` shows it; default: the newest", "TIME")
+KIND = Option("kind of the guest, if a VM and a container have the name")
+KEEP = Option(
+    "number of backups to keep per guest; a repository has its own retention", "N", parse=_positive
+)

@@ -1,0 +1,140 @@
+"""`slipway backup job`: periodic backups."""
+
+from __future__ import annotations
+
+import argparse
+
+from agent.backup import operations
+from agent.backup.job_results import JobStatus, list_jobs
+from agent.backup.operations import RemoveScheduleRequest, ScheduleRequest
+from agent.backup.section import BackupJob
+from agent.commands.calls import call_change, call_operation
+from agent.commands.guest_options import split_guests
+from agent.commands.output import (
+    add_list_command,
+    add_show_command,
+    find_entry,
+    format_minute,
+    print_entry,
+    print_json,
+    print_table,
+)
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_dry_run_option
+from agent.commands.request_options import add_request_options, read_request, read_values
+from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Request
+
+EXAMPLE = "slipway backup job create nightly --on 03:00 --to nas --keep 14"
+
+
+def add_parsers(backup: Subcommands) -> None:
+    """Add `job`, and `schedule`, which released scripts use."""
+    description = "Back up guests periodically. Each member backs up its own guests."
+    actions = add_command_group(backup, "job", "manage scheduled backups", description, EXAMPLE)
+    add_list_command(actions, "the backup jobs with their last results", show_jobs)
+    add_show_command(actions, "a backup job", show_job, "nightly")
+
+    description = "Create a backup job. Without GUEST, it covers all present and future guests."
+    parser = _add_change(actions, "create", "create a backup job", description, EXAMPLE)
+    set_handler(parser, create_job, report="Created backup job {name}.")
+
+    description = "Change the given settings of a backup job. Named guests replace its list."
+    example = "slipway backup job set nightly --keep 30"
+    parser = _add_change(actions, "set", "change a backup job", description, example)
+    parser.add_argument("--all", action="store_true", help="back up all guests")
+    set_handler(parser, change_job, report="Changed backup job {name}.")
+
+    description = "Delete a backup job. Its backups are kept."
+    example = "slipway backup job delete nightly"
+    parser = add_command(actions, "delete", "delete a backup job", description, example)
+    parser.add_argument("name", metavar="NAME", help="name of the job")
+    add_dry_run_option(parser)
+    set_handler(parser, delete_job, report="Deleted backup job {name}.")
+
+    description = "Create, replace or delete a backup job. See `slipway backup job`."
+    example = "slipway backup schedule nightly --on 03:00 --to nas"
+    parser = _add_change(backup, "schedule", INTERNAL, description, example)
+    parser.add_argument("--remove", action="store_true", help="delete the job")
+    set_handler(
+        parser,
+        change_schedule,
+        report=lambda x: ("Removed" if x.remove else "Saved") + " backup schedule {name}.",
+    )
+
+
+def _add_change(actions: Subcommands, verb: str, *texts: str) -> argparse.ArgumentParser:
+    parser = add_command(actions, verb, *texts)
+    parser.add_argument("name", metavar="NAME", help="name of the job")
+    parser.add_argument("guests", metavar="GUEST", nargs="*", help="guests to back up")
+    add_request_options(parser, ScheduleRequest)
+    add_dry_run_option(parser)
+    return parser
+
+
+def show_jobs(options: argparse.Namespace) -> int:
+    """Print the jobs."""
+    jobs = call_operation(options, list_jobs, Request())
+    if options.json:
+        return print_json(jobs)
+    return print_table(
+        "NAME,SCHEDULE,TARGET,GUESTS,NEXT RUN,LAST BACKUP,RESULT", map(_format_row, jobs)
+    )
+
+
+def _format_row(job: JobStatus) -> tuple[str, ...]:
+    times = map(format_minute, (job.next_run, job.last_backup))
+    return job.name, job.on, job.to, ",".join(job.guests) or "all", *times, job.result
+
+
+def show_job(options: argparse.Namespace) -> int:
+    """Print a job with its problems."""
+    jobs = {x.name: x.model_dump() for x in call_operation(options, list_jobs, Request())}
+    for job in () if options.json else jobs.values():
+        job |= {key: format_minute(job[key]) for key in ("next_run", "last_backup")}
+        job["guests"] = job["guests"] or "all"
+    return print_entry(options, "backup job", jobs)
+
+
+def _read_jobs(options: argparse.Namespace) -> dict[str, BackupJob]:
+    return {x.name: x.job for x in call_operation(options, operations.list_schedules, Request())}
+
+
+def create_job(options: argparse.Namespace) -> int:
+    """Create a job. Raises SlipwayError if it exists."""
+    if options.name in _read_jobs(options):
+        raise SlipwayError(
+            f"the backup job {options.name} already exists",
+            hint=f"To change it, run: slipway backup job set {options.name}",
+            code=ErrorCode.CONFLICT,
+        )
+    return _save(options)
+
+
+def change_job(options: argparse.Namespace) -> int:
+    """Change the given settings of a job, and keep the others. Raises SlipwayError."""
+    if options.all and options.guests:
+        raise SlipwayError("name the guests, or give --all", code=ErrorCode.INVALID)
+    old = find_entry("backup job", options.name, _read_jobs(options))
+    kept: dict[str, object] = {"calendar": old.on, "target": old.to, "keep": old.keep}
+    if not (options.all or options.guests):
+        kept["guests"] = old.guests
+    return _save(options, **kept | read_values(ScheduleRequest, options))
+
+
+def _save(options: argparse.Namespace, **values: object) -> int:
+    values.setdefault("guests", split_guests(options.guests))
+    request = read_request(ScheduleRequest, options, **values)
+    return call_change(options, operations.save_schedule, request)
+
+
+def delete_job(options: argparse.Namespace) -> int:
+    """Delete a job."""
+    request = read_request(RemoveScheduleRequest, options)
+    return call_change(options, operations.remove_schedule, request)
+
+
+def change_schedule(options: argparse.Namespace) -> int:
+    """Create, replace or delete a job."""
+    return delete_job(options) if options.remove else _save(options)
