@@ -22,6 +22,7 @@ usage: ./build.sh [COMMAND] [OPTIONS]
   lock                    record Debian's newest packages, for build --locked
   outdated                list the packages with security updates since the lock
   why-big                 list what takes the space in the ISO image
+  docs                    build the manual as a static site into out/manual/
   test [--quick] [-- PYTEST ARGS]
                           run the linters, the unit tests and the integration tests
   try [--nodes N] [--keep] ...
@@ -115,6 +116,17 @@ List the largest files of the built ISO image, and the largest packages of a nod
 
 example:
   ./build.sh why-big
+HELP
+        ;;
+    docs)
+        cat <<HELP
+usage: ./build.sh docs [--out FOLDER]
+
+Build the manual as a static site, with search and the reference of every
+command, into the directory manual of the output directory.
+
+example:
+  ./build.sh docs
 HELP
         ;;
     test)
@@ -379,7 +391,7 @@ enter() {
 delete_output() {
     local name
     if [[ $out == "$top/out" ]]; then
-        rm -rf "$out"/{cache,cluster,cluster-lab,cluster-page,lab,logs,serve}
+        rm -rf "$out"/{cache,cluster,cluster-lab,cluster-page,lab,logs,manual,serve}
     elif ! grep -qs '^  "sizes_bytes": ' "$out/manifest.json"; then
         # No build has published here, so files with these names belong to the user.
         return 0
@@ -435,7 +447,7 @@ parse_arguments() {
     case ${1-} in
     -h | --help) usage && exit 0 ;;
     "" | --*) ;;
-    build | lock | outdated | why-big | test | try | serve | bench | run | clean) command=$1 && shift ;;
+    build | lock | outdated | why-big | docs | test | try | serve | bench | run | clean) command=$1 && shift ;;
     *) usage >&2 && fail "there is no command $1" ;;
     esac
     while (($#)); do
@@ -507,7 +519,7 @@ main() {
     apt_settings
     tools_tree
     case $command in
-    build | lock | outdated | why-big) enter python3 -m image "$command" "${arguments[@]}" ;;
+    build | lock | outdated | why-big | docs) enter python3 -m image "$command" "${arguments[@]}" ;;
     test)
         enter python3 -m pytest -p tests.build --numprocesses auto --dist loadgroup --durations 40 \
             "${arguments[@]}"

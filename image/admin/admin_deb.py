@@ -67,8 +67,13 @@ def _link_manual(tree: Path) -> None:
         (documents / name).symlink_to(os.path.relpath(tree / PYTHON_PACKAGE / name, documents))
 
 
-def _write_man_page(tree: Path) -> None:
+def list_workstation_sections() -> tuple[ManPageSection, ...]:
+    """Return the reference of the workstation's commands."""
     overview = ManPageSection("slipway", USAGE.removeprefix("usage: ").rstrip(), "", ())
     parsers = sorted(make_command_parsers().items())
     entries = (entry for _, parser in parsers for entry in make_man_sections(parser))
-    write_man_page(ManPage("slipway", SUMMARY, (overview, *entries)), (), tree, __version__)
+    return overview, *entries
+
+
+def _write_man_page(tree: Path) -> None:
+    write_man_page(ManPage("slipway", SUMMARY, list_workstation_sections()), (), tree, __version__)

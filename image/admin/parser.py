@@ -18,7 +18,7 @@ from image.tryout import cli as tryout
 INSTALLER = ("validate", "plan", "match", "schema", "inventory")
 IMAGE = ("prepare", "inspect", "serve")
 # build.sh runs these, because they need root or its Debian 13 tools tree.
-BUILD = ("build", "try", "lock", "outdated", "why-big", "clean")
+BUILD = ("build", "try", "lock", "outdated", "why-big", "docs", "clean")
 USAGE = f"""usage: slipway COMMAND [OPTIONS]
 
 Slipway {__version__} installs servers as one highly available hypervisor cluster.
@@ -42,6 +42,7 @@ Build and install:
   lock                    record Debian's newest packages, for build --locked
   outdated                list the packages with security updates since the lock
   why-big                 list what takes the space in the ISO image
+  docs                    build the manual as a static site into out/manual/
   clean [--all]           delete the build's output, or its cache too
 
 'slipway COMMAND --help' describes a command and shows an example.
@@ -123,7 +124,9 @@ def add_report_parsers(
     parsers = {"lock": lock, "outdated": outdated, "why-big": why_big}
     for parser in parsers.values():
         parser.add_argument("--stack", metavar="FILE", help="the stack, as for build")
-    return parsers
+    description = "Build the manual as a static site with search, into out/manual."
+    docs = add_command(commands, "docs", "build the manual", description, "slipway docs")
+    return parsers | {"docs": docs}
 
 
 def make_parser() -> argparse.ArgumentParser:

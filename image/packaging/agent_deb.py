@@ -24,6 +24,7 @@ from image.packaging.site_additions import copy_site_debs, copy_site_files
 
 LIBRARY_DIR = Path("usr/lib/slipway")
 DOC_DIR = Path("usr/share/doc/slipway")
+MANUAL_DIR = Path("usr/share/cockpit/slipway-manual")
 # The dashboard's location on a node, where Cockpit finds it, and in the checkout.
 DASHBOARD_DIR, DASHBOARD_SOURCES = Path("usr/share/cockpit/slipway"), Path("agent/page")
 # The directories of config-templates that the agent renders on the node.
@@ -75,6 +76,7 @@ def build_node_debs(
     folder: Path,
     version: str = __version__,
     debian: Path | None = None,
+    manual: Path | None = None,
 ) -> None:
     """Build `slipway` and the metapackage `slipway-node`, which depends on all node packages.
 
@@ -82,8 +84,9 @@ def build_node_debs(
         stack: The stack file. The site's own packages that it lists are copied into `folder`.
         version: The version of both packages; see image.core.version.
         debian: A Debian tree, from which the URLs of the public archive are read.
+        manual: The manual as a site, which the web UI serves.
     """
-    build_agent_deb(top, stack, folder, keys, version, debian)
+    build_agent_deb(top, stack, folder, keys, version, debian, manual)
     about = Metapackage("slipway-node", version, "all packages of a Slipway node")
     source = read_stack_source(stack)
     own = copy_site_debs(source.debs, folder)
@@ -102,6 +105,7 @@ def build_agent_deb(
     keys: SiteKeys | None = None,
     version: str = __version__,
     debian: Path | None = None,
+    manual: Path | None = None,
 ) -> None:
     """Build `folder`/slipway_VERSION_all.deb. Nodes will trust releases signed with `keys`."""
     tree = folder / "tree"
@@ -122,6 +126,8 @@ def build_agent_deb(
     _list_conffiles(tree)
     write_man_pages(tree, __version__)
     _copy_manual(top, tree / DOC_DIR)
+    if manual:
+        shutil.copytree(manual, tree / MANUAL_DIR)
     build_deb(tree, top, agent_deb_path(folder))
 
 

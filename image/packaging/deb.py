@@ -15,7 +15,7 @@ from image.packaging.manpages import MAN_DIR
 MAINTAINER = "The Slipway developers <slipway@example.org>"
 # The manual keeps the layout of the checkout, so that its links work. It is not compressed, so
 # that grep can search it.
-MANUAL_FILES = ("README.md", "CHANGELOG.md", "docs", "examples")
+MANUAL_FILES = ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "docs", "examples")
 
 
 def build_deb(tree: Path, top: Path, file: Path) -> None:

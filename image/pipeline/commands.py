@@ -1,4 +1,4 @@
-"""The commands `build`, `lock`, `outdated` and `why-big`."""
+"""The commands `build`, `lock`, `outdated`, `why-big` and `docs`."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ from image.core.stack_source import DEFAULT_STACK, StackSource, find_stack_file,
 from image.packaging.site_additions import check_site_additions
 from image.pipeline import locking, outdated, why_big
 from image.pipeline.build import Build, read_release_epoch
+from image.pipeline.manual_site import build_manual_site
 from image.pipeline.steps import ISO_NAME, USED_LOCK_NAME, BuildSteps
 from image.rootfs import zfs_modules
 from image.serve.paths import OUT
@@ -144,6 +145,13 @@ def show_sizes(options: argparse.Namespace) -> None:
     print(why_big.format_report(out / ISO_NAME, out / "netboot"))
 
 
+def build_manual(_options: argparse.Namespace) -> None:
+    """Build the manual as a static site."""
+    print("Building the manual; this takes about half a minute.", flush=True)
+    build_manual_site(TOP, OUT / "manual")
+    print(OUT / "manual/index.html")
+
+
 def _warn_about_tools(lock: PackageLock) -> None:
     present = locking.read_tool_versions()
     if differing := [name for name in present if present[name] != lock.tools.get(name)]:
@@ -153,4 +161,9 @@ def _warn_about_tools(lock: PackageLock) -> None:
         )
 
 
-REPORTS = {"lock": write_lock, "outdated": show_outdated, "why-big": show_sizes}
+REPORTS = {
+    "lock": write_lock,
+    "outdated": show_outdated,
+    "why-big": show_sizes,
+    "docs": build_manual,
+}

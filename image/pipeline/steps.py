@@ -33,8 +33,8 @@ from image.core.stack_source import read_stack_source
 from image.core.version import compose_version, read_source_date
 from image.media import iso, netboot
 from image.packaging import agent_deb, bill_of_materials, console_page, repository
-from image.packaging.deb import MANUAL_FILES
 from image.pipeline.locking import BOOT, CEPH, COMPILER, LIVE, NODE, SOURCE, TEMPLATE, ZFS
+from image.pipeline.manual_site import build_manual_site, list_site_sources
 from image.rootfs import base, ceph, debian_template, live, node, zfs, zfs_modules
 from installer.core import medium
 
@@ -183,7 +183,8 @@ class BuildSteps:
             "version": version,
             "agent": hash_paths([self.top / "agent"], self.top),
             "novnc": hash_paths(console_page.NOVNC_FOLDERS, console_page.NOVNC),
-            "manual": hash_paths([self.top / name for name in MANUAL_FILES], self.top),
+            "manual": hash_paths(list_site_sources(self.top), self.top),
+            "manual-code": self._hash_code(build_manual_site),
             "stack": source.compute_digest(),
             "keys": self.keys.packages.read_text() + self.keys.certificate.read_text(),
             "templates": _hash_templates(
@@ -206,8 +207,9 @@ class BuildSteps:
                     # apt's package has the URLs of Debian's public archive.
                     apt = [each for each in self.lock.select(NODE) if each.name == "apt"]
                     self.pool.extract(apt, debian, hear)
+                build_manual_site(self.top, manual := Path(scratch, "manual"))
                 agent_deb.build_node_debs(
-                    self.top, self.stack_file, self.keys, folder, version, debian
+                    self.top, self.stack_file, self.keys, folder, version, debian, manual
                 )
 
         return _define_step("package", inputs, make, self.epoch)

@@ -177,3 +177,20 @@ def test_a_viewer_on_a_phone_gets_every_view_and_no_form(node: Node) -> None:
             assert viewer.fits(), view
             assert [one for one in viewer.run(BUTTONS) if not one.startswith("period-")] == []
         assert viewer.complaints() == []
+
+
+def test_the_help_opens_the_manual_whose_search_finds_an_option(page: Cockpit) -> None:
+    driver, own = page.driver, page.driver.current_window_handle
+    driver.switch_to.default_content()
+    driver.find_element(By.ID, "toggle-docs").click()
+    page.wait(lambda: driver.find_element(By.LINK_TEXT, "Slipway manual"), "the help menu")
+    driver.find_element(By.LINK_TEXT, "Slipway manual").click()
+    page.wait(lambda: len(driver.window_handles) == 2, "a new tab")
+    driver.switch_to.window(driver.window_handles[1])
+    page.wait(lambda: driver.find_element(By.NAME, "q"), "the manual")
+    driver.find_element(By.NAME, "q").send_keys("tablet\n")
+    page.shows("search-results", "slipway vm")
+    page.screenshot("manual")
+    driver.close()
+    driver.switch_to.window(own)
+    page.enter()

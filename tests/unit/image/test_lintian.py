@@ -11,6 +11,7 @@ from image.admin.admin_deb import build_admin_deb
 from image.admin.wheel import build_wheel, wheel_path
 from image.core.site_keys import SiteKeys
 from image.packaging.agent_deb import build_node_debs
+from image.pipeline.manual_site import build_manual_site
 from tests.places import TOP
 
 # Warnings are not shown.
@@ -22,7 +23,10 @@ def test_packages(tmp_path: Path) -> None:
     keys = SiteKeys(tmp_path / "keys")
     keys.folder.mkdir()
     keys.make()
-    build_node_debs(TOP, TOP / "image/stacks/kvm-ha.toml", keys, tmp_path)
+    build_manual_site(TOP, tmp_path / "manual")
+    build_node_debs(
+        TOP, TOP / "image/stacks/kvm-ha.toml", keys, tmp_path, manual=tmp_path / "manual"
+    )
     build_wheel(TOP, tmp_path)
     build_admin_deb(TOP, wheel_path(tmp_path), tmp_path)
     packages = sorted(tmp_path.glob("*.deb"))
