@@ -17,7 +17,7 @@ from agent.cluster.readdress import certify_addresses
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import ADDED_LINKS
 from agent.core.command_plan import Command, command, run_plan
-from agent.core.errors import TransientError
+from agent.core.errors import OperatorRequiredError, TransientError
 from agent.node.config import PATH, ClusterConfig
 
 Members = Mapping[str, Sequence[str]]
@@ -50,7 +50,10 @@ def apply_kit_additions(own: str, config: ClusterConfig, shared: RecordStore) ->
     if config.ha and not status.read_cluster(own)[0].ha:
         _require_all_members(own, "HA")
         with lock_membership(shared, own):
-            ha.enable_ha(own)
+            try:
+                ha.enable_ha(own)
+            except OperatorRequiredError as error:
+                raise OperatorRequiredError(error.message, hint=f"{error.hint}\n{HINT}") from error
 
 
 def _add_links(own: str, config: ClusterConfig, shared: RecordStore) -> None:

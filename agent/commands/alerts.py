@@ -14,6 +14,9 @@ from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.input_files import (
+    read_input_line,
+)
 from agent.core.operation import Request
 from agent.monitoring.alerts import operations
 from agent.monitoring.alerts.operations import SETTING_KEYS, SettingRequest, SilenceRequest
@@ -120,7 +123,7 @@ def _read_secret(options: argparse.Namespace) -> str:
         )
     if sys.stdin.isatty():
         return getpass.getpass(f"{options.key} (empty: none): ").strip()
-    return sys.stdin.readline().strip()
+    return read_input_line()
 
 
 def send_test_notification(_options: argparse.Namespace) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import sys
 from datetime import timedelta
 from pathlib import Path
 
@@ -20,7 +21,6 @@ from agent.commands.guest_selection import (
     keep_selected,
     search_selected,
 )
-from agent.commands.input_files import read_pem_file
 from agent.commands.output import (
     print_json,
     print_rows,
@@ -34,8 +34,9 @@ from agent.commands.parsers import (
 from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
-from agent.core.cli_terminal import set_handler
+from agent.core.cli_terminal import is_terminal, set_handler
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.input_files import read_pem_file
 from agent.core.operation import Request
 from agent.core.sizes import parse_size
 from agent.definitions.lxc.model import MIN_DISK_BYTES
@@ -237,7 +238,21 @@ def run_backup(options: argparse.Namespace) -> int:
         if not (guests := tuple(each.name for each in search_selected(options))):
             raise SlipwayError("the filters select no guest", code=ErrorCode.NOT_FOUND)
     request = read_request(operations.BackupRequest, options, guests=guests)
-    return backup_repository.call_and_refresh(options, operations.create_backups, request)
+    unknown = _list_guests_of_unknown_state(options)
+    status = backup_repository.call_and_refresh(options, operations.create_backups, request)
+    if unknown:
+        raise SlipwayError(
+            f"these guests were not backed up, because their state is unknown: {unknown}",
+            code=ErrorCode.UNAVAILABLE,
+        )
+    return status
+
+
+def _list_guests_of_unknown_state(options: argparse.Namespace) -> str:
+    if not getattr(options, "state", None):
+        return ""
+    found = search_selected(argparse.Namespace(**vars(options) | {"state": None}))
+    return ", ".join(each.name for each in found if each.state == "unknown")
 
 
 def set_encryption_certificate(options: argparse.Namespace) -> int:
@@ -290,7 +305,7 @@ def show_backup_status(options: argparse.Namespace) -> int:
 
 
 def _format_status(row: GuestBackupStatus) -> tuple[str, ...]:
-    never = "no backup" if row.schedules else "no backup job"
+    never = "no backup job" if not row.schedules and is_terminal(sys.stdout) else "no backup"
     age = never if row.age is None else str(timedelta(seconds=row.age))
     notes = "  ".join(filter(None, ("late" if row.late else "", row.failure or row.error)))
     jobs = " ".join(row.schedules) or "no schedule"

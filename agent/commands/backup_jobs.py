@@ -7,6 +7,7 @@ import argparse
 from agent.backup import operations
 from agent.backup.job_results import JobStatus, list_jobs
 from agent.backup.operations import RemoveScheduleRequest, ScheduleRequest
+from agent.backup.repository.access import is_repository
 from agent.backup.section import BackupJob
 from agent.commands.calls import call_change, call_operation
 from agent.commands.guest_options import split_guests
@@ -118,6 +119,8 @@ def change_job(options: argparse.Namespace) -> int:
         raise SlipwayError("name the guests, or give --all", code=ErrorCode.INVALID)
     old = find_entry("backup job", options.name, _read_jobs(options))
     kept: dict[str, object] = {"calendar": old.on, "target": old.to, "keep": old.keep}
+    if is_repository(options.target or old.to):
+        del kept["keep"]
     if not (options.all or options.guests):
         kept["guests"] = old.guests
     return _save(options, **kept | read_values(ScheduleRequest, options))

@@ -17,7 +17,6 @@ from agent.backup.repository import operations
 from agent.backup.repository.model import RETENTION_KEYS, Repository
 from agent.backup.repository.query import ListedRepository
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
-from agent.commands.input_files import read_pem_file, read_text_file
 from agent.commands.output import (
     add_show_command,
     format_minute,
@@ -37,6 +36,11 @@ from agent.core.cli_options import ListOption
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import TaskStarted, set_handler
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.input_files import (
+    read_pem_file,
+    read_text_file,
+    strip_lines,
+)
 from agent.core.operation import Operation, Plan, Request, RequestT
 from agent.monitoring.overview.reports import delete_cached_report
 
@@ -276,7 +280,7 @@ def _read_secret(path: Path | None) -> SecretStr | None:
     text = read_text_file(path)
     if not text.strip() or "\0" in text:
         raise SlipwayError("the file has no secret", where=str(path), code=ErrorCode.INVALID)
-    return SecretStr(text.strip())
+    return SecretStr(strip_lines(text.strip()))
 
 
 def read_key(path: Path | None) -> SecretStr | None:

@@ -18,6 +18,9 @@ from agent.commands.parsers import (
 )
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
+from agent.core.input_files import (
+    read_pem_file,
+)
 from agent.core.operation import ChangeRequest, Request
 from agent.definitions.report import format_definitions_report
 from agent.lifecycle.membership import operations as membership
@@ -288,7 +291,7 @@ def set_link_addresses(options: argparse.Namespace) -> int:
 def add_qdevice(options: argparse.Namespace) -> int:
     """Add the quorum device, and show the cluster."""
     request = operations.QdeviceRequest(
-        host=options.host, algorithm=options.algorithm, certificates=sys.stdin.read()
+        host=options.host, algorithm=options.algorithm, certificates=read_pem_file("-")
     )
     call_operation(options, operations.add_qdevice, request)
     return _print(options)

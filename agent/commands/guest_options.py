@@ -6,9 +6,12 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
-from agent.commands.input_files import read_text_file
 from agent.core.cli_options import split_commas
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.input_files import (
+    drop_blank_lines,
+    read_text_file,
+)
 from agent.core.ssh_keys import check_public_key, list_key_lines
 from agent.definitions.guest_model.metadata import GuestMetadata
 
@@ -41,7 +44,7 @@ def split_guests(words: Iterable[str]) -> tuple[str, ...]:
 
 def read_password(name: str) -> str:
     """Return the password in a file. Raises SlipwayError."""
-    if password := read_text_file(name, MAX_PASSWORD_FILE_BYTES).rstrip("\n"):
+    if password := drop_blank_lines(read_text_file(name, MAX_PASSWORD_FILE_BYTES)):
         return password
     raise SlipwayError("the file holds no password", where=name, code=ErrorCode.INVALID)
 

@@ -11,6 +11,9 @@ from agent.commands.parsers import Subcommands
 from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
+from agent.core.input_files import (
+    read_input_line,
+)
 from agent.core.operation import Request
 from agent.lifecycle.membership import operations
 
@@ -54,5 +57,5 @@ def run_join(options: argparse.Namespace) -> int:
 
 def _read_token(*, needed: bool) -> str:
     if not sys.stdin.isatty():
-        return sys.stdin.readline()
+        return read_input_line()
     return getpass.getpass("Join token (not shown): ") if needed else ""

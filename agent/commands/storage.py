@@ -11,7 +11,6 @@ from typing import get_origin
 from pydantic import SecretStr, ValidationError
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
-from agent.commands.input_files import read_text_file
 from agent.commands.output import (
     add_show_command,
     print_entry,
@@ -29,6 +28,10 @@ from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.input_files import (
+    drop_blank_lines,
+    read_text_file,
+)
 from agent.core.operation import Request
 from agent.core.sizes import parse_size
 from agent.storage.management import operations
@@ -251,7 +254,7 @@ def _read_secret(storage: Storage, path: Path | None) -> str:
 
 def _read_secret_file(path: Path) -> str:
     text = read_text_file(path)
-    secret = text.strip("\r\n")
+    secret = drop_blank_lines(text)
     if not secret or not secret.isprintable():
         raise SlipwayError("the secret must be one line", where=str(path), code=ErrorCode.INVALID)
     return secret

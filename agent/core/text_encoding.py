@@ -14,7 +14,7 @@ BYTE_ORDER_MARKS = {
 }
 
 
-def decode_text(content: bytes) -> str:
+def decode_text(content: bytes, errors: str = "strict") -> str:
     """Decode UTF-8, or the encoding of a byte-order mark, and convert line endings to LF.
 
     Raises UnicodeDecodeError.
@@ -22,7 +22,7 @@ def decode_text(content: bytes) -> str:
     encoding = next(
         (name for mark, name in BYTE_ORDER_MARKS.items() if content.startswith(mark)), "utf-8-sig"
     )
-    return re.sub("\r\n?", "\n", content.decode(encoding))
+    return re.sub("\r\n?", "\n", content.decode(encoding, errors))
 
 
 def normalize_script(content: bytes) -> bytes:

@@ -108,7 +108,7 @@ def describe_vm(data: bytes, bus: str = "", firmware: str = "") -> ForeignVm:
 def _read_uuid(settings: Settings) -> str:
     version = settings.take_number("virtualhw.version", 0, 0, 1000)
     try:
-        uuid = UUID(settings.take("uuid.bios", "0" * 32).replace(" ", ""))
+        uuid = UUID("".join(settings.take("uuid.bios", "0" * 32).split()))
     except ValueError:
         raise SourceError("the UUID is invalid", where="uuid.bios") from None
     seen = UUID(bytes_le=uuid.bytes) if version >= SWAPPED_UUID_VERSION else uuid

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import tomllib
+from contextlib import suppress
 from pathlib import Path
 from typing import Literal
 
@@ -10,6 +11,9 @@ from pydantic import Field, ValidationError
 
 from agent.core import schema_version
 from agent.core.errors import SlipwayError
+from agent.core.input_files import (
+    decode_file,
+)
 from agent.core.model import Model
 from agent.node.storage import GuestStorage
 
@@ -127,11 +131,18 @@ class NodeConfig(Model):
 def load(path: Path = PATH) -> NodeConfig:
     """Read the configuration. Raises SlipwayError when it is missing or invalid."""
     try:
-        return parse(path.read_text(), path)
+        return parse(decode_file(path.read_bytes(), path), path)
     except OSError as error:
         raise SlipwayError(
             "the node's configuration cannot be read", where=str(path), hint=error.strerror
         ) from error
+
+
+def read_proxy() -> str:
+    """Return the proxy from the answer file, or "" if there is none."""
+    with suppress(SlipwayError):
+        return load().templates.proxy
+    return ""
 
 
 def is_adopted() -> bool:

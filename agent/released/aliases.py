@@ -937,7 +937,7 @@ NAMES = {
         "serve_api": "agent.released.service.serve_api",
     },
     "agent.commands.backup": {
-        "KEEP": "DEFAULT_RETENTION",
+        "KEEP": "agent.backup.model.DEFAULT_RETENTION",
         "PLACE": "agent.backup.options.TARGET_HELP",
         "TARGET_HELP": "agent.backup.options.TARGET_HELP",
         "change_schedule": "agent.commands.backup_jobs.change_schedule",

@@ -11,6 +11,7 @@ from agent.core import schema_version
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.template import render
+from agent.core.text_encoding import decode_text
 from agent.storage.model import Storage, parse_storage
 
 FOLDER = Path("/etc/slipway/storages")
@@ -34,7 +35,7 @@ def load(folder: Path = FOLDER) -> dict[str, Storage]:
 
 def _read(path: Path) -> Storage:
     try:
-        return parse_file(path.read_text(), path)
+        return parse_file(decode_text(path.read_bytes()), path)
     except UnicodeDecodeError as error:
         raise SlipwayError(f"the storage is not valid: {error}", where=str(path)) from error
 

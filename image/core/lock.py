@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
+from agent.core.text_encoding import decode_text
 from image.core.cache import hash_inputs
 
 FORMAT = "1"
@@ -119,13 +120,13 @@ def parse_paragraphs(text: str) -> list[dict[str, str]]:
 def read_lock(path: Path) -> PackageLock:
     """Read a lock file. Raises SlipwayError if it is missing or invalid."""
     try:
-        with path.open(encoding="utf-8-sig", errors="replace") as file:
-            text = file.read(MAX_LOCK_BYTES + 1)
+        with path.open("rb") as file:
+            content = file.read(MAX_LOCK_BYTES + 1)
     except OSError as error:
         raise _refuse(path, f"cannot be read: {error.strerror}") from error
-    if len(text) > MAX_LOCK_BYTES:
+    if len(content) > MAX_LOCK_BYTES:
         raise _refuse(path, "is larger than 16 MiB")
-    header, *paragraphs = parse_paragraphs(text) or [{}]
+    header, *paragraphs = parse_paragraphs(decode_text(content, "replace")) or [{}]
     date = header.get("Archive-Date", "")
     if header.get("Slipway-Lock") != FORMAT or not re.fullmatch(r"[0-9]{1,10}", date):
         raise _refuse(path, f"has no header of format {FORMAT}")

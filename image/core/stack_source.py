@@ -17,6 +17,7 @@ from pydantic import ValidationError
 from agent.core.errors import SlipwayError
 from agent.core.field_types import Name
 from agent.core.model import Model
+from agent.core.text_encoding import decode_text
 from agent.node.stack import BASE, CLUSTER, HYPERVISOR, PathPattern, Role, SoftwareStack
 from image.core.cache import hash_file, hash_inputs, hash_paths
 from image.core.version import read_source_date
@@ -129,7 +130,7 @@ def _parse(path: Path) -> _StackFile:
             content = file.read(MAX_FILE_BYTES + 1)
         if len(content) > MAX_FILE_BYTES:
             raise _invalid(path, "the file is larger than 1 MiB")
-        return _StackFile.model_validate(tomllib.loads(content.decode("utf-8-sig")))
+        return _StackFile.model_validate(tomllib.loads(decode_text(content)))
     except OSError as error:
         raise SlipwayError(
             f"the stack cannot be read: {error.strerror}",

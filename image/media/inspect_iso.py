@@ -11,6 +11,7 @@ import tomlkit
 
 from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
+from agent.core.text_encoding import decode_text
 from image.media.iso_reader import IsoImage, read_iso
 from installer.answers.load import load_answer
 from installer.answers.locations import ANSWER_FILE_NAME, AnswerServer
@@ -109,7 +110,7 @@ def _describe_source(content: bytes, name: str, show_secrets: bool) -> Iterator[
 def _describe_answer(content: bytes, name: str, show_secrets: bool) -> Iterator[str]:
     answer = load_answer(content, name).answer
     masked = answer.model_dump(mode="json", by_alias=True, exclude_unset=True, exclude_none=True)
-    text = content.decode("utf-8-sig") if show_secrets else tomlkit.dumps(masked)
+    text = decode_text(content) if show_secrets else tomlkit.dumps(masked)
     yield f"  answer file{'' if show_secrets else ', with its secrets hidden'}:"
     yield ""
     yield from (f"    {line}".rstrip() for line in text.splitlines())

@@ -48,7 +48,7 @@ def read_answer_bytes(path: Path) -> bytes:
 
 def choose_format(path: Path) -> DocumentFormat:
     """Return the format that a file's name indicates."""
-    return "json" if path.suffix == ".json" else "toml"
+    return "json" if path.suffix.lower() == ".json" else "toml"
 
 
 def read_answer_file(path: Path) -> LoadedAnswer:

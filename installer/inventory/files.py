@@ -6,8 +6,10 @@ from pathlib import Path
 
 from pydantic import ValidationError
 
-from agent.core.bounded import read_bounded
 from agent.core.errors import SlipwayError
+from agent.core.input_files import (
+    read_text_file,
+)
 from installer.inventory.model import Inventory
 
 MAXIMUM_INVENTORY_BYTES = 16 << 20
@@ -16,7 +18,7 @@ MAXIMUM_INVENTORY_BYTES = 16 << 20
 def read_inventory_file(path: Path) -> Inventory:
     """Read the output of `slipway inventory`. Raises SlipwayError."""
     try:
-        return Inventory.model_validate_json(read_bounded(path, MAXIMUM_INVENTORY_BYTES))
+        return Inventory.model_validate_json(read_text_file(path, MAXIMUM_INVENTORY_BYTES))
     except ValidationError as error:
         reason = error.errors()[0]
         location = ".".join(map(str, reason["loc"])) or "the file"

@@ -95,7 +95,8 @@ def check_links_match_kit(cluster: Cluster, node: str, static: Addresses) -> Non
     """
     listed = list_kit_addresses(cluster, node)
     selected = {x for place in cluster.links for x in find_matching_local_addresses(place, static)}
-    if len(cluster.links) > len(listed) and selected.issuperset(listed):
+    leased = sum(not find_matching_local_addresses(place, static) for place in cluster.links)
+    if len(cluster.links) > len(listed) and len(set(listed) - selected) <= leased:
         return
     for place, address in zip(cluster.links, listed, strict=False):
         found = find_matching_local_addresses(place, static)

@@ -102,6 +102,9 @@ def test_the_tutorial(lab, servers):
         argv = found and [*ssh_to_guest("/root/key", f"admin@{found[0]}"), "true"]
         return found and first.run(argv, check=False).status == 0
 
+    def is_listed_as_started():
+        return re.search(r"web +started +node1", first.run(["slipway", "ha", "list"]).stdout)
+
     def has_failed_over():
         guest = members.said(first, "ha", "show", "web")
         return guest["state"] == "started" and guest["node"] != second.name
@@ -117,7 +120,8 @@ def test_the_tutorial(lab, servers):
     prepare_first_guest(first)
     assert "running on node1" in follow()
     wait(can_log_in)
-    assert re.search(r"web +started +node1", follow())
+    assert "web" in follow()
+    wait(is_listed_as_started)
     follow()
     assert members.running(second) == ["web"]
     second.power_off()

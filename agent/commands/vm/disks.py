@@ -56,7 +56,7 @@ def add_parsers(commands: Subcommands) -> None:
     add_vm_arguments(parser)
     parser.add_argument("slot", metavar="SLOT", help="its place, such as sata2")
     choice = parser.add_mutually_exclusive_group(required=True)
-    choice.add_argument("--iso", metavar="[STORAGE:]NAME", help="its medium, or none")
+    choice.add_argument("--iso", metavar="STORAGE:NAME", help="its medium, or none")
     choice.add_argument("--cloud-init", action="store_true", help="use it for cloud-init's seed")
     choice.add_argument("--remove", action="store_true", help="remove the drive")
     set_handler(parser, change_cd_drive, report="Changed drive {slot} of VM {name}.")

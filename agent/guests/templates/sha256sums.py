@@ -20,18 +20,18 @@ from agent.guests.templates.catalogue import (
 )
 
 FILE_NAME = "SHA256SUMS"
-LINE_PATTERN = re.compile(r"(?P<digest>[0-9a-f]{64}) [ *](?:\./)?(?P<path>.+)")
+LINE_PATTERN = re.compile(r"(?P<digest>[0-9a-fA-F]{64}) [ *](?:\./)?(?P<path>.+)")
 
 
 def parse(text: str, where: str, suffixes: tuple[str, ...] = ARCHIVE_SUFFIXES) -> dict[str, str]:
     """Return the digests by path, for the files with these suffixes. Raises TemplateError."""
     found = {}
-    for line in text.splitlines():
+    for line in filter(None, map(str.strip, text.splitlines())):
         match = LINE_PATTERN.fullmatch(line)
         if not match:
             raise TemplateError(f"invalid line in SHA256SUMS: {line[:100]!r}", where=where)
         if match["path"].endswith(suffixes) and re.fullmatch(TEMPLATE_NAME, match["path"]):
-            found[match["path"]] = match["digest"]
+            found[match["path"]] = match["digest"].lower()
     return found
 
 

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 from urllib.parse import quote
 
+from agent.core.text_encoding import decode_text
 from agent.guests.templates import aplinfo, openpgp, sha256sums, simplestreams
 from agent.guests.templates.catalogue import Template, TemplateError
 from agent.guests.templates.download import HttpClient
@@ -93,7 +94,7 @@ def _read_digests(source: TemplateSource, web: HttpClient) -> str:
     if source.keyring:
         signature = _read(f"{file}.asc", web, SIGNATURE_LIMIT_BYTES)
         openpgp.verify_signature(data, signature, source.keyring, file)
-    return data.decode(errors="replace")
+    return decode_text(data, "replace")
 
 
 def _read(location: str, web: HttpClient, limit_bytes: int) -> bytes:

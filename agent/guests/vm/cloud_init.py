@@ -43,6 +43,8 @@ def prepare_values(change: CloudInitChange, before: CloudInit | None = None) -> 
         text = values["user_data"] = change.user_data.get_secret_value()
         if text:
             check_user_data(text)
+        if text.lstrip().startswith("#!"):
+            values["user_data"] = text.lstrip()
     if change.enabled is False and len(values) > 1:
         raise _invalid("cloud-init cannot be both removed and configured")
     return values

@@ -29,6 +29,7 @@ from agent.core.progress import Meter, metering
 from agent.core.template import render
 from agent.lifecycle.upgrade.installed import is_older, read_versions, run_after_dpkg_lock_wait
 from agent.node import config, stack
+from agent.node.config import read_proxy
 
 INDEX, REPOSITORY = "releases.json", "repository"
 SITE_KEY = Path("/usr/share/keyrings/slipway-site.asc")
@@ -123,9 +124,10 @@ def fetch_releases(repository: str) -> tuple[Release, ...]:
                 address, timeout=TIMEOUT, proxies={"http": "", "https": "", "all": ""}
             )
         except requests.ConnectionError:
-            if not requests.utils.get_environ_proxies(address):
+            proxies = requests.utils.get_environ_proxies(address) or {"all": read_proxy()}
+            if not any(proxies.values()):
                 raise
-            answer = requests.get(address, timeout=TIMEOUT)
+            answer = requests.get(address, timeout=TIMEOUT, proxies=proxies)
         answer.raise_for_status()
         return _parse(answer.content)
     except (requests.RequestException, ValidationError) as error:

@@ -6,6 +6,8 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
+from agent.core.text_encoding import decode_text
+
 ALIASES_PATH = Path("/etc/aliases")
 
 
@@ -30,7 +32,7 @@ def expand_recipients(recipients: Iterable[str], fqdn: str) -> tuple[list[str], 
 
 def _read_aliases() -> dict[str, list[str]]:
     try:
-        text = ALIASES_PATH.read_text(encoding="utf-8-sig", errors="replace")
+        text = decode_text(ALIASES_PATH.read_bytes(), "replace")
     except FileNotFoundError:
         return {}
     # A line that starts with white space continues the previous one.

@@ -9,7 +9,7 @@ from urllib.parse import unquote, urlsplit
 
 import requests
 
-from agent.core.errors import SlipwayError, TransientError
+from agent.core.errors import TransientError
 from agent.monitoring.alerts.errors import MAX_REPLY_LENGTH, MessageRejectedError
 from agent.monitoring.alerts.formatting import format_one_line
 from agent.monitoring.alerts.model import Notification
@@ -47,7 +47,7 @@ def send_heartbeat(url: str) -> None:
 
 
 def _call(url: str, payload: WebhookPayload | None) -> str:
-    proxy = _configured_proxy()
+    proxy = config.read_proxy()
     reply = _request(url, payload, proxy)
     summary = reply.summary
     # A proxy for the internet often cannot reach local receivers, and its own failure is an alert.
@@ -59,12 +59,6 @@ def _call(url: str, payload: WebhookPayload | None) -> str:
     if reply.status in range(300, 400):
         raise TransientError(summary, hint="Redirects are not followed. Configure the final URL.")
     raise (MessageRejectedError if reply.status in REJECTION_STATUSES else TransientError)(summary)
-
-
-def _configured_proxy() -> str:
-    with suppress(SlipwayError):
-        return config.load().templates.proxy
-    return ""
 
 
 def _request(url: str, payload: WebhookPayload | None, proxy: str) -> _Reply:

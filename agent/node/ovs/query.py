@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from agent.core.process import run
+from agent.core.text_encoding import decode_text
 from agent.node.ovs import model
 from agent.node.ovs.model import Link, OvsConfig, Port, SwitchState
 
@@ -21,7 +22,7 @@ def read_config() -> OvsConfig:
     """Return the node's settings, which are empty without the file. Raises SlipwayError."""
     if not model.PATH.exists():
         return OvsConfig()
-    return model.parse_config(model.PATH.read_text(errors="replace"))
+    return model.parse_config(decode_text(model.PATH.read_bytes(), "replace"))
 
 
 def is_running() -> bool:

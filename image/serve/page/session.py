@@ -17,6 +17,9 @@ from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
+from agent.core.input_files import (
+    decode_file,
+)
 
 COOKIE = "__Host-slipway"
 SESSION_SECONDS = 12 * 3600
@@ -137,7 +140,7 @@ def _kept(path: Path, new: str) -> str:
 
 def _read(path: Path) -> str:
     try:
-        password = path.read_text().strip()
+        password = decode_file(path.read_bytes(), path).strip()
     except OSError as error:
         raise SlipwayError(f"cannot be read: {error.strerror}", where=str(path)) from None
     if not password:

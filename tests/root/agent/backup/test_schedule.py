@@ -243,7 +243,7 @@ def test_an_invalid_record_is_skipped_and_can_be_removed(records, caplog, record
     records.update({"schedule-bad": record, "schedule-good": "3|nas||daily"})
     schedule.reconcile_units(records)
     assert set(schedule.list_local_schedules()) == {"good"}
-    assert "slipway backup schedule bad --remove" in caplog.text
+    assert "slipway backup job delete bad" in caplog.text
     assert main(["backup", "schedule", "bad", "--remove"]) == 0
     assert set(records) == {"schedule-good"}
 

@@ -115,7 +115,7 @@ def test_listing_runs_no_program_for_each_container(storage, monkeypatch, capsys
     [
         ("container start other", ErrorCode.NOT_FOUND),
         ("container start ../web", ErrorCode.INVALID),
-        ("guest stop container -- -web", ErrorCode.INVALID),
+        ("guest stop container -- -web", ErrorCode.NOT_FOUND),
         ("container rollback web never", ErrorCode.NOT_FOUND),
         ("container create web --template debian", ErrorCode.CONFLICT),
         ("container create new --template debian --disk big", ErrorCode.INVALID),

@@ -7,6 +7,7 @@ import pytest
 
 from agent.__main__ import make_parser
 from agent.commands import adopt, disk
+from agent.commands.guest_selection import is_filtered
 from tests.unit.agent.commands.samples import walk
 
 TOP = make_parser()
@@ -44,6 +45,8 @@ def test_examples_parse_and_fill_the_messages(name, monkeypatch):
             assert " ".join(words[:-1]) in PARSERS
             continue
         options = TOP.parse_args(words[1:])
+        if hasattr(options, "more") and is_filtered(options):
+            options.name = "each selected guest"
         for template in (options.question, options.report):
             text = template(options) if callable(template) else template
             assert "None" not in text.format_map(vars(options))

@@ -21,7 +21,16 @@ OPTIONS = [
     if action.option_strings and action.nargs != 0
 ]
 # Their values may contain commas, so they can only be repeated.
-REPEATED_ONLY = {"--ssh-key", "--iso", "--volume", "--nic", "--addresses", "--bridge", "--smbios"}
+REPEATED_ONLY = {
+    "--ssh-key",
+    "--iso",
+    "--volume",
+    "--nic",
+    "--addresses",
+    "--bridge",
+    "--smbios",
+    "--notes",
+}
 EXAMPLES = {"--accept": ("guests", "space"), "--disk-storage": ("vda=a", "vdb=b")}
 
 

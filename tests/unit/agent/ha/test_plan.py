@@ -152,7 +152,7 @@ def test_groups_must_exist_and_failback_needs_one() -> None:
 def test_local_disks_need_replicas_wherever_the_guest_may_start() -> None:
     said = refusal(LOCAL, HERE, "prod")
     assert "no replica on node2, node3: vda (/dev/zvol/rpool/guests/web)" in said
-    assert "slipway replicate add web node2 node3" in said
+    assert "slipway replicate create web node2 node3" in said
     assert "no replica on node3" in refusal(LOCAL, HERE, "only")
     some = replace(HERE, disks={"vm-web": frozenset({"node1", "node3"})})
     assert "no replica on node2" in refusal(LOCAL, some, "prod")

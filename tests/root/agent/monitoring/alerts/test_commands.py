@@ -105,7 +105,7 @@ def test_the_test_shows_what_each_server_answers(tmp_path, capsys):
 @pytest.mark.parametrize("secret, status", [("https://example.org/hunter2", 0), ("hunter2", 1)])
 def test_a_secret_is_neither_audited_nor_shown(secret, status, tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(event_log, "FOLDER", tmp_path / "history")
-    monkeypatch.setattr(sys, "stdin", io.StringIO(f"{secret}\n"))
+    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(f"{secret}\n".encode())))
     assert main(["alerts", "set", "webhook"]) == status
     assert main(["alerts", "set", "webhook", secret]) == 1
     assert main(["alerts", "show", "--json"]) == 0

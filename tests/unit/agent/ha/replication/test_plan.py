@@ -77,7 +77,7 @@ def test_what_ha_needs_stays() -> None:
 def test_only_jobs_that_there_are_run_and_end() -> None:
     with pytest.raises(SlipwayError, match="vm web is not replicated"):
         plan.require_removable_job("vm-web", HERE)
-    with pytest.raises(SlipwayError, match="slipway replicate add web"):
+    with pytest.raises(SlipwayError, match="slipway replicate create web"):
         plan.require_runnable_job(WEB, HERE)
     known = replace(HERE, jobs={"vm-web": JOB})
     assert (

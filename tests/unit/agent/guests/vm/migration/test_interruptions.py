@@ -71,7 +71,7 @@ class Both:
         node = next(node for name, node in self.nodes.items() if member_uri(name) == at)
         return {name: True for name, runs in node.guests.items() if runs}
 
-    def moving(self, _name):
+    def moving(self, _name, **_options):
         volume = Volume("local", "web", 1 << 30, "raw")
         runs = self.nodes[self.own].guests.get("web", False)
         claim = OwnershipClaim(self.owner, ("1" * 64,))

@@ -75,7 +75,7 @@ def test_replicas_are_written_over_and_stay_behind() -> None:
 def test_zfs_snapshots_move_only_with_a_current_replica() -> None:
     kept = replace(BOTH, keeps=frozenset({"node1", "node3"}), zfs_snapshots=("one", "two"))
     assert "would lose its snapshots on ZFS: one, two" in refusal(kept)
-    assert "slipway replicate add web node2 node3" in refusal(replace(kept, runs=False))
+    assert "slipway replicate create web node2 node3" in refusal(replace(kept, runs=False))
     for moving in (kept, replace(UNDER_HA, zfs_snapshots=("one",))):
         moving = replace(moving, keeps=frozenset({"node1", "node2"}))
         begin = plan_migration(moving, "node2", HERE, READY).begin

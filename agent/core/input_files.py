@@ -1,0 +1,68 @@
+"""Reads the files that a command names, however an editor has saved them. "-" is standard input."""
+
+from __future__ import annotations
+
+import sys
+from codecs import BOM_UTF8
+from pathlib import Path
+
+from agent.core.bounded import TooLarge, read_bounded
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.text_encoding import BYTE_ORDER_MARKS, decode_text
+
+MAX_FILE_BYTES = 1 << 20
+
+
+def read_text_file(name: str | Path, limit: int = MAX_FILE_BYTES) -> str:
+    """Read a text file of at most `limit` bytes. Raises SlipwayError."""
+    return decode_file(_read(name, limit), name)
+
+
+def _read(name: str | Path, limit: int) -> bytes:
+    is_input = str(name) == "-"
+    content = sys.stdin.buffer.read(limit + 1) if is_input else read_bounded(Path(name), limit)
+    if len(content) > limit:
+        raise TooLarge(f"the standard input is longer than {limit} bytes")
+    return content
+
+
+def read_input_line() -> str:
+    """Return the first line of standard input that is not blank. Raises SlipwayError."""
+    # A program may write one line and keep the pipe open.
+    content = sys.stdin.buffer.readline(MAX_FILE_BYTES)
+    if not content.removeprefix(BOM_UTF8).strip() or content.startswith(tuple(BYTE_ORDER_MARKS)):
+        content += sys.stdin.buffer.read(MAX_FILE_BYTES)
+    return decode_file(content, "-").strip().partition("\n")[0].strip()
+
+
+def drop_blank_lines(text: str) -> str:
+    """Remove blank lines and the last line break. Spaces may be part of a password, and stay."""
+    return "\n".join(line for line in text.split("\n") if line.strip())
+
+
+def strip_lines(text: str) -> str:
+    """Remove the space around each line, which OpenSSL and OpenSSH do not accept in PEM."""
+    return "\n".join(line.strip() for line in text.split("\n"))
+
+
+def decode_file(content: bytes, name: str | Path) -> str:
+    """Decode the content of a text file. Raises SlipwayError."""
+    try:
+        return decode_text(content)
+    except UnicodeDecodeError:
+        raise SlipwayError(
+            "the file is not text",
+            where=str(name),
+            hint="Save it as UTF-8.",
+            code=ErrorCode.INVALID,
+        ) from None
+
+
+def read_pem_file(path: str | Path, limit: int = MAX_FILE_BYTES) -> str:
+    """Read certificates or keys. The comments around them may have any encoding."""
+    content = _read(path, limit)
+    try:
+        content = decode_text(content).encode()
+    except UnicodeDecodeError:
+        content = content.replace(b"\r\n", b"\n")
+    return strip_lines(content.decode("ascii", errors="ignore"))

@@ -1,0 +1,48 @@
+"""Files and standard input give the same result however an editor or a shell has saved them."""
+
+import io
+
+import pytest
+
+from agent.commands.guest_options import read_password
+from agent.core.errors import SlipwayError
+from agent.core.input_files import read_input_line, read_pem_file
+from agent.guests.templates import sha256sums
+from agent.node import config
+
+ENCODINGS = pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+
+
+@pytest.fixture
+def pipe(monkeypatch):
+    return lambda data: monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(data)))
+
+
+@ENCODINGS
+@pytest.mark.parametrize("text", ["grün", "grün \r\n", "\ngrün\n", "grün\nmore\n"])
+def test_a_secret_on_standard_input(pipe, encoding, text):
+    pipe(text.encode(encoding))
+    assert read_input_line() == "grün"
+
+
+@ENCODINGS
+def test_a_password_loses_blank_lines_but_no_spaces(pipe, encoding):
+    pipe("\r\n two words\r\n  \r\n".encode(encoding))
+    assert read_password("-") == " two words"
+
+
+@ENCODINGS
+def test_indented_pem(pipe, encoding):
+    pipe("  -----BEGIN X----- \r  AAAA\r".encode(encoding))
+    assert read_pem_file("-") == "-----BEGIN X-----\nAAAA\n"
+
+
+def test_digests_from_windows():
+    assert sha256sums.parse(f"\n{'AB' * 32}  a.tar.xz \n\n", "") == {"a.tar.xz": "ab" * 32}
+
+
+def test_a_node_configuration_in_a_code_page(tmp_path):
+    path = tmp_path / "node.toml"
+    path.write_bytes("# grün".encode("cp1252"))
+    with pytest.raises(SlipwayError, match="Save it as UTF-8"):
+        config.load(path)
