@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import ipaddress
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -15,6 +16,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
+from agent.core.input_files import read_pem_file
 
 # Machines pin the fingerprint, so the expiry date only exists because X.509 requires one.
 VALIDITY = timedelta(days=3650)
@@ -45,6 +47,23 @@ def load_certificate(certificate: Path, key: Path) -> Certificate:
     if private.public_key() != loaded.public_key():
         raise SlipwayError("the key is not that of the certificate", where=str(key))
     return Certificate(certificate, key, _fingerprint(loaded))
+
+
+def load_given(certificate: Path, key: Path, folder: Path) -> Certificate:
+    """Load the site's files, or copies in `folder` that nginx can read. Raises SlipwayError."""
+    return load_certificate(
+        _normalize(certificate, folder / "given.crt.pem"), _normalize(key, folder / "given.key.pem")
+    )
+
+
+def _normalize(path: Path, copy: Path) -> Path:
+    copy.unlink(missing_ok=True)
+    # load_certificate reports a file that cannot be read.
+    with suppress(OSError):
+        if (text := read_pem_file(path)).encode() != path.read_bytes():
+            write_atomically(copy, text, mode=0o600)
+            return copy
+    return path
 
 
 def load_self_signed(folder: Path, address: str) -> Certificate:

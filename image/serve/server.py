@@ -176,8 +176,8 @@ def server_certificate(loaded: LoadedSite, state: Path) -> Certificate:
     """The certificate that was given, or the server's own. Raises SlipwayError."""
     server = loaded.site.server
     if server.certificate and server.key:
-        return certificate.load_certificate(
-            loaded.resolve(server.certificate), loaded.resolve(server.key)
+        return certificate.load_given(
+            loaded.resolve(server.certificate), loaded.resolve(server.key), state
         )
     return certificate.load_self_signed(state, server.address)
 

@@ -36,7 +36,7 @@ def prepare_values(change: CloudInitChange, before: CloudInit | None = None) -> 
         previous = before.password_hash if before else ""
         values["password_hash"] = _hash_password(change.password.get_secret_value(), previous)
     if change.password_hash is not None:
-        values["password_hash"] = change.password_hash.get_secret_value()
+        values["password_hash"] = change.password_hash.get_secret_value().strip()
         if not re.fullmatch(PASSWORD_HASH, values["password_hash"]):
             raise _invalid("the password's hash does not have the form of /etc/shadow")
     if change.user_data is not None:

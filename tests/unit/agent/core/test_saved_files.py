@@ -1,6 +1,7 @@
 """Files and standard input give the same result however an editor or a shell has saved them."""
 
 import io
+import ssl
 
 import pytest
 
@@ -9,6 +10,7 @@ from agent.core.errors import SlipwayError
 from agent.core.input_files import read_input_line, read_pem_file
 from agent.guests.templates import sha256sums
 from agent.node import config
+from image.serve import certificate
 
 ENCODINGS = pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 
@@ -46,3 +48,14 @@ def test_a_node_configuration_in_a_code_page(tmp_path):
     path.write_bytes("# grün".encode("cp1252"))
     with pytest.raises(SlipwayError, match="Save it as UTF-8"):
         config.load(path)
+
+
+@ENCODINGS
+def test_the_netboot_server_gets_a_certificate_that_openssl_reads(tmp_path, encoding):
+    made = certificate.load_self_signed(tmp_path, "192.0.2.1")
+    for path in (made.certificate, made.key):
+        path.write_text(path.read_text(), encoding=encoding, newline="\r")
+    loaded = certificate.load_given(made.certificate, made.key, tmp_path)
+    ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(loaded.certificate, loaded.key)
+    assert loaded.fingerprint == made.fingerprint
+    assert loaded.key.stat().st_mode & 0o077 == 0
