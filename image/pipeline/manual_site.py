@@ -50,6 +50,9 @@ def build_manual_site(top: Path, target: Path) -> None:
         ignore = shutil.ignore_patterns(".buildinfo", "*.map", "objects.inv")
         for page in Path(scratch, "site").rglob("*.html"):
             page.write_text(_INLINE_SCRIPT.sub("", page.read_text()))
+        # Debian's Furo imports Gumshoe as a module, which hides the global that it defines.
+        script = Path(scratch, "site/_static/scripts/furo.js")
+        script.write_text(script.read_text().replace("import * as Gumshoe from", "import"))
         shutil.copytree(f"{scratch}/site", target, ignore=ignore, dirs_exist_ok=True)
     (target / "manifest.json").write_text(render("manual/manifest.json"))
 
