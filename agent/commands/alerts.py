@@ -8,15 +8,15 @@ import sys
 from datetime import datetime
 
 from agent.commands.calls import call_operation
+from agent.commands.input_files import (
+    read_input_line,
+)
 from agent.commands.output import print_json
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.input_files import (
-    read_input_line,
-)
 from agent.core.operation import Request
 from agent.monitoring.alerts import operations
 from agent.monitoring.alerts.operations import SETTING_KEYS, SettingRequest, SilenceRequest

@@ -21,6 +21,7 @@ from agent.commands.guest_selection import (
     keep_selected,
     search_selected,
 )
+from agent.commands.input_files import read_pem_file
 from agent.commands.output import (
     print_json,
     print_rows,
@@ -36,7 +37,6 @@ from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import is_terminal, set_handler
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.input_files import read_pem_file
 from agent.core.operation import Request
 from agent.core.sizes import parse_size
 from agent.definitions.lxc.model import MIN_DISK_BYTES

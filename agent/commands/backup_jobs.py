@@ -119,11 +119,12 @@ def change_job(options: argparse.Namespace) -> int:
         raise SlipwayError("name the guests, or give --all", code=ErrorCode.INVALID)
     old = find_entry("backup job", options.name, _read_jobs(options))
     kept: dict[str, object] = {"calendar": old.on, "target": old.to, "keep": old.keep}
-    if is_repository(options.target or old.to):
+    given = read_values(ScheduleRequest, options)
+    if is_repository(str(given.get("target", ""))):
         del kept["keep"]
     if not (options.all or options.guests):
         kept["guests"] = old.guests
-    return _save(options, **kept | read_values(ScheduleRequest, options))
+    return _save(options, **kept | given)
 
 
 def _save(options: argparse.Namespace, **values: object) -> int:

@@ -17,6 +17,10 @@ from agent.backup.repository import operations
 from agent.backup.repository.model import RETENTION_KEYS, Repository
 from agent.backup.repository.query import ListedRepository
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
+from agent.commands.input_files import (
+    read_pem_file,
+    read_text_file,
+)
 from agent.commands.output import (
     add_show_command,
     format_minute,
@@ -36,12 +40,8 @@ from agent.core.cli_options import ListOption
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import TaskStarted, set_handler
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.input_files import (
-    read_pem_file,
-    read_text_file,
-    strip_lines,
-)
 from agent.core.operation import Operation, Plan, Request, RequestT
+from agent.core.text_encoding import strip_lines
 from agent.monitoring.overview.reports import delete_cached_report
 
 # The placeholder of each setting that is an option with a value.

@@ -9,6 +9,9 @@ import sys
 from agent.cluster import operations
 from agent.cluster.status import format_cluster_state
 from agent.commands.calls import call_change, call_operation
+from agent.commands.input_files import (
+    read_pem_file,
+)
 from agent.commands.parsers import (
     INTERNAL,
     Subcommands,
@@ -18,9 +21,6 @@ from agent.commands.parsers import (
 )
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.input_files import (
-    read_pem_file,
-)
 from agent.core.operation import ChangeRequest, Request
 from agent.definitions.report import format_definitions_report
 from agent.lifecycle.membership import operations as membership

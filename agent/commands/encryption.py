@@ -7,11 +7,11 @@ import sys
 from pathlib import Path
 
 from agent.commands.calls import add_node_option, call_operation
+from agent.commands.input_files import read_text_file
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
-from agent.core.input_files import read_text_file
 from agent.core.operation import Request
 from agent.lifecycle import disk_encryption
 from agent.node.encryption.model import EncryptionStatus

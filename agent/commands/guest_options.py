@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
-from agent.core.cli_options import split_commas
-from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.input_files import (
+from agent.commands.input_files import (
     drop_blank_lines,
     read_text_file,
 )
+from agent.core.cli_options import split_commas
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.ssh_keys import check_public_key, list_key_lines
 from agent.definitions.guest_model.metadata import GuestMetadata
 

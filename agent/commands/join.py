@@ -7,13 +7,13 @@ import getpass
 import sys
 
 from agent.commands.calls import call_operation
+from agent.commands.input_files import (
+    read_input_line,
+)
 from agent.commands.parsers import Subcommands
 from agent.core.cli_help import add_command
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
-from agent.core.input_files import (
-    read_input_line,
-)
 from agent.core.operation import Request
 from agent.lifecycle.membership import operations
 

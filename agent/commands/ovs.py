@@ -6,10 +6,10 @@ import argparse
 from pathlib import Path
 
 from agent.commands.calls import add_node_option, call_change, call_operation
+from agent.commands.input_files import read_text_file
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_dry_run_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.input_files import read_text_file
 from agent.core.operation import Request
 from agent.node.ovs import operations
 

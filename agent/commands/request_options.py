@@ -17,10 +17,10 @@ from pydantic import BaseModel
 from pydantic.fields import FieldInfo
 
 from agent.commands.guest_options import read_password, read_ssh_keys, resolve_image, split_list
+from agent.commands.input_files import read_text_file
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import is_dry_run
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.input_files import read_text_file
 from agent.core.operation import Request, RequestT
 from agent.core.request_fields import Option, find_declaration
 from agent.core.sizes import parse_size

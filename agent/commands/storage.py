@@ -11,6 +11,10 @@ from typing import get_origin
 from pydantic import SecretStr, ValidationError
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
+from agent.commands.input_files import (
+    drop_blank_lines,
+    read_text_file,
+)
 from agent.commands.output import (
     add_show_command,
     print_entry,
@@ -28,10 +32,6 @@ from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.input_files import (
-    drop_blank_lines,
-    read_text_file,
-)
 from agent.core.operation import Request
 from agent.core.sizes import parse_size
 from agent.storage.management import operations

@@ -6,6 +6,7 @@ import argparse
 from pathlib import Path
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
+from agent.commands.input_files import read_pem_file
 from agent.commands.parsers import (
     Subcommands,
     add_command_group,
@@ -14,7 +15,6 @@ from agent.commands.parsers import (
 )
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.input_files import read_pem_file
 from agent.core.operation import ChangeRequest, Request
 from agent.node.web_certificate import operations
 from agent.node.web_certificate.model import HTTP_PORT

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import codecs
 import re
+from pathlib import Path
+
+from agent.core.errors import ErrorCode, SlipwayError
 
 # The UTF-32 marks come first, because one of them begins with a UTF-16 mark.
 BYTE_ORDER_MARKS = {
@@ -40,3 +43,30 @@ def normalize_script(content: bytes) -> bytes:
         # The script uses a legacy code page. Its line endings can still be converted.
         return content.replace(b"\r\n", b"\n") if first.startswith(b"#!") else content
     return text.encode() if text.startswith("#!") else content
+
+
+def decode_file(content: bytes, name: str | Path) -> str:
+    """Decode the content of a text file. Raises SlipwayError."""
+    try:
+        return decode_text(content)
+    except UnicodeDecodeError:
+        raise SlipwayError(
+            "the file is not text",
+            where=str(name),
+            hint="Save it as UTF-8.",
+            code=ErrorCode.INVALID,
+        ) from None
+
+
+def strip_lines(text: str) -> str:
+    """Remove the space around each line, which OpenSSL and OpenSSH do not accept in PEM."""
+    return "\n".join(line.strip() for line in text.split("\n"))
+
+
+def decode_pem(content: bytes) -> str:
+    """Decode certificates or keys. The comments around them may have any encoding."""
+    try:
+        content = decode_text(content).encode()
+    except UnicodeDecodeError:
+        content = content.replace(b"\r\n", b"\n")
+    return strip_lines(content.decode("ascii", errors="ignore"))

@@ -11,10 +11,8 @@ from pydantic import Field, ValidationError
 
 from agent.core import schema_version
 from agent.core.errors import SlipwayError
-from agent.core.input_files import (
-    decode_file,
-)
 from agent.core.model import Model
+from agent.core.text_encoding import decode_file
 from agent.node.storage import GuestStorage
 
 PATH = Path("/etc/slipway/node.toml")

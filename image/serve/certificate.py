@@ -16,7 +16,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
-from agent.core.input_files import read_pem_file
+from agent.core.text_encoding import decode_pem
 
 # Machines pin the fingerprint, so the expiry date only exists because X.509 requires one.
 VALIDITY = timedelta(days=3650)
@@ -60,7 +60,8 @@ def _normalize(path: Path, copy: Path) -> Path:
     copy.unlink(missing_ok=True)
     # load_certificate reports a file that cannot be read.
     with suppress(OSError):
-        if (text := read_pem_file(path)).encode() != path.read_bytes():
+        content = path.read_bytes()
+        if (text := decode_pem(content)).encode() != content:
             write_atomically(copy, text, mode=0o600)
             return copy
     return path

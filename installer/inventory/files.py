@@ -6,10 +6,9 @@ from pathlib import Path
 
 from pydantic import ValidationError
 
+from agent.core.bounded import read_bounded
 from agent.core.errors import SlipwayError
-from agent.core.input_files import (
-    read_text_file,
-)
+from agent.core.text_encoding import decode_text
 from installer.inventory.model import Inventory
 
 MAXIMUM_INVENTORY_BYTES = 16 << 20
@@ -17,8 +16,9 @@ MAXIMUM_INVENTORY_BYTES = 16 << 20
 
 def read_inventory_file(path: Path) -> Inventory:
     """Read the output of `slipway inventory`. Raises SlipwayError."""
+    text = decode_text(read_bounded(path, MAXIMUM_INVENTORY_BYTES), "replace")
     try:
-        return Inventory.model_validate_json(read_text_file(path, MAXIMUM_INVENTORY_BYTES))
+        return Inventory.model_validate_json(text)
     except ValidationError as error:
         reason = error.errors()[0]
         location = ".".join(map(str, reason["loc"])) or "the file"

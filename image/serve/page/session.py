@@ -17,9 +17,7 @@ from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
-from agent.core.input_files import (
-    decode_file,
-)
+from agent.core.text_encoding import decode_file
 
 COOKIE = "__Host-slipway"
 SESSION_SECONDS = 12 * 3600

@@ -6,8 +6,8 @@ import ssl
 import pytest
 
 from agent.commands.guest_options import read_password
+from agent.commands.input_files import read_input_line, read_pem_file
 from agent.core.errors import SlipwayError
-from agent.core.input_files import read_input_line, read_pem_file
 from agent.guests.templates import sha256sums
 from agent.node import config
 from image.serve import certificate

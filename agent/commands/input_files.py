@@ -7,8 +7,11 @@ from codecs import BOM_UTF8
 from pathlib import Path
 
 from agent.core.bounded import TooLarge, read_bounded
-from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.text_encoding import BYTE_ORDER_MARKS, decode_text
+from agent.core.text_encoding import (
+    BYTE_ORDER_MARKS,
+    decode_file,
+    decode_pem,
+)
 
 MAX_FILE_BYTES = 1 << 20
 
@@ -40,29 +43,6 @@ def drop_blank_lines(text: str) -> str:
     return "\n".join(line for line in text.split("\n") if line.strip())
 
 
-def strip_lines(text: str) -> str:
-    """Remove the space around each line, which OpenSSL and OpenSSH do not accept in PEM."""
-    return "\n".join(line.strip() for line in text.split("\n"))
-
-
-def decode_file(content: bytes, name: str | Path) -> str:
-    """Decode the content of a text file. Raises SlipwayError."""
-    try:
-        return decode_text(content)
-    except UnicodeDecodeError:
-        raise SlipwayError(
-            "the file is not text",
-            where=str(name),
-            hint="Save it as UTF-8.",
-            code=ErrorCode.INVALID,
-        ) from None
-
-
 def read_pem_file(path: str | Path, limit: int = MAX_FILE_BYTES) -> str:
-    """Read certificates or keys. The comments around them may have any encoding."""
-    content = _read(path, limit)
-    try:
-        content = decode_text(content).encode()
-    except UnicodeDecodeError:
-        content = content.replace(b"\r\n", b"\n")
-    return strip_lines(content.decode("ascii", errors="ignore"))
+    """Read certificates or keys. Raises SlipwayError."""
+    return decode_pem(_read(path, limit))
