@@ -39,6 +39,8 @@ def run_interactive_session(
         rescue: Start in rescue mode.
     """
     _prepare(session)
+    if answer:
+        session.draft = draft_from_answer(answer)
     if failure:
         session.update(attended=True)
         session.fail(describe_failure(failure, engine))
@@ -46,8 +48,6 @@ def run_interactive_session(
         session.update(attended=True, stage="rescue")
     else:
         session.choose()
-    if answer:
-        session.draft = draft_from_answer(answer)
     session.watch()
     SessionRequestExecutor(session, engine, answer).serve()
 
