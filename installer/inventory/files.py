@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from pathlib import Path
 
 from pydantic import ValidationError
@@ -16,9 +17,12 @@ MAXIMUM_INVENTORY_BYTES = 16 << 20
 
 def read_inventory_file(path: Path) -> Inventory:
     """Read the output of `slipway inventory`. Raises SlipwayError."""
-    text = decode_text(read_bounded(path, MAXIMUM_INVENTORY_BYTES), "replace")
+    content = read_bounded(path, MAXIMUM_INVENTORY_BYTES)
+    # The JSON parser refuses invalid bytes, and reports their position.
+    with suppress(UnicodeDecodeError):
+        content = decode_text(content).encode()
     try:
-        return Inventory.model_validate_json(text)
+        return Inventory.model_validate_json(content)
     except ValidationError as error:
         reason = error.errors()[0]
         location = ".".join(map(str, reason["loc"])) or "the file"
