@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Iterable
 from pathlib import Path
 
 from agent.commands.input_files import (
-    drop_blank_lines,
-    read_text_file,
+    read_key_list,
+    read_password_file,
 )
 from agent.core.cli_options import split_commas
 from agent.core.errors import ErrorCode, SlipwayError
@@ -44,8 +45,9 @@ def split_guests(words: Iterable[str]) -> tuple[str, ...]:
 
 def read_password(name: str) -> str:
     """Return the password in a file. Raises SlipwayError."""
-    if password := drop_blank_lines(read_text_file(name, MAX_PASSWORD_FILE_BYTES)):
-        return password
+    if password := read_password_file(name, MAX_PASSWORD_FILE_BYTES):
+        # A keyboard types "ü" as one code point, and some systems save it as two.
+        return unicodedata.normalize("NFC", password)
     raise SlipwayError("the file holds no password", where=name, code=ErrorCode.INVALID)
 
 
@@ -55,7 +57,7 @@ def read_ssh_keys(values: Iterable[str]) -> list[str]:
     for value in values:
         # A private key must not reach an error message as the name of a file.
         is_key = "\n" in value or re.search(r"(^|\s)(ssh|ecdsa|sk)-\S+\s", value)
-        found = list_key_lines(value if is_key else read_text_file(value, MAX_KEY_FILE_BYTES))
+        found = list_key_lines(value if is_key else read_key_list(value, MAX_KEY_FILE_BYTES))
         if not found:
             raise SlipwayError("the file holds no SSH key", where=value, code=ErrorCode.INVALID)
         for number, line in found.items():

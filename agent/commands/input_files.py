@@ -7,10 +7,13 @@ from codecs import BOM_UTF8
 from pathlib import Path
 
 from agent.core.bounded import TooLarge, read_bounded
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.text_encoding import (
     BYTE_ORDER_MARKS,
     decode_file,
     decode_pem,
+    decode_text,
+    drop_blank_lines,
 )
 
 MAX_FILE_BYTES = 1 << 20
@@ -38,9 +41,21 @@ def read_input_line() -> str:
     return decode_file(content, "-").strip().partition("\n")[0].strip()
 
 
-def drop_blank_lines(text: str) -> str:
-    """Remove blank lines and the last line break. Spaces may be part of a password, and stay."""
-    return "\n".join(line for line in text.split("\n") if line.strip())
+def read_password_file(name: str | Path, limit: int = MAX_FILE_BYTES) -> str:
+    """Read a password, and point out spaces that an editor may have added. Raises SlipwayError."""
+    password = drop_blank_lines(read_text_file(name, limit))
+    if "\N{NO-BREAK SPACE}" in password:
+        raise SlipwayError(
+            "the password contains a no-break space", where=str(name), code=ErrorCode.INVALID
+        )
+    if password != password.strip():
+        print(f"Warning: the password in {name} begins or ends with a space.", file=sys.stderr)
+    return password
+
+
+def read_key_list(name: str, limit: int) -> str:
+    """Read public keys. Their comments may have any encoding. Raises SlipwayError."""
+    return decode_text(_read(name, limit), errors="replace")
 
 
 def read_pem_file(path: str | Path, limit: int = MAX_FILE_BYTES) -> str:

@@ -9,6 +9,7 @@ import sys
 from agent.commands.calls import call_operation
 from agent.commands.input_files import (
     read_input_line,
+    read_text_file,
 )
 from agent.commands.parsers import Subcommands
 from agent.core.cli_help import add_command
@@ -16,6 +17,9 @@ from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
 from agent.lifecycle.membership import operations
+
+# No whole token is as short.
+MAX_WRAPPED_LINE = 132
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -57,5 +61,8 @@ def run_join(options: argparse.Namespace) -> int:
 
 def _read_token(*, needed: bool) -> str:
     if not sys.stdin.isatty():
-        return read_input_line()
+        token = read_input_line()
+        # Mail programs and terminals wrap a token, which is JSON in base64.
+        is_wrapped = token.startswith("eyJ") and len(token) <= MAX_WRAPPED_LINE
+        return token + "".join(read_text_file("-").split()) if is_wrapped else token
     return getpass.getpass("Join token (not shown): ") if needed else ""

@@ -12,8 +12,7 @@ from pydantic import SecretStr, ValidationError
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.input_files import (
-    drop_blank_lines,
-    read_text_file,
+    read_password_file,
 )
 from agent.commands.output import (
     add_show_command,
@@ -253,8 +252,7 @@ def _read_secret(storage: Storage, path: Path | None) -> str:
 
 
 def _read_secret_file(path: Path) -> str:
-    text = read_text_file(path)
-    secret = drop_blank_lines(text)
+    secret = read_password_file(path)
     if not secret or not secret.isprintable():
         raise SlipwayError("the secret must be one line", where=str(path), code=ErrorCode.INVALID)
     return secret

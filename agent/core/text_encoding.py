@@ -70,3 +70,14 @@ def decode_pem(content: bytes) -> str:
     except UnicodeDecodeError:
         content = content.replace(b"\r\n", b"\n")
     return strip_lines(content.decode("ascii", errors="ignore"))
+
+
+def drop_blank_lines(text: str) -> str:
+    """Remove blank lines and the last line break. Spaces may be part of a password, and stay."""
+    return "\n".join(line for line in text.split("\n") if line.strip())
+
+
+def drop_pem_comments(text: str) -> str:
+    """Remove what OpenSSL writes around PEM blocks. A text without a block is unchanged."""
+    blocks = re.findall(r"-----BEGIN [A-Z ]+-----[^-]+-----END [A-Z ]+-----", text)
+    return "".join(f"{block}\n" for block in blocks) or text

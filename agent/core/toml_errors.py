@@ -1,15 +1,18 @@
-"""Explains a syntax error in a TOML file that a user has written."""
+"""Explains an error in a TOML file that a user has written."""
 
 from __future__ import annotations
 
 import re
 import unicodedata
 
+from pydantic import ValidationError
+
 from agent.core.key_positions import offset_to_line_and_column
 
 # Unicode categories of the spaces, dashes, quotes and zero-width characters that word processors
 # and chat programs substitute for ASCII.
 LOOKALIKE_CATEGORIES = ("Zs", "Pd", "Pi", "Pf", "Ps", "Cf")
+MAX_SHOWN_PROBLEMS = 5
 ASCII_PUNCTUATION = " -([{"
 TOML_ERROR_POSITION = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)$")
 
@@ -21,14 +24,16 @@ def explain_toml_error(error: ValueError, text: str) -> tuple[tuple[int, int], s
     if found and found[1]:
         place = int(found[1]), int(found[2])
     reason = TOML_ERROR_POSITION.sub("", str(error))
-    return place, f"not valid TOML: {reason}{_syntax_hint(text, place[0])}"
+    return place, f"not valid TOML: {reason}{explain_syntax(text, place[0])}"
 
 
-def _syntax_hint(text: str, line: int) -> str:
-    """Point out a Markdown fence or a lookalike character on a line with a syntax error."""
+def explain_syntax(text: str, line: int) -> str:
+    """Point out a Markdown fence, a comment or a lookalike character on an invalid line."""
     content = text.split("\n")[line - 1]
     if content.lstrip().startswith("```"):
         return '; "```" is a Markdown code fence: remove these lines'
+    if content.lstrip().startswith(("//", "/*")):
+        return "; the format has no such comments: remove this one"
     odd = next(
         (
             x
@@ -38,3 +43,15 @@ def _syntax_hint(text: str, line: int) -> str:
         "",
     )
     return f"; there is a {unicodedata.name(odd, 'strange character')} on this line" if odd else ""
+
+
+def explain_invalid_file(error: ValueError, text: str) -> str:
+    """Describe an error of tomllib or of a model in one line."""
+    if not isinstance(error, ValidationError):
+        (line, column), message = explain_toml_error(error, text)
+        return f"this is {message} (at line {line}, column {column})"
+    problems = []
+    for each in error.errors()[:MAX_SHOWN_PROBLEMS]:
+        key = "".join(f"[{x}]" if isinstance(x, int) else f".{x}" for x in each["loc"])[1:]
+        problems.append(": ".join(filter(None, (key, each["msg"].removeprefix("Value error, ")))))
+    return "; ".join(problems)

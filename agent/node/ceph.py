@@ -17,6 +17,7 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.model import Model
 from agent.core.template import render
+from agent.core.toml_errors import explain_invalid_file
 
 PATH = Path("/etc/slipway/ceph.toml")
 # The storage that every member gets.
@@ -94,7 +95,8 @@ def parse(text: str, path: Path = PATH) -> CephConfig:
         values = schema_version.strip_schema_version(tomllib.loads(text), path)
         return CephConfig.model_validate(values)
     except (tomllib.TOMLDecodeError, ValidationError) as error:
-        raise SlipwayError(f"Ceph's settings are not valid: {error}", where=str(path)) from error
+        reason = explain_invalid_file(error, text)
+        raise SlipwayError(f"Ceph's settings are not valid: {reason}", where=str(path)) from error
 
 
 def render_config(config: CephConfig) -> str:

@@ -13,6 +13,7 @@ from agent.core import schema_version
 from agent.core.errors import SlipwayError
 from agent.core.model import Model
 from agent.core.text_encoding import decode_file
+from agent.core.toml_errors import explain_invalid_file
 from agent.node.storage import GuestStorage
 
 PATH = Path("/etc/slipway/node.toml")
@@ -155,6 +156,7 @@ def parse(text: str, path: Path = PATH) -> NodeConfig:
             schema_version.strip_schema_version(tomllib.loads(text), path)
         )
     except (tomllib.TOMLDecodeError, ValidationError) as error:
+        reason = explain_invalid_file(error, text)
         raise SlipwayError(
-            f"the node's configuration is not valid: {error}", where=str(path)
+            f"the node's configuration is not valid: {reason}", where=str(path)
         ) from error

@@ -11,7 +11,8 @@ from agent.core import schema_version
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.template import render
-from agent.core.text_encoding import decode_text
+from agent.core.text_encoding import decode_file, decode_text, drop_blank_lines
+from agent.core.toml_errors import explain_invalid_file
 from agent.storage.model import Storage, parse_storage
 
 FOLDER = Path("/etc/slipway/storages")
@@ -34,16 +35,13 @@ def load(folder: Path = FOLDER) -> dict[str, Storage]:
 
 
 def _read(path: Path) -> Storage:
-    try:
-        return parse_file(decode_text(path.read_bytes()), path)
-    except UnicodeDecodeError as error:
-        raise SlipwayError(f"the storage is not valid: {error}", where=str(path)) from error
+    return parse_file(decode_file(path.read_bytes(), path), path)
 
 
 def read_secret(name: str, folder: Path = FOLDER) -> str:
     """Return the storage's password or key; empty if it has none. Raises OSError."""
     try:
-        return secret_path(name, folder).read_text(errors="replace").rstrip("\r\n")
+        return drop_blank_lines(decode_text(secret_path(name, folder).read_bytes(), "replace"))
     except FileNotFoundError:
         return ""
 
@@ -53,7 +51,8 @@ def parse_file(text: str, path: Path = FOLDER) -> Storage:
     try:
         return parse_storage(schema_version.strip_schema_version(tomllib.loads(text), path))
     except (tomllib.TOMLDecodeError, ValidationError) as error:
-        raise SlipwayError(f"the storage is not valid: {error}", where=str(path)) from error
+        reason = explain_invalid_file(error, text)
+        raise SlipwayError(f"the storage is not valid: {reason}", where=str(path)) from error
 
 
 def render_storage(storage: Storage) -> str:

@@ -17,7 +17,8 @@ from pydantic import ValidationError
 from agent.core.errors import SlipwayError
 from agent.core.field_types import Name
 from agent.core.model import Model
-from agent.core.text_encoding import decode_text
+from agent.core.text_encoding import decode_file
+from agent.core.toml_errors import explain_invalid_file
 from agent.node.stack import BASE, CLUSTER, HYPERVISOR, PathPattern, Role, SoftwareStack
 from image.core.cache import hash_file, hash_inputs, hash_paths
 from image.core.version import read_source_date
@@ -128,20 +129,21 @@ def _parse(path: Path) -> _StackFile:
     try:
         with path.open("rb") as file:
             content = file.read(MAX_FILE_BYTES + 1)
-        if len(content) > MAX_FILE_BYTES:
-            raise _invalid(path, "the file is larger than 1 MiB")
-        return _StackFile.model_validate(tomllib.loads(decode_text(content)))
     except OSError as error:
         raise SlipwayError(
             f"the stack cannot be read: {error.strerror}",
             where=str(path),
             hint=f"Name a stack file, or one of: {', '.join(list_shipped_stacks())}",
         ) from error
-    except (tomllib.TOMLDecodeError, UnicodeDecodeError, RecursionError) as error:
+    if len(content) > MAX_FILE_BYTES:
+        raise _invalid(path, "the file is larger than 1 MiB")
+    text = decode_file(content, path)
+    try:
+        return _StackFile.model_validate(tomllib.loads(text))
+    except RecursionError as error:
         raise _invalid(path, str(error)) from error
-    except ValidationError as error:
-        problems = (f"{'.'.join(map(str, x['loc']))}: {x['msg']}" for x in error.errors())
-        raise _invalid(path, "; ".join(problems)) from error
+    except (tomllib.TOMLDecodeError, ValidationError) as error:
+        raise _invalid(path, explain_invalid_file(error, text)) from error
 
 
 def _read_parent(given: _StackFile, path: Path) -> SoftwareStack | None:

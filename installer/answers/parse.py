@@ -19,7 +19,7 @@ from agent.core.key_positions import (
     offset_to_line_and_column,
 )
 from agent.core.text_encoding import decode_text
-from agent.core.toml_errors import explain_toml_error
+from agent.core.toml_errors import explain_syntax, explain_toml_error
 from installer.answers.problems import (
     MAX_SHOWN_PROBLEMS,
     AnswerError,
@@ -134,7 +134,8 @@ def _parse_json(text: str, name: str) -> object:
         raise AnswerError(name, [_line(name, (1, 1), TOO_DEEP_MESSAGE)], 1) from None
     except json.JSONDecodeError as error:
         place = error.lineno, error.colno
-        raise AnswerError(name, [_line(name, place, f"not valid JSON: {error.msg}")], 1) from None
+        message = f"not valid JSON: {error.msg}{explain_syntax(text, error.lineno)}"
+        raise AnswerError(name, [_line(name, place, message)], 1) from None
     except ValueError as error:
         raise AnswerError(name, [_line(name, (1, 1), f"not valid JSON: {error}")], 1) from None
 

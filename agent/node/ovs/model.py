@@ -14,7 +14,7 @@ from pydantic import Field, ValidationError, model_validator
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import Model
 from agent.core.template import render
-from agent.core.toml_errors import explain_toml_error
+from agent.core.toml_errors import explain_invalid_file
 
 PATH = Path("/etc/slipway/ovs.toml")
 UNIT = "slipway-ovs.service"
@@ -111,13 +111,8 @@ def parse_config(text: str, where: str = str(PATH)) -> OvsConfig:
     """Parse the settings. Raises SlipwayError."""
     try:
         return OvsConfig.model_validate(tomllib.loads(text))
-    except tomllib.TOMLDecodeError as error:
-        (line, column), message = explain_toml_error(error, text)
-        reason = f"this is {message} (at line {line}, column {column})"
-    except ValidationError as error:
-        first = error.errors()[0]
-        key = "".join(f"[{x}]" if isinstance(x, int) else f".{x}" for x in first["loc"])[1:]
-        reason = ": ".join(filter(None, (key, first["msg"].removeprefix("Value error, "))))
+    except (tomllib.TOMLDecodeError, ValidationError) as error:
+        reason = explain_invalid_file(error, text)
     raise SlipwayError(reason, where=where, code=ErrorCode.INVALID)
 
 

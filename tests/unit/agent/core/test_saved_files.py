@@ -2,14 +2,18 @@
 
 import io
 import ssl
+import textwrap
 
 import pytest
 
+from agent.commands import join
 from agent.commands.guest_options import read_password
 from agent.commands.input_files import read_input_line, read_pem_file
 from agent.core.errors import SlipwayError
+from agent.core.text_encoding import drop_pem_comments
 from agent.guests.templates import sha256sums
 from agent.node import config
+from agent.storage import registry
 from image.serve import certificate
 
 ENCODINGS = pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
@@ -59,3 +63,33 @@ def test_the_netboot_server_gets_a_certificate_that_openssl_reads(tmp_path, enco
     ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(loaded.certificate, loaded.key)
     assert loaded.fingerprint == made.fingerprint
     assert loaded.key.stat().st_mode & 0o077 == 0
+
+
+def test_a_guest_password_is_what_a_keyboard_types(pipe, capsys):
+    pipe("gru\u0308n \n".encode())
+    assert read_password("-") == "gr\u00fcn "
+    assert "ends with a space" in capsys.readouterr().err
+
+
+@ENCODINGS
+def test_a_storage_secret_that_was_edited(tmp_path, encoding):
+    (tmp_path / "nas.secret").write_text("\r\ngrün\r\n \r\n", encoding=encoding)
+    assert registry.read_secret("nas", tmp_path) == "grün"
+
+
+@pytest.mark.parametrize("parse", [config.parse, registry.parse_file])
+@pytest.mark.parametrize(("text", "cause"), [("```\n", "code fence"), ("a =\xa01", "NO-BREAK")])
+def test_a_syntax_error_names_its_cause(parse, text, cause):
+    with pytest.raises(SlipwayError, match=cause):
+        parse(text)
+
+
+def test_a_wrapped_join_token(pipe):
+    token = "eyJ" + "A" * 300
+    pipe(textwrap.fill(token, 76).encode())
+    assert join._read_token(needed=True) == token
+
+
+def test_certificates_from_a_pkcs12_file():
+    block = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+    assert drop_pem_comments(f"Bag Attributes\nsubject=CN=a-b\n{block}" * 2) == block * 2
