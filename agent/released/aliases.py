@@ -1014,6 +1014,7 @@ NAMES = {
         "add_metadata_options": "agent.released.command_options.add_metadata_options",
         "add_number_option": "agent.released.command_options.add_number_option",
         "add_pool_option": "agent.released.command_options.add_pool_option",
+        "read_text_file": "agent.commands.input_files.read_text_file",
         "select_metadata": "agent.released.command_options.select_metadata",
     },
     "agent.commands.ha": {

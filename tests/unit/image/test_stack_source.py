@@ -79,10 +79,10 @@ def test_a_changed_file_makes_a_newer_package(site, name):
         ("debs/greeting", "debs/other", "no file debs/other.deb"),
         ('name = "site"', 'name = "cluster"', "needs the role hypervisor"),
         ("[[roles]]", '[[roles]]\nname = "site"\nsummary = ""\n[[roles]]', "defined twice"),
-        ('"kexec-tools"', '"a,b"', "roles.0.packages.0"),
+        ('"kexec-tools"', '"a,b"', r"roles\[0\].packages\[0\]"),
         ("units =", 'removed = ["../../etc"]\nunits =', "must not contain .."),
         ("units =", 'removed = ["/etc"]\nunits =', "must be relative"),
-        ("units =", "unit =", "roles.0.unit: Extra inputs"),
+        ("units =", "unit =", r"roles\[0\].unit: Extra inputs"),
     ],
 )
 def test_mistakes_are_named(site, old, new, message):
