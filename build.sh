@@ -33,6 +33,7 @@ usage: ./build.sh [COMMAND] [OPTIONS]
   bench build             measure a cold build beside the bare tools
   bench commands [GUESTS ...]
                           compare everyday commands with the bare tools
+  bench firewall          measure the firewall's share of a guest's start
   bench import            measure the extraction of a Proxmox VE backup
   bench serve|guests      measure the netboot server, or a cluster with 1,000 guests
   bench storage           compare writes to Ceph with writes to a local disk
@@ -184,7 +185,7 @@ HELP
         ;;
     bench)
         cat <<HELP
-usage: ./build.sh bench api|backup|storage|ui|serve|guests|import|build [zfs]
+usage: ./build.sh bench api|backup|firewall|storage|ui|serve|guests|import|build [zfs]
 
 api measures /cluster/resources beside a static file, on three nodes in namespaces.
 
@@ -193,6 +194,8 @@ ui measures the web UI in Chromium, on three nodes with 100 and 1,000 guests.
 backup compares a backup to a directory, restic on the image file, and a repository.
 
 storage compares writes to the storages cluster and local, on three nodes in namespaces.
+
+firewall measures the filtering of a starting VM, among 10 and 1,000 guests.
 
 import compares the extraction of a VMA archive with zstd and a sparse copy.
 
@@ -491,8 +494,8 @@ parse_arguments() {
     done
     case $command in
     bench)
-        [[ ${arguments[0]-} =~ ^(cluster|commands)$ || ${arguments[*]-} =~ ^(api|backup|storage|ui|serve|guests|import|build( zfs)?)$ ]] ||
-            fail "the benchmarks are: ./build.sh bench api, ./build.sh bench backup, ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench commands, ./build.sh bench import, ./build.sh bench serve, ./build.sh bench storage, ./build.sh bench ui, and ./build.sh bench guests"
+        [[ ${arguments[0]-} =~ ^(cluster|commands)$ || ${arguments[*]-} =~ ^(api|backup|firewall|storage|ui|serve|guests|import|build( zfs)?)$ ]] ||
+            fail "the benchmarks are: ./build.sh bench api, ./build.sh bench backup, ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench commands, ./build.sh bench firewall, ./build.sh bench import, ./build.sh bench serve, ./build.sh bench storage, ./build.sh bench ui, and ./build.sh bench guests"
         ;;
     clean)
         [[ " ${arguments[*]-}" =~ ^(\ (--all|--yes)?)+$ ]] ||

@@ -64,6 +64,7 @@ OPERATIONS = (
     "agent.monitoring.usage.operations",
     "agent.network.firewall.operations",
     "agent.network.guest_networks.operations",
+    "agent.network.node.operations",
     "agent.node.boot.operations",
     "agent.node.ovs.operations",
     "agent.node.web_certificate.operations",

@@ -20,6 +20,8 @@ from agent.network.firewall.nftables import ADOPTION_SECONDS, GuestPort, render_
 # The kernel delivers packets between namespaces at once, so a short wait shows that one was lost.
 SILENCE_SECONDS, PATIENCE_SECONDS = 0.1, 30.0
 NAMESPACE = "/proc/thread-self/ns/net"
+VM = """<domain type='qemu'><name>web</name><devices><interface type='bridge'>
+<mac address='{mac}'/><target dev='{port}'/></interface></devices></domain>"""
 NAT = """table ip nat {
     chain prerouting {
         type nat hook prerouting priority dstnat

@@ -53,6 +53,7 @@ from agent.definitions.lxc import query as containers_query
 from agent.definitions.lxc.model import CONFIG_FILE
 from agent.definitions.lxc.model import check_name as check_container_name
 from agent.definitions.names import check_name_free
+from agent.guests.networking import provide_tag_networks
 from agent.guests.numbers.holding import reserving_number
 from agent.guests.settings.events import creating
 from agent.guests.settings.kept import read_kept
@@ -252,11 +253,14 @@ def restore_backup(
             verify_checksums(backup.path)
         with creating(backup.kind, name, pool, dry_run=dry_run, former=former):
             try:
-                return _apply(commands, dry_run=dry_run)
+                done = _apply(commands, dry_run=dry_run)
             except CommandFailed as error:
                 if backup.kind == "vm" or not container_sizes.is_disk_full(error):
                     raise
-            return _restore_to_larger_disks(backup, name, storage, changes)
+                done = _restore_to_larger_disks(backup, name, storage, changes)
+        if not dry_run:
+            provide_tag_networks(make_guest_key(backup.kind, name))
+        return done
 
 
 def _choose_identity(backup: Backup, name: str, replaced: GuestId | None) -> str:

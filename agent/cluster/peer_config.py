@@ -10,21 +10,28 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Collection
+from contextlib import suppress
+from pathlib import Path
 
 from agent.cluster.clock import peers
+from agent.cluster.kit_state import is_forming
 from agent.cluster.names import local_node_name
 from agent.cluster.network import csync2, firewall, hosts, tunnel
 from agent.cluster.network.links import read_local_addresses, read_local_routes
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.corosync_conf import CorosyncConf
-from agent.cluster.store.digests import read_digests
-from agent.cluster.store.registry import TRANSFER_ADDRESSES, Watcher
+from agent.cluster.store.digests import get_digests_path, read_digests
+from agent.cluster.store.records import RecordFamily
+from agent.cluster.store.registry import FURTHER_ADDRESSES, TRANSFER_ADDRESSES, Watcher
 from agent.cluster.trust.records import TrustRecords
 from agent.core.errors import CommandFailed, TransientError
+from agent.core.files import write_atomically
 from agent.core.process import run
+from agent.node.guest_interfaces import list_own_addresses
 from agent.node.systemd import Systemd
 
+KNOWN_ADDRESSES = Path("/var/lib/slipway/member-addresses")
 log = logging.getLogger(__name__)
 
 
@@ -46,6 +53,20 @@ def reconcile_members() -> None:
     for unit, rules in ((firewall.UNIT, firewall.PATH), (tunnel.UNIT, tunnel.REDIRECT)):
         if systemd.is_active(unit) and rules.exists():
             run(["nft", "--file", rules])
+    # Without Pacemaker or quorum, the next run publishes them.
+    with suppress(CommandFailed, TransientError):
+        _publish_further_addresses(local_node_name())
+
+
+def _publish_further_addresses(own: str) -> None:
+    links = (x for node in corosync_conf.require_corosync_conf().nodes for x in node.addresses)
+    further = sorted(list_own_addresses().difference(links))
+    if _read_published(FURTHER_ADDRESSES, [own]) in (None, further) or is_forming():
+        return
+    if further:
+        FURTHER_ADDRESSES[own].write(Cib(), tuple(further))
+    else:
+        FURTHER_ADDRESSES[own].delete(Cib())
 
 
 def _apply(conf: CorosyncConf, systemd: Systemd) -> None:
@@ -64,9 +85,15 @@ def _apply(conf: CorosyncConf, systemd: Systemd) -> None:
         ours, addresses, everyone, read_local_routes(), _has_valid_token
     )
     links = firewall.build_links(members, own)
-    if firewall.write_rules(networks, links=links, dedicated=read_transfer_addresses(members)):
+    dedicated = read_transfer_addresses(members)
+    further = _read_further_addresses(members)
+    if firewall.write_rules(networks, links=links, dedicated=dedicated, further=further):
         log.info("updated %s", firewall.PATH)
-        systemd.restart(firewall.UNIT)
+        # A restart would delete the table for a moment.
+        if systemd.is_active(firewall.UNIT):
+            run(["nft", "--file", firewall.PATH])
+        else:
+            systemd.restart(firewall.UNIT)
     if peers.write_sources(each[0] for name, each in members.items() if name != own):
         log.info("updated %s", peers.SOURCES)
         systemd.restart(peers.UNIT)
@@ -74,12 +101,29 @@ def _apply(conf: CorosyncConf, systemd: Systemd) -> None:
 
 def read_transfer_addresses(members: Collection[str]) -> list[str]:
     """Return the members' addresses for migration and replication; none until Pacemaker runs."""
-    if not TRANSFER_ADDRESSES.list_keys(read_digests(Watcher.TOKENS)):
-        return []
+    return _read_published(TRANSFER_ADDRESSES, members) or []
+
+
+def _read_further_addresses(members: Collection[str]) -> list[str]:
+    """Until Pacemaker runs, guests behind NAT stay blocked at the addresses that were known."""
+    known = KNOWN_ADDRESSES.read_text().split() if KNOWN_ADDRESSES.exists() else []
+    found = _read_published(FURTHER_ADDRESSES, members)
+    if found is None or found == known:
+        return known
+    write_atomically(KNOWN_ADDRESSES, "".join(f"{each}\n" for each in found))
+    return found
+
+
+def _read_published(
+    family: RecordFamily[tuple[str, ...]], members: Collection[str]
+) -> list[str] | None:
+    """Return None while the records cannot be read."""
+    if not family.list_keys(read_digests(Watcher.TOKENS)):
+        return [] if get_digests_path(Watcher.TOKENS).exists() else None
     try:
-        published = TRANSFER_ADDRESSES.read_all(Cib().texts())
+        published = family.read_all(Cib().texts())
     except CommandFailed:
-        return []
+        return None
     return sorted({address for name in members for address in published.get(name, ())})
 
 

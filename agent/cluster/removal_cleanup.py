@@ -31,6 +31,7 @@ NODE_RECORDS: tuple[RecordFamily[Any], ...] = (
     registry.DEFINITION_READERS,
     registry.REPLICATION_KEYS,
     registry.TRANSFER_ADDRESSES,
+    registry.FURTHER_ADDRESSES,
     registry.MAINTENANCE,
     registry.SHUTDOWNS,
     registry.REQUESTED_ADDRESSES,

@@ -26,6 +26,7 @@ COMMANDS = {
     "boot": "agent.commands.boot",
     "disk": "agent.commands.disk",
     "encryption": "agent.commands.encryption",
+    "node": "agent.commands.node",
     "ovs": "agent.commands.ovs",
     "storage": "agent.commands.storage",
     "ceph": "agent.commands.ceph",

@@ -219,6 +219,20 @@ def _add_links(actions: Subcommands) -> None:
     )
     add_dry_run_option(parser)
     set_handler(parser, set_link_addresses, report="Changed the Corosync addresses of {node}.")
+    parser = add_command(
+        verbs,
+        "move",
+        "give a node another address in a link's network",
+        "Add the new address to the node, move the cluster's link to it, and remove the old one. "
+        "If the command is interrupted, repeat it. " + _RESTART_NOTICE,
+        "slipway cluster links move node2 192.0.2.12 192.0.2.22",
+    )
+    parser.add_argument("node", metavar="NODE", help="name of the node")
+    parser.add_argument("old", metavar="OLD", help="its IP address on the link")
+    parser.add_argument("new", metavar="NEW", help="a free IP address in the same network")
+    add_dry_run_option(parser)
+    question = "Restart the cluster's services, and end all connections to {old}?"
+    set_handler(parser, move_link, question=question, report="Moved {node} to {new}.")
 
 
 def _add_qdevice(actions: Subcommands) -> None:
@@ -286,6 +300,14 @@ def set_link_addresses(options: argparse.Namespace) -> int:
     )
     call_change(options, membership.set_links, request)
     return 0 if options.explain else _print(options)
+
+
+def move_link(options: argparse.Namespace) -> int:
+    """Replace a member's address on a link."""
+    request = membership.LinkMoveRequest(
+        node=options.node, old=options.old, new=options.new, dry_run=options.explain
+    )
+    return call_change(options, membership.move_link, request)
 
 
 def add_qdevice(options: argparse.Namespace) -> int:

@@ -74,8 +74,7 @@ def add_parser(commands: Subcommands) -> None:
         actions,
         "apply",
         "repair a node's guest networks",
-        "Create what is missing of a node's guest networks, as the node does at boot. Run this "
-        "after you have restarted or changed a bridge that carries their VLANs.",
+        "Create what is missing of a node's guest networks, as the node does at boot.",
         "slipway network apply",
     )
     add_node_option(parser)

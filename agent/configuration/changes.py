@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 from agent.configuration import node
 from agent.configuration.commit import MAX_ATTEMPTS, Update, commit_updates, conflict_error
 from agent.configuration.initial import import_initial_file
+from agent.configuration.large_sections import read_whole
 from agent.configuration.model import Change, Section
 from agent.configuration.records import SECTIONS
 from agent.configuration.secrets.references import resolve_references
@@ -164,7 +165,7 @@ def _check_references(updates: Collection[Update], snapshot: Snapshot) -> None:
 
 def _undoes_unconfirmed_change(section: Section[T], snapshot: Snapshot, new: T) -> bool:
     """Raise SlipwayError for any other change of a section that awaits confirmation."""
-    stored = SECTIONS[section.name].read(snapshot.texts)
+    stored = read_whole(section.name, snapshot.texts)
     if not stored or stored.deadline <= time.time():
         return False
     if new == parse_value(section, resolve_references(stored.fallback)):

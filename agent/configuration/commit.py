@@ -9,6 +9,7 @@ from typing import Any
 
 from agent.cluster.names import local_node_name
 from agent.configuration.document import format_difference
+from agent.configuration.large_sections import compute_digest, is_large, make_patch
 from agent.configuration.model import Revision, Section, StoredSection
 from agent.configuration.plan import plan_revision
 from agent.configuration.records import SECTIONS, read_history
@@ -18,6 +19,7 @@ from agent.configuration.store import Snapshot
 from agent.configuration.values import dump_value
 from agent.core.caller import current_caller
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.runtime.dispatch.operations import LARGE_SECTIONS, have_all_members
 
 MAX_ATTEMPTS = 20
 MAX_SECRET_BYTES = 64 << 10
@@ -44,6 +46,7 @@ def commit_updates(snapshot: Snapshot, updates: Sequence[Update], summary: str) 
     Raises SlipwayError or OSError.
     """
     now, new_secrets, before, after = time.time(), dict[str, str](), {}, {}
+    digests = {}
     for update in updates:
         section = update.section
         copy = SECTIONS[section.name].read(snapshot.texts)
@@ -53,11 +56,18 @@ def commit_updates(snapshot: Snapshot, updates: Sequence[Update], summary: str) 
             for each in (update.old, update.new)
         )
         before[section.name] = old
+        has_large_format = bool(section.table and (is_large(old) or is_large(new))) and (
+            bool(copy and copy.table) or have_all_members(LARGE_SECTIONS)
+        )
+        if has_large_format and is_large(old):
+            before[section.name], digests[section.name] = make_patch(new, old), compute_digest(old)
         if update.confirm_within:
             deadline = now + update.confirm_within
             after[section.name] = StoredSection(value=new, deadline=deadline, fallback=old)
         else:
             after[section.name] = StoredSection(value=new)
+        if has_large_format and snapshot.cluster and is_large(new):
+            after[section.name] = after[section.name].model_copy(update={"table": section.table})
     numbers = (snapshot.revision, *(each.number for each in read_history(snapshot.texts)))
     revision = Revision(
         number=max(numbers) + 1,
@@ -66,8 +76,11 @@ def commit_updates(snapshot: Snapshot, updates: Sequence[Update], summary: str) 
         node=local_node_name(),
         summary=summary,
         before=before,
+        digests=digests,
     )
-    transaction = plan_revision(snapshot.texts, revision, after)
+    # A standalone node's files can hold what its cluster will split.
+    unsplit = [x.section.name for x in updates if x.section.table and not snapshot.cluster]
+    transaction = plan_revision(snapshot.texts, revision, after, unsplit)
     for update in updates:
         if snapshot.cluster and update.section.records:
             update.section.records.write(transaction, snapshot.texts, update.new)

@@ -78,6 +78,8 @@ class Section(Generic[T]):
         confirm_within: `confirm_within(old, new)` returns the seconds after which every node
             reverts this change unless `confirm_section` is called, or 0 if it needs no
             confirmation. Until then, the section accepts only the change back to `old`.
+        table: The key of a table without secrets that has an entry for each guest; see
+            agent.configuration.large_sections.
     """
 
     name: str
@@ -89,6 +91,7 @@ class Section(Generic[T]):
     records: ReleasedRecords[T] | None = None
     confirm_within: Callable[[T, T], int] | None = None
     check_references: Callable[[T, T, SectionReader], Iterable[str]] | None = None
+    table: str = ""
 
     @cached_property
     def adapter(self) -> TypeAdapter[T]:
@@ -108,11 +111,15 @@ class StoredSection(LenientModel):
 
     Attributes:
         deadline: The time from which `fallback` replaces `value`; 0 once the value is confirmed.
+        table: The key of the value's table whose entries have their own records. `fallback` is then
+            a difference from the whole value, and `digest` identifies that value.
     """
 
     value: Any
     deadline: float = 0
     fallback: Any = None
+    table: str = ""
+    digest: str = ""
 
     def value_at(self, now: float) -> Any:
         """Return the value that is in force at this time."""
@@ -120,7 +127,10 @@ class StoredSection(LenientModel):
 
 
 class Revision(LenientModel):
-    """An entry of the history. `before` has the previous value of each section that it changed."""
+    """An entry of the history. `before` has the previous value of each section that it changed.
+
+    For the sections in `digests`, it has only the difference that leads to a value of that digest.
+    """
 
     number: int
     time: float
@@ -128,6 +138,7 @@ class Revision(LenientModel):
     node: str
     summary: str
     before: dict[str, Any]
+    digests: dict[str, str] = {}
 
 
 class Change(Plan):

@@ -1,4 +1,7 @@
-"""The configuration's records. Sections and revisions are `1.` and compressed JSON in base64."""
+"""The configuration's records. Sections and revisions are `1.` and compressed JSON in base64.
+
+Those of large sections begin with `2.`, because 0.3.0 would take a part of the value for the whole.
+"""
 
 from __future__ import annotations
 
@@ -13,19 +16,20 @@ from pydantic import BaseModel, TypeAdapter
 from agent.cluster.store import registry
 from agent.configuration.model import Revision, StoredSection
 
-VERSION = "1."
+VERSION, LARGE_VERSION = "1.", "2."
 
 
 def _pack(model: BaseModel) -> str:
     compressed = zlib.compress(model.model_dump_json(exclude_defaults=True).encode(), 9)
-    return VERSION + base64.b64encode(compressed).decode()
+    is_large = getattr(model, "table", "") or getattr(model, "digests", {})
+    return (LARGE_VERSION if is_large else VERSION) + base64.b64encode(compressed).decode()
 
 
 def _unpack(text: str) -> bytes:
-    if not text.startswith(VERSION):
+    if not text.startswith((VERSION, LARGE_VERSION)):
         raise ValueError("unknown version")
     try:
-        return zlib.decompress(base64.b64decode(text.removeprefix(VERSION)))
+        return zlib.decompress(base64.b64decode(text[len(VERSION) :]))
     except zlib.error as error:
         raise ValueError("damaged data") from error
 
@@ -37,6 +41,8 @@ HEAD = registry.CONFIGURATION_HEAD.with_codec(
 SECTIONS = registry.CONFIGURATION_SECTIONS.with_codec(
     lambda text: StoredSection.model_validate_json(_unpack(text)), _pack
 )
+# The value of each is a table with one entry.
+ENTRIES = registry.CONFIGURATION_ENTRIES.with_codec(SECTIONS.codec.parse, _pack)
 HISTORY = registry.CONFIGURATION_HISTORY.with_codec(
     lambda text: Revision.model_validate_json(_unpack(text)), _pack
 )

@@ -24,6 +24,7 @@ from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.view import has_quorum
 from agent.configuration import paths
+from agent.configuration.large_sections import read_whole
 from agent.configuration.model import Section, StoredSection
 from agent.configuration.records import HEAD, ORIGINS, SECTIONS
 from agent.configuration.secrets.references import resolve_references
@@ -164,7 +165,7 @@ def read_deadline(section: Section[Any]) -> float | None:
 
 def read_stored(name: str, texts: Mapping[str, str]) -> StoredSection | None:
     """Return a section's record, if it has one. Raises UnreadableSectionError."""
-    stored = SECTIONS[name].read(texts)
+    stored = read_whole(name, texts)
     if stored is None and SECTIONS[name].exists(texts):
         raise UnreadableSectionError(name, "its record is damaged")
     return stored

@@ -10,6 +10,7 @@ from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.configuration import node
 from agent.configuration.commit import Update, commit_updates
 from agent.configuration.initial import import_initial_file
+from agent.configuration.large_sections import read_whole
 from agent.configuration.model import NodeStatus, Section
 from agent.configuration.records import HISTORY, SECTIONS
 from agent.configuration.secrets import files, transfer
@@ -86,7 +87,7 @@ def _read_current_snapshot() -> Snapshot:
 
 def _commit_expiry(section: Section[Any], snapshot: Snapshot) -> Snapshot:
     """An expired change is void on every node already. This only records that in the history."""
-    stored = SECTIONS[section.name].read(snapshot.texts)
+    stored = read_whole(section.name, snapshot.texts)
     if not stored or not 0 < stored.deadline <= time.time():
         return snapshot
     update = Update(

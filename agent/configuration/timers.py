@@ -17,12 +17,17 @@ def schedule_revert(name: str, deadline: float) -> None:
 
     Raises SlipwayError, so that a change is not applied without its timer.
     """
+    unit = f"slipway-configuration-revert-{name}-{deadline:.0f}"
+    schedule_command(unit, deadline - time.time(), "config sync")
+
+
+def schedule_command(unit: str, seconds: float, line: str) -> None:
+    """Run a command of Slipway once after this time, if systemd runs. Raises CommandFailed."""
     if not runner.SYSTEMD_MARKER.exists():
         return
-    unit = f"slipway-configuration-revert-{name}-{deadline:.0f}"
-    delay = max(math.ceil(deadline - time.time()), 0) + 1
+    delay = max(math.ceil(seconds), 0) + 1
     argv = ["systemd-run", "--quiet", "--collect", f"--unit={unit}", f"--on-active={delay}"]
-    argv += ["--timer-property=AccuracySec=1s", "/usr/bin/slipway", "config", "sync"]
+    argv += ["--timer-property=AccuracySec=1s", "/usr/bin/slipway", *line.split()]
     try:
         run(argv, timeout=SECONDS)
     except CommandFailed:

@@ -88,6 +88,8 @@ def apply_plan(commands: Iterable[Command], *, dry_run: bool = False, undo: bool
     return Plan()
 
 
+# Whether the running operation only plans.
+IS_DRY_RUN = ContextVar("is_dry_run", default=False)
 _clean_ups: ContextVar[ExitStack | None] = ContextVar("clean_ups", default=None)
 
 
@@ -124,10 +126,10 @@ class Operation(Generic[RequestT, ResultT]):
     scope: Scope | None = None
 
     def __call__(self, request: RequestT) -> ResultT:
-        if _clean_ups.get():
-            return self.function(request)
         with ExitStack() as stack:
-            stack.callback(_clean_ups.reset, _clean_ups.set(stack))
+            stack.callback(IS_DRY_RUN.reset, IS_DRY_RUN.set(getattr(request, "dry_run", False)))
+            if not _clean_ups.get():
+                stack.callback(_clean_ups.reset, _clean_ups.set(stack))
             return self.function(request)
 
     def is_change(self, request: RequestT) -> bool:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+SSH = 22
+DHCP_CLIENT = 68
 NTP = 123
 WEB = 9090
 API = 8006
@@ -27,6 +29,33 @@ CEPH_MONITOR = 3300
 CEPH = (CEPH_MONITOR, "6800-7568")
 # The firewall's mark on members' packets to those ports.
 CEPH_MARK = "0x63657068"
+
+# Every list of reserved ports comes from this table, whose keys are a protocol and a purpose.
+RESERVED: dict[tuple[str, str], tuple[int | str, ...]] = {
+    ("tcp", "management"): (SSH, API, WEB),
+    ("tcp", "cluster"): (
+        PCSD,
+        ENROLMENT,
+        TEMPLATES,
+        OVERVIEW,
+        OPERATIONS,
+        LIBVIRT,
+        CSYNC2,
+        MIGRATION,
+    ),
+    ("tcp", "Ceph"): CEPH,
+    ("udp", "management"): (DHCP_CLIENT,),
+    ("udp", "cluster"): (NTP, COROSYNC),
+}
+
+
+def find_purpose(protocol: str, port: int) -> str:
+    """Return what a port is reserved for, or ""."""
+    for (kind, purpose), ranges in RESERVED.items():
+        for first, _, last in (str(each).partition("-") for each in ranges):
+            if kind == protocol and int(first) <= port <= int(last or first):
+                return purpose
+    return ""
 
 
 def format_host(host: str) -> str:

@@ -19,10 +19,8 @@ from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.records import Record
 from agent.cluster.store.registry import COPY_REQUESTS, DEFINITION_READERS, GUEST_CLAIMS
 from agent.core.files import write_atomically
+from agent.node.config import ROLLBACK_SNAPSHOT_MARKER
 
-# Exists while the node keeps the system from before an upgrade; see
-# agent.lifecycle.upgrade.rollback.
-ROLLBACK_SNAPSHOT_MARKER = Path("/var/lib/slipway/upgrade/old-system")
 # The copies that this node has sent for absent owners since it booted, as KEY:DIGEST:NODE.
 RELAYED_FILE = Path("/run/slipway/relayed-copies")
 _LEGACY_NAME = re.compile(r"(.+)__([0-9]+)")

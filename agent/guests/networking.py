@@ -7,9 +7,14 @@ from typing import Annotated
 from pydantic import AfterValidator, Field
 
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import IS_DRY_RUN
 from agent.core.request_fields import Option
 from agent.core.ssh_keys import check_public_key
+from agent.definitions.guest_model.vlan_tags import split_tag
 from agent.definitions.lxc import query
+from agent.definitions.query import read_local_definition
+from agent.network.guest_networks.needs import list_network_needs
+from agent.network.guest_networks.section import ensure_tag_network
 
 DEFAULT_BRIDGE = "vmbr0"
 MAX_SSH_KEYS = 32
@@ -33,4 +38,26 @@ def check_bridge(bridge: str, vlan: int = 0) -> None:
             f"the bridge {bridge} is not VLAN-aware, so it cannot carry VLAN {vlan}",
             hint="See 'VLANs on a bridge' in docs/network.md.",
             code=ErrorCode.INVALID,
+            field="vlan",
         )
+
+
+def provide_vlan(bridge: str, vlan: int) -> tuple[str, int]:
+    """Return the bridge and VLAN for a NIC's definition, and create the network of a tag if needed.
+
+    Raises SlipwayError.
+    """
+    query.check_bridge(bridge)
+    if vlan > 1 and not query.is_vlan_aware(bridge):
+        if network := ensure_tag_network(bridge, vlan, dry_run=IS_DRY_RUN.get()):
+            return network, 0
+    check_bridge(bridge, vlan)
+    return bridge, vlan
+
+
+def provide_tag_networks(key: str) -> None:
+    """Create the networks of a local guest's tags, which its backup does not contain."""
+    for need in list_network_needs(key, read_local_definition(key) or ""):
+        bridge, vlan = split_tag(need.name, need.vlan)
+        if bridge != need.name:
+            ensure_tag_network(bridge, vlan, dry_run=False)

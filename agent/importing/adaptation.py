@@ -13,7 +13,7 @@ from agent.definitions import query as definitions
 from agent.definitions.guest_model.capabilities import parse_machine_types
 from agent.definitions.keys import definition_copy_path, format_guest_key
 from agent.definitions.lxc import query as containers
-from agent.guests.networking import DEFAULT_BRIDGE, check_bridge
+from agent.guests.networking import DEFAULT_BRIDGE, provide_vlan
 from agent.guests.power import VIRSH
 from agent.importing.domain import CPU_MODES
 from agent.importing.model import ForeignGuest, ForeignVm
@@ -77,7 +77,7 @@ def map_networks(guest: ForeignGuest, mapping: Mapping[str, str], *, are_bridges
                 code=ErrorCode.NOT_FOUND,
             )
         try:
-            check_bridge(nic.network, nic.vlan)
+            nic.network, nic.vlan = provide_vlan(nic.network, nic.vlan)
         except SlipwayError as error:
             hint = f"{error.hint} To use the VLAN's own bridge: --bridge {old}.{nic.vlan}=BRIDGE"
             raise SlipwayError(error.message, hint=hint, code=error.code) from None

@@ -17,6 +17,8 @@ from agent.core.toml_errors import explain_invalid_file
 from agent.node.storage import GuestStorage
 
 PATH = Path("/etc/slipway/node.toml")
+# Exists while the node keeps the system from before an upgrade.
+ROLLBACK_SNAPSHOT_MARKER = Path("/var/lib/slipway/upgrade/old-system")
 # The first-boot script. Its directory exists until the script has succeeded.
 FIRST_BOOT = Path("/var/lib/slipway/first-boot/program")
 FIRST_BOOT_UNIT = "slipway-first-boot.service"

@@ -10,6 +10,7 @@ from pydantic import Field
 
 from agent.commands.parsers import Subcommands
 from agent.core import entry_point
+from agent.core.ports import RESERVED
 from agent.core.sizes import SIZE_UNITS
 from agent.storage.model import Gluster, Iscsi, Nfs, Rbd, Smb
 
@@ -151,3 +152,9 @@ QUERY_WATCHED_PATHS = (
 SYNC_STAMPS_FILE = Path("/run/slipway/guests-stamps")
 OPERATION_AGENT = entry_point.TOP / "agent"
 PROXMOX_CONFIG_SIZE_UNITS = {"": 1, **SIZE_UNITS}
+
+
+NODE_PORTS = {
+    protocol: tuple(x for key, each in RESERVED.items() if key[0] == protocol for x in each)
+    for protocol in ("tcp", "udp")
+}

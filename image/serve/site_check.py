@@ -16,6 +16,7 @@ from typing import Any
 
 from agent.core.errors import SlipwayError
 from agent.core.key_positions import KeyPath
+from agent.network.node.planning.hardware import NetworkInterface
 from image.serve import answers, machines, match
 from image.serve.facts import MAC, MachineFacts
 from image.serve.kits import NotAClusterNodeError
@@ -25,7 +26,7 @@ from image.serve.store import SCHEMA
 from image.serve.templates import TemplateProblem, Tree, map_problems_to_site_keys, merge_layers
 from installer.answers.host_identity import DMI_FILES, build_answer_request_body
 from installer.answers.problems import AnswerError, KeyValidationProblem
-from installer.inventory.model import Disk, FirmwareInfo, Inventory, NetworkInterface
+from installer.inventory.model import Disk, FirmwareInfo, Inventory
 from installer.plan.kit import KitAddressError
 
 WILDCARD = re.compile(r"\[!?(.)[^]]*\]|[*?]")

@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
 from agent.core.field_types import ClusterName, Host, Name, invalid_value_error, parse_address
-from installer.answers.addresses import (
+from agent.network.node.tables.addresses import (
     LINK_NAME_PATTERN,
     MAX_LINK_NAME_LENGTH,
     check_interface_name,

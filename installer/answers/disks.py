@@ -13,8 +13,8 @@ from typing import Annotated, Any, Literal
 from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 
 from agent.core.field_types import Name, invalid_value_error
+from agent.network.node.tables.addresses import HostAddress, RouteDestination
 from agent.node.ceph import STORAGE as CEPH_STORAGE
-from installer.answers.addresses import HostAddress, RouteDestination
 from installer.answers.encryption import Encryption
 from installer.answers.table import (
     AnswerTable,

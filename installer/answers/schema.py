@@ -16,12 +16,12 @@ from agent.guests.templates.section import SECTION as TEMPLATE_SOURCES
 from agent.ha.transfers.model import TransfersConfig
 from agent.network.firewall.model import FirewallConfig
 from agent.network.guest_networks.model import GuestNetworks
+from agent.network.node.tables.network import AnyNetworkTable
 from agent.storage.entries import STORAGE_TABLES
 from installer.answers.alerts import Alerts
 from installer.answers.cluster import Cluster, Stack
 from installer.answers.disks import DiskSetup
 from installer.answers.hooks import FirstBoot, PostInstallationWebhook, Webhook
-from installer.answers.network import AnyNetworkTable
 from installer.answers.sections import SectionData, SectionTable, section_field
 from installer.answers.storages import AnyStorageTable
 from installer.answers.system import Global, System, User

@@ -22,8 +22,8 @@ from agent.core.errors import SlipwayError
 from agent.core.field_types import Host, invalid_value_error
 from agent.core.ssh_keys import SSH_KEY_PATTERN, is_truncated, list_key_lines
 from agent.core.urls import split_credentials
-from installer.answers.addresses import FqdnString
-from installer.answers.network import FqdnFromDhcp
+from agent.network.node.tables.addresses import FqdnString
+from agent.network.node.tables.network import FqdnFromDhcp
 from installer.answers.table import AnswerTable, HttpUrl, SingleLine, conflict_error
 
 KeyboardCode = Literal[

@@ -11,6 +11,7 @@ from typing import Any, Final, Literal
 from pydantic import Field, model_validator
 
 from agent.core.model import Model
+from agent.network.node.planning.hardware import DhcpLease, NetworkInterface
 from installer.inventory.attachment import Attachment, classify_bus, detect_bus
 
 SCHEMA_VERSION: Final = 1
@@ -93,39 +94,6 @@ class ExistingVolumeGroup(Model):
     name: str
     uuid: str
     devices: tuple[str, ...]
-
-
-class NetworkInterface(Model):
-    """A physical NIC. `link_up` is None if the driver does not report the link state."""
-
-    name: str
-    mac: str
-    driver: str = ""
-    pci_path: str = ""
-    link_up: bool | None = None
-    speed_mbit: int | None = None
-    udev: dict[str, str] = {}
-
-
-class DhcpLease(Model):
-    """The parts of a DHCP lease that the planner needs. `address` is in CIDR notation.
-
-    Attributes:
-        interface: Always a NIC. For a bond or VLAN of the live system, it is the NIC whose MAC
-            address that interface has; `bond_mode`, `bond_ports` and `vlan` then describe the
-            interface.
-    """
-
-    interface: str
-    address: str
-    gateway: str = ""
-    dns: tuple[str, ...] = ()
-    hostname: str = ""
-    domain: str = ""
-    bond_mode: str = ""
-    bond_ports: tuple[str, ...] = ()
-    vlan: int | None = None
-    ntp_servers: tuple[str, ...] = ()
 
 
 class FirmwareInfo(Model):

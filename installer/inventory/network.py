@@ -9,7 +9,7 @@ from ipaddress import ip_interface, ip_network
 from pathlib import Path
 from typing import Any
 
-from installer.inventory.model import DhcpLease, NetworkInterface
+from agent.network.node.planning.hardware import DhcpLease, NetworkInterface, is_link_local
 from installer.inventory.udev import UdevDevice
 
 ON_LINK_ROUTE_PATTERN = re.compile(r"dst = ([0-9a-f:]+/[0-9]+), nh = ::,")
@@ -124,11 +124,6 @@ def _trace_to_nic(lease: DhcpLease, links: IpLinkRecords) -> DhcpLease | None:
             bond = {"bond_mode": info["info_data"]["mode"], "bond_ports": names}
             return lease.model_copy(update={"interface": names[0], **bond}) if names else None
     return None
-
-
-def is_link_local(address: str) -> bool:
-    """Return whether the address is link-local, and therefore not routable."""
-    return address.lower().startswith(("169.254.", "fe80:"))
 
 
 def _is_global(address: str) -> bool:

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from agent.core.errors import CommandFailed, ToolMissing
 from agent.core.process import run
+from agent.network.node.planning.hardware import DhcpLease
 from installer.inventory.disks import (
     LSBLK_COLUMNS,
     LsblkDevice,
@@ -19,7 +20,7 @@ from installer.inventory.disks import (
     make_disk,
     parse_lsblk_disks,
 )
-from installer.inventory.model import NOMODESET, DhcpLease, Disk, ExistingVolumeGroup, Inventory
+from installer.inventory.model import NOMODESET, Disk, ExistingVolumeGroup, Inventory
 from installer.inventory.network import parse_leases, read_interfaces
 from installer.inventory.platform_info import (
     LSCPU_COMMAND,

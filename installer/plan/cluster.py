@@ -13,6 +13,7 @@ from agent.cluster.network.links import Addresses, find_matching_local_addresses
 from agent.core import ports
 from agent.core.errors import SlipwayError
 from agent.core.field_types import NODE_NAME
+from agent.network.node.planning.model import NetworkPlan
 from agent.node import config
 from installer.answers.cluster import Cluster
 from installer.answers.schema import Answer
@@ -30,7 +31,6 @@ from installer.plan.kit import (
     select_kit_additions,
 )
 from installer.plan.model import WriteSecret
-from installer.plan.network.model import NetworkPlan
 
 TOKEN, KIT, FORMING_KIT = "cluster token", "cluster kit", "forming kit"
 

@@ -8,8 +8,9 @@ from collections.abc import Callable, Iterable, Mapping
 from fnmatch import fnmatchcase
 from typing import Literal
 
+from agent.network.node.planning.hardware import NetworkInterface
 from installer.answers.disks import DiskMatch
-from installer.inventory.model import Disk, NetworkInterface
+from installer.inventory.model import Disk
 
 COMPARISONS: Mapping[str, Callable[[int, int], bool]] = {
     ">=": operator.ge,
@@ -58,14 +59,6 @@ def matches_filter(
     udev = device.udev
     found = (name in udev and fnmatchcase(udev[name], glob) for name, glob in filter.items())
     return any(found) if mode == "any" else all(found)
-
-
-def format_udev_properties(device: Disk | NetworkInterface, names: Iterable[str]) -> str:
-    """Format the device's values of these udev properties for a message."""
-    udev = device.udev
-    return ", ".join(
-        f'{name} is "{udev[name]}"' if name in udev else f"there is no {name}" for name in names
-    )
 
 
 def matches_conditions(disk: Disk, conditions: DiskMatch) -> bool:

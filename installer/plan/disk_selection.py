@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from agent.core.errors import SlipwayError
+from agent.network.node.planning.hardware import format_udev_properties
 from installer.answers.disks import DataPool, DiskLayout, DiskSelect, DiskSetup
 from installer.inventory.model import Disk, Inventory
 from installer.plan.disk_checks import (
@@ -21,7 +22,6 @@ from installer.plan.disk_checks import (
 )
 from installer.plan.disk_match import (
     disk_matches_name,
-    format_udev_properties,
     is_singled_out,
     is_singled_out_by_filter,
     is_stable_name,

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pydantic import SecretStr
 
 from agent.core.errors import SlipwayError
+from agent.network.node.planning.model import NetworkPlan
 from agent.node.encryption.names import ROOT_PARAMETER, read_parameter
 from agent.node.encryption.network import ROUTE_HINT, has_route
 from agent.node.encryption.policy import check_tang_is_outside
@@ -14,7 +15,6 @@ from installer.answers.schema import Answer
 from installer.plan.join import list_member_hosts
 from installer.plan.kit import decode_kit
 from installer.plan.model import SealKeys, StoragePlan, WriteKeys
-from installer.plan.network.model import NetworkPlan
 
 WHERE = "answer file, disk-setup.encryption.tang"
 RECOVERY_KEY = "recovery key"

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from agent.core.errors import SlipwayError
 from agent.core.template import render
+from agent.network.node.planning.model import NetworkPlan
 from agent.node.config import (
     FIRST_BOOT,
     FIRST_BOOT_UNIT,
@@ -19,7 +20,6 @@ from installer.answers.system import System, User
 from installer.plan.keyboard import to_xkb_keyboard
 from installer.plan.model import PlannedFile, StoragePlan
 from installer.plan.network.files import plan_network_files
-from installer.plan.network.model import NetworkPlan
 from installer.plan.sign_in import plan_sign_in_files
 from installer.plan.storages import plan_storage_files
 from installer.plan.templates import plan_templates

@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 from pydantic import SecretStr
 
 from agent.core.errors import SlipwayError
+from agent.network.node.planning.planner import check_network, plan_network
 from agent.node.config import FIRST_BOOT, ZFS_POOL
 from installer.answers.schema import Answer
 from installer.core.medium import CEPH_IMAGE, NODE_IMAGE, TEMPLATE_IMAGE, ZFS_CEPH_IMAGE, ZFS_IMAGE
@@ -51,7 +52,6 @@ from installer.plan.model import (
     WriteFirstBootProgram,
     WriteSecret,
 )
-from installer.plan.network import check_network, plan_network
 from installer.plan.readback import check_agent_can_parse
 from installer.plan.sign_in import (
     build_sign_in_secrets,

@@ -13,14 +13,15 @@ from pathlib import Path
 
 from agent import __version__
 from agent.core.process import run
+from agent.network.node.planning.hardware import NetworkInterface
+from agent.network.node.planning.model import NetworkPlan
+from agent.network.node.planning.planner import plan_network
 from installer.answers.disks import DiskSetup
 from installer.answers.host_identity import build_answer_request_body
 from installer.answers.schema import Answer
-from installer.inventory.model import Disk, Inventory, NetworkInterface
+from installer.inventory.model import Disk, Inventory
 from installer.inventory.platform_info import LSCPU_COMMAND, parse_lscpu_fields
 from installer.plan.model import InstallationPlan
-from installer.plan.network import plan_network
-from installer.plan.network.model import NetworkPlan
 
 SCHEMA_VERSION = "1.2"
 SSH_KEY_TYPES = ("ecdsa", "ed25519", "rsa")

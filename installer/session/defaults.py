@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from installer.inventory.model import DhcpLease, Disk, Inventory
-from installer.plan.disk_checks import find_unusable_reason, is_internal
-from installer.plan.disk_selection import disk_sort_key
-from installer.plan.network.nic_selection import (
+from agent.network.node.planning.hardware import DhcpLease
+from agent.network.node.planning.nic_selection import (
     assign_nic_names,
     list_default_candidates,
     pick_nic_by_link_state,
 )
+from installer.inventory.model import Disk, Inventory
+from installer.plan.disk_checks import find_unusable_reason, is_internal
+from installer.plan.disk_selection import disk_sort_key
 from installer.plan.storage.layout import stable_disk_path
 from installer.session.draft import Document
 

@@ -2,7 +2,10 @@
 
 import os
 
+import pytest
+
 from agent.definitions.lxc.model import container_dir
+from tests.firewall_model import check_random_rules
 from tests.firewall_wire import check_stateful_rules
 from tests.kernel import KERNEL
 from tests.kernel.node import add_storage, slipway
@@ -12,6 +15,12 @@ pytestmark = KERNEL
 
 def test_stateful_rules():
     check_stateful_rules()
+
+
+@pytest.mark.matrix
+def test_random_stateful_rules():
+    for seed in range(3):
+        check_random_rules(seed, stateful=True)
 
 
 def test_an_image_grows_while_its_container_runs():

@@ -44,6 +44,7 @@ PROVEN = {
     "agent/ha/replication/snapshots.py": "a snapshot of syncoid that no target needs",
     "agent/guests/vm/removal.py": "the firmware state of a deleted VM, which no other VM has",
     "agent/guests/vm/renaming.py": "UEFI variables, once the VM uses their copy",
+    "agent/network/node/trial.py": "the profile of a deleted interface, once that is confirmed",
     "agent/node/boot/fallback_menu.py": "the folder of an old system on an ESP",
     "agent/node/disk/wipe.py": "its callers prove the disk",
     "agent/node/disk/execute.py": "`slipway disk` proves the disk before each action",

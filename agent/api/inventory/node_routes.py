@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from http import HTTPStatus
-from typing import Literal
 
 from pydantic import Field
 
@@ -15,13 +14,8 @@ from agent.api.inventory.view import CACHE
 from agent.api.parameters import Flag, NodeParameters, Parameters, Vmid
 from agent.api.routing import route
 from agent.core.caller import Role, current_caller
-from agent.core.operation import Request
 from agent.guests.numbers.model import NumberedGuest
-from agent.monitoring.inventory.node.operations import list_interfaces
 from agent.monitoring.inventory.operations import GuestStateRequest, read_guest_state
-from agent.runtime.dispatch.router import call
-
-BRIDGES = ("bridge", "OVSBridge")
 
 
 class GuestListParameters(NodeParameters):
@@ -36,22 +30,6 @@ class GuestParameters(NodeParameters):
 
     kind: GuestType
     vmid: Vmid
-
-
-class NetworkParameters(NodeParameters):
-    """Selects a node's interfaces."""
-
-    type: (
-        Literal["any_bridge", "any_local_bridge", "bridge", "bond", "eth", "vlan"]
-        | Literal["OVSBridge", "OVSBond", "OVSPort", "OVSIntPort"]
-        | None
-    ) = Field(None, description="List only interfaces of this type.")
-
-
-class InterfaceParameters(NodeParameters):
-    """Names an interface."""
-
-    iface: str = Field(max_length=15, description="The interface's name.")
 
 
 @route("GET", "/nodes")
@@ -77,26 +55,6 @@ async def read_subscription(params: NodeParameters) -> Row:
     """Report that the node has no subscription, which Slipway does not need."""
     (await CACHE.read()).find_node(params.node)
     return {"status": "notfound"}
-
-
-@route("GET", "/nodes/{node}/network")
-def list_node_interfaces(params: NetworkParameters) -> list[Row]:
-    """List a node's network interfaces with their current addresses."""
-    wanted = BRIDGES if params.type in ("any_bridge", "any_local_bridge") else (params.type,)
-    return [x for x in _read_interfaces(params.node) if not params.type or x["type"] in wanted]
-
-
-@route("GET", "/nodes/{node}/network/{iface}")
-def read_node_interface(params: InterfaceParameters) -> Row:
-    """Return one network interface."""
-    for row in _read_interfaces(params.node):
-        if row["iface"] == params.iface:
-            return row
-    raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, f"interface {params.iface} does not exist")
-
-
-def _read_interfaces(node: str) -> list[Row]:
-    return [rows.format_interface(each) for each in call(list_interfaces, Request(), node)]
 
 
 @route("GET", "/nodes/{node}/{kind:qemu|lxc}")

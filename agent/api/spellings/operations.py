@@ -23,7 +23,8 @@ MAX_TEXT_CHARACTERS = 1024
 
 Text = Annotated[str, Field(max_length=MAX_TEXT_CHARACTERS)]
 Texts = Annotated[dict[str, Text], Field(max_length=8)]
-Subject = Literal["storage", "backup-job", "ha-group", "ha-guest"]
+Named = Literal["storage", "backup-job", "ha-group", "interface"]
+Subject = Literal[Named, "ha-guest"]
 RECORDS = API_SPELLINGS.with_codec(TypeAdapter(dict[str, str]).validate_json, json.dumps)
 
 
@@ -34,9 +35,9 @@ class ReadRequest(Request):
 
 
 class WriteRequest(Request):
-    """All texts of a storage, backup job or HA group; none deletes its record."""
+    """All texts of a storage, backup job, HA group or interface; none deletes its record."""
 
-    subject: Literal["storage", "backup-job", "ha-group"]
+    subject: Named
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9_-]{0,40}$")
     texts: Texts
 
@@ -58,7 +59,7 @@ def read_spellings(request: ReadRequest) -> dict[str, dict[str, str]]:
 
 @operation("api.spellings.set", role=Role.ADMINISTRATOR, changes=True)
 def write_spellings(request: WriteRequest) -> None:
-    """Replace the texts of a storage, backup job or HA group."""
+    """Replace the texts of a storage, backup job, HA group or interface."""
     _write(f"{request.subject}.{request.name}", request.texts)
 
 

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from typing import Literal
 
 from agent.api.errors import invalid
 from agent.api.inventory import call_as_reader
 from agent.api.spellings import operations
-from agent.api.spellings.operations import ReadRequest, Subject, WriteRequest
+from agent.api.spellings.operations import Named, ReadRequest, Subject, WriteRequest
 from agent.runtime.dispatch.router import call
 
 
@@ -17,10 +16,8 @@ def read_texts(subject: Subject) -> dict[str, dict[str, str]]:
     return call_as_reader(operations.read_spellings, ReadRequest(subject=subject))
 
 
-def write_texts(
-    subject: Literal["storage", "backup-job", "ha-group"], name: str, texts: Mapping[str, str]
-) -> None:
-    """Replace the texts of a storage, backup job or HA group."""
+def write_texts(subject: Named, name: str, texts: Mapping[str, str]) -> None:
+    """Replace the texts of a storage, backup job, HA group or interface."""
     if read_texts(subject).get(name, {}) != texts:
         call(operations.write_spellings, WriteRequest(subject=subject, name=name, texts=texts))
 

@@ -16,19 +16,11 @@ from agent.cluster.network.links import Addresses, Interface, Network
 from agent.core import ports
 from agent.core.files import write_if_changed
 from agent.core.template import render
+from agent.node.guest_interfaces import NAT_INTERFACES
 
 PATH = Path("/etc/slipway/cluster.nft")
 UNIT = "slipway-firewall.service"
-TCP = (
-    ports.PCSD,
-    ports.ENROLMENT,
-    ports.TEMPLATES,
-    ports.OVERVIEW,
-    ports.OPERATIONS,
-    ports.LIBVIRT,
-    ports.CSYNC2,
-    ports.MIGRATION,
-)
+TCP = ports.RESERVED["tcp", "cluster"]
 
 
 def find_join_networks(
@@ -99,10 +91,12 @@ def render_rules(
     allowed: Sequence[IPv4Network | IPv6Network],
     links: Sequence[ClusterLink] = (),
     dedicated: Sequence[str] = (),
+    further: Sequence[str] = (),
 ) -> str:
     """Render the nft rules. Nodes may join from `allowed`; without `links`, all are members.
 
-    `dedicated` holds the members' addresses on the networks for migration and replication.
+    `dedicated` holds the members' addresses on the networks for migration and replication, and
+    `further` their other addresses, at which only guests behind NAT are refused.
     """
     addresses = [each for link in links for each in (link.own, *link.others)]
     members = [ip_network(each) for each in dict.fromkeys((*addresses, *dedicated))] or allowed
@@ -115,6 +109,11 @@ def render_rules(
         members=_by_family(members),
         networks=_by_family(allowed),
         links=links,
+        management=ports.RESERVED["tcp", "management"],
+        everywhere=_by_family(
+            [*map(ip_network, dict.fromkeys((*addresses, *dedicated, *further)))]
+        ),
+        nat_interfaces=NAT_INTERFACES,
     )
 
 
@@ -135,6 +134,7 @@ def write_rules(
     path: Path = PATH,
     links: Sequence[ClusterLink] = (),
     dedicated: Sequence[str] = (),
+    further: Sequence[str] = (),
 ) -> bool:
     """Write the rules, and return whether they changed. Raises OSError."""
-    return write_if_changed(path, render_rules(allowed, links, dedicated))
+    return write_if_changed(path, render_rules(allowed, links, dedicated, further))

@@ -140,6 +140,8 @@ DIVERGENCES = _declare_family("ahead-", TEXT)
 REPLICATION_KEYS = _declare_family("ssh-", TEXT, Watcher.GUESTS)
 # transfers-NODE: the node's addresses on the networks for migration and replication.
 TRANSFER_ADDRESSES = _declare_family("transfers-", ADDRESSES, Watcher.TOKENS, Watcher.GUESTS)
+# addresses-NODE: the node's addresses besides those of its cluster links, if it has any.
+FURTHER_ADDRESSES = _declare_family("addresses-", ADDRESSES, Watcher.TOKENS)
 
 # lvm-lock-GROUP: the node that changes a shared volume group, for the duration of one command.
 VOLUME_GROUP_LOCKS = _declare_family("lvm-lock-", TEXT)
@@ -193,6 +195,8 @@ ALERT_SILENCES = _declare("alerts-silences", TEXT)
 CONFIGURATION_HEAD = _declare("config-head", TEXT, Watcher.CONFIGURATION)
 # config-section-NAME: a section's value, from its first change.
 CONFIGURATION_SECTIONS = _declare_family("config-section-", TEXT)
+# config-entry-NAME-DIGEST: one entry of a large section's table, such as a guest's firewall.
+CONFIGURATION_ENTRIES = _declare_family("config-entry-", TEXT)
 # config-revision-NUMBER: an entry of the history, until newer ones displace it.
 CONFIGURATION_HISTORY = _declare_family("config-revision-", TEXT)
 # Only in a node's own records: the cluster that each of its sections belongs to.

@@ -24,6 +24,7 @@ from agent.definitions.guest_model.document import (
     remove_children,
     serialize,
 )
+from agent.definitions.guest_model.vlan_tags import split_tag
 from agent.definitions.guest_model.vm import Vm
 
 # libvirt's rates are in kB/s.
@@ -184,14 +185,20 @@ def with_ovs_ports(vm: Vm, ovs_bridges: Collection[str]) -> Vm:
     return Vm(serialize(root)) if unmarked else vm
 
 
+def read_tag(interface: Element) -> int:
+    """Return the first VLAN tag of a NIC's element, or 0."""
+    return int(get_attribute(interface, "vlan/tag", "id", "0"))
+
+
 def _describe(name: str, interface: Element) -> Nic:
     sources = (get_attribute(interface, "source", key) for key in ("network", "bridge", "dev"))
+    bridge, vlan = split_tag(next(filter(None, sources), ""), read_tag(interface))
     return Nic(
         name=name,
         mac=get_attribute(interface, "mac", "address").lower(),
-        bridge=next(filter(None, sources), ""),
+        bridge=bridge,
         model=get_attribute(interface, "model", "type"),
-        vlan=int(get_attribute(interface, "vlan/tag", "id", "0")),
+        vlan=vlan,
         rate=int(get_attribute(interface, "bandwidth/inbound", "average", "0"))
         / KILOBYTES_PER_MEGABIT,
         mtu=int(get_attribute(interface, "mtu", "size", "0")),

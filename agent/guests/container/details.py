@@ -6,6 +6,7 @@ from agent.cluster.names import local_node_name
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.metadata import read_metadata
 from agent.definitions.guest_model.spellings import read_spellings
+from agent.definitions.guest_model.vlan_tags import split_tag
 from agent.definitions.lxc import config as lxc
 from agent.definitions.lxc import nics, query, running
 from agent.definitions.lxc.model import ContainerNetwork
@@ -68,12 +69,13 @@ def _describe_disk(state: DiskState) -> DiskDetails:
 
 
 def _describe_nic(nic: ContainerNetwork) -> NicDetails:
+    bridge, vlan = split_tag(nic.bridge, nic.vlan)
     return NicDetails(
         id=f"net{nic.index}",
         name=nic.name,
-        bridge=nic.bridge,
+        bridge=bridge,
         mac=nic.mac,
-        vlan=nic.vlan,
+        vlan=vlan,
         rate=nic.rate,
         addresses=tuple(map(str, nic.addresses)),
         gateways=nic.gateways,

@@ -9,6 +9,7 @@ from dataclasses import replace
 from agent.core.command_plan import Command
 from agent.core.errors import ContainerError
 from agent.definitions.guest_model.container import ContainerConfig
+from agent.definitions.guest_model.vlan_tags import split_tag
 from agent.definitions.lxc import model, nics, query
 from agent.definitions.lxc.model import MAX_NICS, ContainerNetwork
 from agent.guests import networking
@@ -46,12 +47,13 @@ def renew_nic(nic: ContainerNetwork) -> ContainerNetwork:
 
 def change_nic(nic: ContainerNetwork, settings: NicSettings) -> ContainerNetwork:
     """Return the NIC with the settings that are given. Raises SlipwayError."""
-    values = settings.model_dump(include={"bridge", "vlan", "rate", "mtu"}, exclude_none=True)
+    values = settings.model_dump(include={"rate", "mtu"}, exclude_none=True)
+    if given := settings.model_dump(include={"bridge", "vlan"}, exclude_none=True):
+        bridge, vlan = split_tag(nic.bridge, nic.vlan)
+        values["bridge"], values["vlan"] = networking.provide_vlan(
+            given.get("bridge", bridge), given.get("vlan", vlan)
+        )
     nic = replace(nic, name=settings.interface or nic.name, **values)
-    if settings.bridge is not None:
-        query.check_bridge(nic.bridge)
-    if nic.vlan and values.keys() & {"bridge", "vlan"}:
-        networking.check_bridge(nic.bridge, nic.vlan)
     if settings.mac is not None:
         nic = replace(nic, mac=settings.mac.lower())
         if not MAC_PATTERN.fullmatch(nic.mac) or not nic.mac.strip("0:"):

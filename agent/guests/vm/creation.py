@@ -140,7 +140,7 @@ def _plan_recommended_vm(request: CreateRequest, kind: str) -> list[Command]:
 
 
 def _check_request(request: CreateRequest, bridge: str) -> None:
-    check_bridge(bridge, request.nic.vlan or 0)
+    check_bridge(bridge)
     read_storages().name_volume(request.storage, request.name)
     if request.secure_boot and request.firmware == "bios":
         raise SlipwayError("Secure Boot needs UEFI", code=ErrorCode.INVALID)

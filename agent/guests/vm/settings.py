@@ -18,7 +18,9 @@ from agent.definitions.guest_model.hardware_change import HardwareChange, with_h
 from agent.definitions.guest_model.nics import (
     choose_nic_name,
     find_nic,
+    list_interfaces,
     list_nics,
+    read_tag,
     with_nic,
     with_ovs_ports,
 )
@@ -26,7 +28,7 @@ from agent.definitions.guest_model.policy import GuestOperation
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.lxc.query import list_bridges
 from agent.guests.images.lookup import find_iso
-from agent.guests.networking import DEFAULT_BRIDGE, check_bridge
+from agent.guests.networking import DEFAULT_BRIDGE, provide_vlan
 from agent.guests.power import VIRSH
 from agent.guests.vm import capabilities, cloud_init
 from agent.guests.vm.definition import Edit, VmState, plan_definition_change, read_vm
@@ -119,8 +121,6 @@ def prepare_nic_edit(vm: Vm, name: str, settings: NicSettings) -> Edit:
     """Check new settings of an existing NIC, and return their change of the definition."""
     before = find_nic(vm, name)
     vlan = before.vlan if settings.vlan is None else settings.vlan
-    if settings.bridge or (settings.vlan and before.bridge in list_bridges()):
-        check_bridge(settings.bridge or before.bridge, vlan)
     if settings.bridge:
         check_filterable(vm.name, settings.bridge)
     if any(nic.mac == settings.mac and nic.name != name for nic in list_nics(vm)):
@@ -129,6 +129,11 @@ def prepare_nic_edit(vm: Vm, name: str, settings: NicSettings) -> Edit:
             code=ErrorCode.CONFLICT,
             field="mac",
         )
+    if settings.bridge or (settings.vlan is not None and before.bridge in list_bridges()):
+        bridge, tag = provide_vlan(settings.bridge or before.bridge, vlan)
+        # Further tags that another tool has given the NIC stay, unless its VLAN is set.
+        is_kept = settings.vlan is None and tag == read_tag(list_interfaces(vm.root)[name])
+        settings = settings.model_copy(update={"bridge": bridge, "vlan": None if is_kept else tag})
     ovs_bridges = ovs.list_bridges()
 
     def edit(definition: Vm) -> Vm:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pydantic import IPvAnyAddress
+
 from agent.cluster import leave, local_daemons, readdress, remove_node, status
 from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.kit_state import is_forming
@@ -15,7 +17,7 @@ from agent.configuration.store import list_member_names
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
-from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
+from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import report_output
 from agent.definitions import query as definitions_query
 from agent.definitions import report
@@ -23,6 +25,7 @@ from agent.definitions.keys import definition_copy_path
 from agent.guests.vm.migration import cpu_model
 from agent.lifecycle.membership import joining
 from agent.lifecycle.membership import leaving as guests
+from agent.lifecycle.membership.link_address import plan_link_move
 from agent.node.ceph import STORAGE
 from agent.node.config import FORMING_KIT
 from agent.storage import registry
@@ -56,6 +59,14 @@ class RemoveMemberRequest(Request):
     node: str
     off: bool = False
     accept_data_loss: bool = False
+
+
+class LinkMoveRequest(ChangeRequest):
+    """A member, its address on a link, and the address that replaces it."""
+
+    node: str
+    old: IPvAnyAddress
+    new: IPvAnyAddress
 
 
 class LinksRequest(ChangeRequest):
@@ -110,6 +121,17 @@ def set_links(request: LinksRequest) -> Plan:
     return readdress.change_addresses(
         request.node, request.addresses, local_node_name(), dry_run=request.dry_run
     )
+
+
+@operation("cluster.links.move", role=Role.ROOT, changes=True)
+def move_link(request: LinkMoveRequest) -> Plan:
+    """Give a member another address in the network of a cluster link."""
+
+    def change(addresses: tuple[str, ...], dry_run: bool) -> Plan:
+        return set_links(LinksRequest(node=request.node, addresses=addresses, dry_run=dry_run))
+
+    steps = list(plan_link_move(request.node, str(request.old), str(request.new), change))
+    return apply_plan(steps, dry_run=request.dry_run)
 
 
 @operation("join.check", role=Role.ROOT, changes=False)

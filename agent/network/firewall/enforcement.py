@@ -6,9 +6,11 @@ the cluster. While the firewall is disabled, no such files exist.
 
 from __future__ import annotations
 
+import os
 import re
+import socket
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from pydantic import TypeAdapter, ValidationError
@@ -16,11 +18,11 @@ from pydantic import TypeAdapter, ValidationError
 from agent.cluster.names import local_node_name
 from agent.cluster.network import firewall as cluster_firewall
 from agent.cluster.pacemaker.corosync_conf import read_corosync_conf
-from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.files import write_atomically, write_if_changed
 from agent.core.lock import file_lock
 from agent.core.process import run
-from agent.network.firewall import nftables, query
+from agent.network.firewall import index, nftables, query
 from agent.network.firewall.model import FirewallConfig
 from agent.network.firewall.nftables import GuestPort
 
@@ -32,7 +34,11 @@ BOOT_RULES = FOLDER / "node.nft"
 GUEST_NAMES = FOLDER / "guests"
 RUNTIME = Path("/run/slipway/firewall")
 LOCK, PORTS = RUNTIME / "lock", RUNTIME / "ports.json"
-WATCHED_PATHS = (query.RUNNING_VMS, cluster_firewall.PATH)
+# The settings of the loaded table in pieces, so that a start parses only those of its guest.
+INDEX = RUNTIME / "index"
+# VMs whose status is older than this file have been checked for new NICs.
+LAST_LOOK = RUNTIME / "last-look"
+WATCHED_PATHS = (FOLDER, cluster_firewall.PATH)
 _PORT_LIST = TypeAdapter(list[GuestPort])
 
 
@@ -48,14 +54,15 @@ def apply_firewall(config: FirewallConfig, node: str) -> list[str]:
         # This comes first, so that a change is reverted even if the disk is full.
         _load(nftables.render_node_table(config, node, members))
         for path, text in _format_settings(config).items():
-            write_if_changed(path, text)
+            if write_if_changed(path, text):
+                INDEX.unlink(missing_ok=True)
     return sync_tables()
 
 
 def _disable() -> None:
     with file_lock(LOCK):
         _load(_format_deletion(nftables.NODE_TABLE) + _format_deletion(nftables.GUEST_TABLE))
-        for path in (GUEST_NAMES, BOOT_RULES, PORTS, SETTINGS):
+        for path in (GUEST_NAMES, BOOT_RULES, PORTS, INDEX, SETTINGS):
             path.unlink(missing_ok=True)
 
 
@@ -110,14 +117,32 @@ def _filter_running_guests() -> list[str]:
         except SlipwayError as error:
             found.problems.append(f"some running guests may be unfiltered: {error.message}")
     with file_lock(LOCK):
-        arrival = {"arriving": False, "arrived": int(time.time())}
-        known = (
-            x.model_copy(update=arrival) if x.arriving and x.guest in found.running_vms else x
-            for x in _read_ports()
-        )
+        known = _read_ports()
         # A known port keeps its MAC address, which a container could have changed since.
-        _load_guest_table([*found.ports, *known])
+        _load_guest_table([*found.ports, *known, *_list_arrivals(known, found)])
     return found.problems
+
+
+def _list_arrivals(known: Iterable[GuestPort], found: query.Found) -> list[GuestPort]:
+    arrival = {"arriving": False, "arrived": int(time.time())}
+    return [
+        x.model_copy(update=arrival) for x in known if x.arriving and x.guest in found.running_vms
+    ]
+
+
+def filter_changed_vms() -> None:
+    """Filter hot-plugged NICs, and note the end of incoming migrations, for which no hook runs."""
+    found, begin = query.Found(), time.time()
+    changed = query.list_changed_vms(LAST_LOOK.stat().st_mtime if LAST_LOOK.exists() else 0)
+    changed |= {port.guest for port in _read_ports() if port.arriving}
+    query.find_vm_ports(changed.intersection(GUEST_NAMES.read_text().splitlines()), found)
+    with file_lock(LOCK):
+        known = {port.index: port for port in _read_ports()}
+        new = [port for port in found.ports if port.index not in known]
+        _add_ports([*new, *_list_arrivals(known.values(), found)])
+        LAST_LOOK.touch()
+        # Files are dated by a coarser clock.
+        os.utime(LAST_LOOK, (begin - 1, begin - 1))
 
 
 def filter_starting_guest(found: query.Found, *, arriving: bool = False) -> None:
@@ -130,8 +155,22 @@ def filter_starting_guest(found: query.Found, *, arriving: bool = False) -> None
             code=ErrorCode.CONFLICT,
         )
     with file_lock(LOCK):
-        new = (port.model_copy(update={"arriving": arriving}) for port in found.ports)
-        _load_guest_table([*_read_ports(), *new])
+        _add_ports([port.model_copy(update={"arriving": arriving}) for port in found.ports])
+
+
+def _add_ports(new: Sequence[GuestPort]) -> None:
+    """Load the chains of some ports, or else the whole table. Hold the lock."""
+    if not new:
+        return
+    ports = {port.index: port for port in (*_read_ports(), *new)}.values()
+    try:
+        config = index.select_guests(INDEX.read_text(), {port.guest for port in new})
+        _load(nftables.render_guest_chains(config, new))
+    except (FileNotFoundError, ValueError, CommandFailed):
+        # The table does not exist without ports, and another program may have deleted it.
+        _load_guest_table(ports)
+    else:
+        write_atomically(PORTS, _PORT_LIST.dump_json(list(ports)))
 
 
 def _read_ports() -> list[GuestPort]:
@@ -140,9 +179,11 @@ def _read_ports() -> list[GuestPort]:
 
 def _load_guest_table(candidates: Iterable[GuestPort]) -> None:
     """Of two ports with the same index, the later one counts. Hold the lock."""
-    existing = {link["ifindex"] for link in query.list_links()}
+    existing = {number for number, _ in socket.if_nameindex()}
     ports = list({port.index: port for port in candidates if port.index in existing}.values())
-    _load(nftables.render_guest_table(_read_settings(), ports))
+    config = _read_settings()
+    _load(nftables.render_guest_table(config, ports))
+    write_atomically(INDEX, index.format_index(config))
     write_atomically(PORTS, _PORT_LIST.dump_json(ports))
 
 

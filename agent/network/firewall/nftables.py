@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from ipaddress import IPv4Network, IPv6Address, IPv6Network, collapse_addresses, ip_network
+from itertools import product
+from math import prod
 from urllib.parse import quote
 
 from agent.cluster.network.firewall import TCP as CLUSTER_PORTS
@@ -15,13 +17,28 @@ from agent.core import ports
 from agent.core.model import LenientModel
 from agent.core.template import render
 from agent.network.firewall.model import FirewallConfig, GuestFirewall, Rule
-from agent.network.firewall.rules import expand_addresses, list_guest_rules, list_node_rules
-from agent.network.guest_networks.links import GROUP
+from agent.network.firewall.rules import (
+    expand_addresses,
+    list_forwarding_rules,
+    list_guest_rules,
+    list_node_rules,
+)
+from agent.node.guest_interfaces import GROUP, NAT_INTERFACES
 
 NODE_TABLE, GUEST_TABLE = "inet slipway_node", "bridge slipway_guests"
 # Connection state does not migrate, so a VM's open TCP connections are adopted for this long.
 ADOPTION_SECONDS = 300
-_PROTOCOLS = {"icmp": "{ 1, 58 }", "gre": "47", "esp": "50", "vrrp": "112", "ospf": "89"}
+_PROTOCOLS = {
+    "icmp": ("1", "58"),
+    "gre": ("47",),
+    "esp": ("50",),
+    "vrrp": ("112",),
+    "ospf": ("89",),
+}
+# Each anonymous set in a table slows down later additions, so short lists become several rules.
+MAX_EXPANDED_RULES = 12
+# What a packet is compared with, and the values of which one must match.
+_Condition = tuple[str, Sequence[str]]
 
 
 class GuestPort(LenientModel):
@@ -52,25 +69,44 @@ def render_node_table(settings: FirewallConfig, node: str, members: Sequence[str
         ceph_mark=ports.CEPH_MARK,
         ntp=ports.NTP,
         networks_group=GROUP,
+        nat_interfaces=NAT_INTERFACES,
+        forwarding=map(
+            _match_original,
+            _format_rules(list_forwarding_rules(settings, node), "node", can_reject=True),
+        ),
         rules=_format_rules(list_node_rules(settings, node), "node", can_reject=True),
+    )
+
+
+def _match_original(line: str) -> str:
+    """Make a rule match the address and port to which a forwarded connection was made."""
+    return line.replace("ip daddr", "ct original ip daddr").replace(
+        "th dport", "ct original proto-dst"
     )
 
 
 def render_guest_table(config: FirewallConfig, guest_ports: Iterable[GuestPort]) -> str:
     """Render the table for the ports of filtered guests. Without such ports, it is deleted."""
+    chains = render_guest_chains(config, guest_ports)
+    sets = {name: _by_family(each.addresses) for name, each in config.address_set.items() if chains}
+    return render("agent/firewall/guests.nft", table=GUEST_TABLE, sets=sets, chains=chains)
+
+
+def render_guest_chains(config: FirewallConfig, guest_ports: Iterable[GuestPort]) -> str:
+    """Render the additions to that table for some ports. They replace those ports' chains."""
     guests = config.filtered_guests
     described = [
         _describe_port(config, guests[port.guest], port)
         for port in guest_ports
         if port.guest in guests
     ]
-    return render("agent/firewall/guests.nft", table=GUEST_TABLE, ports=described)
+    return render("agent/firewall/ports.nft", table=GUEST_TABLE, ports=described)
 
 
 def _describe_port(
     settings: FirewallConfig, guest: GuestFirewall, port: GuestPort
 ) -> dict[str, object]:
-    rules = list_guest_rules(settings, guest, port.nic)
+    rules = list_guest_rules(settings, guest, port.nic, named_sets=True)
     label = f"{quote(port.guest, safe='')[:64]} {port.nic}"
     own = (*expand_addresses(settings, guest.addresses), _link_local_address(port.mac))
     return {
@@ -108,19 +144,32 @@ def _format_rules(rules: Iterable[Rule], label: str, *, can_reject: bool = False
 
 def _format_matches(rule: Rule) -> Iterator[list[str]]:
     """Yield the conditions: once, or once for each address family that the rule can match."""
-    common = [f'iifname "{rule.interface}"'] if rule.interface else []
+    common: list[_Condition] = [("iifname", [f'"{rule.interface}"'])] if rule.interface else []
     if rule.protocol:
-        common.append(f"meta l4proto {_PROTOCOLS.get(rule.protocol, rule.protocol)}")
+        common.append(("meta l4proto", _PROTOCOLS.get(rule.protocol, (rule.protocol,))))
     for key, numbers in (("sport", rule.source_ports), ("dport", rule.ports)):
-        common += [f"th {key} {_format_set(_merge_ranges(numbers))}"] if numbers else []
+        common += [(f"th {key}", _merge_ranges(numbers))] if numbers else []
     given = (("saddr", rule.source), ("daddr", rule.destination))
-    sides = {key: _by_family(addresses) for key, addresses in given if addresses}
+    sides = [(key, addresses) for key, addresses in given if addresses]
     if not sides:
-        yield common
+        yield from _expand(common)
         return
     for family in ("ip", "ip6"):
-        if all(family in found for found in sides.values()):
-            yield [*(f"{family} {key} {found[family]}" for key, found in sides.items()), *common]
+        for matches in product(*(_list_alternatives(family, *side) for side in sides)):
+            yield from _expand([*matches, *common])
+
+
+def _expand(conditions: Sequence[_Condition]) -> Iterator[list[str]]:
+    if prod(len(values) for _, values in conditions) > MAX_EXPANDED_RULES:
+        conditions = [(key, [_format_set(x)] if x[1:] else x) for key, x in conditions]
+    return map(list, product(*([f"{key} {x}" for x in values] for key, values in conditions)))
+
+
+def _list_alternatives(family: str, key: str, words: Sequence[str]) -> list[_Condition]:
+    """Return a match for each named set, and one for the other addresses."""
+    plain = _collapse(word for word in words if word[0] != "@")[family]
+    named = ([f"@{family}_{word[1:]}"] for word in dict.fromkeys(words) if word[0] == "@")
+    return [(f"{family} {key}", each) for each in (plain, *named) if each]
 
 
 def _merge_ranges(ranges: Iterable[str]) -> list[str]:
@@ -135,12 +184,15 @@ def _merge_ranges(ranges: Iterable[str]) -> list[str]:
 
 def _by_family(addresses: Iterable[str]) -> dict[str, str]:
     """Return a set in nft's syntax for each family that has addresses."""
+    return {family: _format_set(each) for family, each in _collapse(addresses).items() if each}
+
+
+def _collapse(addresses: Iterable[str]) -> dict[str, list[str]]:
     networks = [ip_network(each) for each in addresses]
-    found: dict[str, list[object]] = {
-        "ip": [*collapse_addresses(x for x in networks if isinstance(x, IPv4Network))],
-        "ip6": [*collapse_addresses(x for x in networks if isinstance(x, IPv6Network))],
+    return {
+        "ip": [*map(str, collapse_addresses(x for x in networks if isinstance(x, IPv4Network)))],
+        "ip6": [*map(str, collapse_addresses(x for x in networks if isinstance(x, IPv6Network)))],
     }
-    return {family: _format_set(each) for family, each in found.items() if each}
 
 
 def _format_set(elements: Iterable[object]) -> str:

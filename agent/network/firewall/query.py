@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Collection, Iterator
+import socket
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
@@ -42,11 +43,12 @@ class Found:
                 "not connected to a Linux bridge"
             )
 
-    def add_vm(self, vm: Vm) -> None:
-        """Add the NICs of a VM, given its running definition."""
-        links, names = {x["ifname"]: x for x in list_links()}, list_host_interfaces(vm)
+    def add_vm(self, vm: Vm, links: Mapping[str, dict[str, Any]] | None = None) -> None:
+        """Add the NICs of a VM, given its running definition, and the node's links if read."""
+        names = list_host_interfaces(vm)
         for nic in list_nics(vm):
-            self.add(vm.name, nic.name, nic.mac, links.get(names[nic.name], {}))
+            name = names[nic.name]
+            self.add(vm.name, nic.name, nic.mac, (links or {}).get(name) or _read_link(name))
 
     def add_container(self, name: str, pid: int, *, has_run: bool) -> None:
         """Add the NICs of a container, given one of its processes.
@@ -60,7 +62,11 @@ class Found:
             if config.get_value(f"lxc.net.{number}.type") not in ("veth", "empty"):
                 self.add(name, f"net{number}", "", {})
         inside = {x["ifindex"]: x for x in list_links("nsenter", f"--net=/proc/{pid}/ns/net")}
-        for link in _list_peers(pid):
+        # A container that has not run has only the NICs that LXC gave it.
+        ends = (
+            socket.if_indextoname(x["link_index"]) for x in inside.values() if "link_index" in x
+        )
+        for link in _list_peers(pid, list_links() if has_run else [*map(_read_link, ends)]):
             peer = inside.get(link["link_index"], {})
             mac = peer.get("address", "")
             candidates = [x for x in nics.values() if x.mac == mac]
@@ -87,21 +93,36 @@ def list_links(*prefix: str) -> list[dict[str, Any]]:
     return links
 
 
-def _list_peers(pid: int) -> Iterator[dict[str, Any]]:
+def _read_link(name: str) -> dict[str, Any]:
+    """Return one interface, or nothing if it does not exist."""
+    output = run(["ip", "-json", "-details", "link", "show", "dev", name], check=False).stdout
+    return dict(next(iter(json.loads(output or "[]")), {}))
+
+
+def _list_peers(pid: int, links: list[dict[str, Any]]) -> Iterator[dict[str, Any]]:
     """Yield the node's interfaces whose other end is in a process's network namespace."""
-    links = list_links()
     argv = ["lsns", "--type=net", f"--task={pid}", "--noheadings", "--output=NETNSID"]
     namespace = run(argv).stdout.strip()
     return (x for x in links if str(x.get("link_netnsid")) == namespace and "link_index" in x)
+
+
+def list_changed_vms(since: float) -> set[str]:
+    """Return the running VMs whose status libvirt has saved since a time."""
+    names = set()
+    for path in RUNNING_VMS.glob("*.xml"):
+        with suppress(FileNotFoundError):
+            names |= {path.stem} if path.stat().st_mtime >= since else set()
+    return names
 
 
 def find_vm_ports(guests: Collection[str], found: Found) -> None:
     """Add the running VMs among `guests`. A hook must not call this, because libvirt waits."""
     if not any(path.stem in guests for path in RUNNING_VMS.glob("*.xml")):
         return
+    links = {each["ifname"]: each for each in list_links()}
     for name, is_running in hypervisor.list_active_vms().items():
         if name in guests and (xml := hypervisor.read_definition(name)):
-            found.add_vm(Vm(xml))
+            found.add_vm(Vm(xml), links)
             found.running_vms.update([name] if is_running else [])
 
 

@@ -13,7 +13,7 @@ from agent.network.firewall.model import (
     Rule,
 )
 
-MANAGEMENT_PORTS = ("22", str(ports.API), str(ports.WEB))
+MANAGEMENT_PORTS = tuple(map(str, ports.RESERVED["tcp", "management"]))
 
 
 def expand_addresses(settings: FirewallConfig, words: Iterable[str]) -> tuple[str, ...]:
@@ -37,8 +37,22 @@ def list_node_rules(settings: FirewallConfig, node: str) -> tuple[Rule, ...]:
     return tuple(rule for rule in _expand(settings, rules, {}) if rule.direction == "in")
 
 
-def list_guest_rules(settings: FirewallConfig, guest: GuestFirewall, nic: str) -> tuple[Rule, ...]:
-    """Return the rules of a guest's NIC. The last two are its policies."""
+def list_forwarding_rules(settings: FirewallConfig, node: str) -> tuple[Rule, ...]:
+    """Return the rules for a node's forwarded ports, which are open unless one matches."""
+    rules = (*settings.node.get(node, NodeFirewall()).rule, *settings.rule)
+    return tuple(rule for rule in _expand(settings, rules, {}) if rule.direction == "in")
+
+
+def list_guest_rules(
+    settings: FirewallConfig, guest: GuestFirewall, nic: str, *, named_sets: bool = False
+) -> tuple[Rule, ...]:
+    """Return the rules of a guest's NIC. The last two are its policies.
+
+    With `named_sets`, the cluster's address sets are not expanded.
+    """
+    if named_sets:
+        names = {x: AddressSet.model_construct(addresses=(f"@{x}",)) for x in settings.address_set}
+        settings = settings.model_copy(update={"address_set": names})
     rules = (
         *(rule for rule in guest.rule if rule.interface in (None, nic)),
         Rule(action=guest.policy_in),

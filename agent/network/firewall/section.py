@@ -26,6 +26,7 @@ SECTION = Section(
     default=FirewallConfig(),
     apply=apply_firewall,
     check=_check_members,
+    table="guest",
     confirm_within=lambda old, new: CONFIRM_SECONDS if could_lock_out(old, new) else 0,
 )
 

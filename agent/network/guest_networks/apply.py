@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 
@@ -10,15 +11,21 @@ from agent.core.errors import CommandFailed
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 from agent.core.process import run
+from agent.definitions.guest_model.vlan_tags import split_tag
 from agent.network.guest_networks import plan
 from agent.network.guest_networks.links import Link, read_links
 from agent.network.guest_networks.model import GuestNetwork
+from agent.node.guest_interfaces import NAT_PREFIXES
+from agent.storage.ceph.node_files import RULES as CEPH_RULES
 
 LOCK = Path("/run/slipway/networks.lock")
 BOOT_UNIT = "slipway-networks.service"
 # The unit delays the start of guests, so it is enabled only on a node that has guest networks.
 BOOT_LINK = Path("/etc/systemd/system/multi-user.target.wants", BOOT_UNIT)
 DHCP_UNIT = "slipway-dhcp@{}.service"
+FORWARDING = Path("/proc/sys/net/ipv4/ip_forward")
+# Exists if only NAT networks, or the bridges of LXC and libvirt, have enabled forwarding.
+OWN_FORWARDING = Path("/run/slipway/networks.forwarding")
 
 
 def apply_networks(read: Callable[[], Mapping[str, GuestNetwork]], node: str) -> list[str]:
@@ -35,7 +42,9 @@ def apply_networks(read: Callable[[], Mapping[str, GuestNetwork]], node: str) ->
             run(["systemctl", "enable", BOOT_UNIT])
         problems = [f"network {name}: {text}" for name, text in _converge(wanted)]
         if not wanted and not problems:
-            run(["nft", "delete", "table", "inet", "slipway_networks"])
+            # Forwarding stays enabled until the next boot, and so does the rule that limits it.
+            if not OWN_FORWARDING.exists():
+                run(["nft", "delete", "table", "inet", "slipway_networks"])
             run(["systemctl", "disable", BOOT_UNIT])
         return problems
 
@@ -44,12 +53,23 @@ def _converge(wanted: Mapping[str, GuestNetwork]) -> Iterator[tuple[str, str]]:
     """Yield each problem with the name of its network. One network's failure stops no other."""
     links = read_links()
     obstacles = {name: plan.find_obstacle(name, x, links) for name, x in wanted.items()}
-    yield from ((name, text) for name, text in obstacles.items() if text)
+    # The network of a VLAN tag is needed only where its bridge is.
+    yield from ((x, text) for x, text in obstacles.items() if text and not split_tag(x, 0)[1])
     for name in sorted(plan.list_busy_bridges(links) - wanted.keys()):
         yield name, "it was removed, but its bridge stays while guests are connected to it"
     possible = {name: network for name, network in wanted.items() if not obstacles[name]}
+    for name, network in possible.items() if CEPH_RULES.exists() else ():
+        yield from ((name, f"Ceph needs port {x.source}") for x in network.forwards if x.purpose)
+        forwards = tuple(each for each in network.forwards if not each.purpose)
+        possible[name] = network.model_copy(update={"forwards": forwards})
+    is_for_guests = FORWARDING.read_text() == "0\n" or any(
+        x.startswith(NAT_PREFIXES) for x in links
+    )
+    if is_for_guests and any(each.nat for each in possible.values()):
+        OWN_FORWARDING.touch()
+    rules = plan.render_rules(possible, only_guests=OWN_FORWARDING.exists() and not _is_router())
     # The rules come first, so that no network is ever without them.
-    run_plan([Command(("nft", "--file", "-"), input=plan.render_rules(possible))])
+    run_plan([Command(("nft", "--file", "-"), input=rules)])
     for path in plan.DHCP_DIR.glob("*.conf"):
         if path.stem not in possible or not possible[path.stem].nat:
             run(["systemctl", "stop", DHCP_UNIT.format(path.stem)])
@@ -62,6 +82,20 @@ def _converge(wanted: Mapping[str, GuestNetwork]) -> Iterator[tuple[str, str]]:
             _start_network(name, network, links)
         except CommandFailed as error:
             yield name, f"`{error.where}` failed: {' '.join(error.output.split())}"
+
+
+def hides_ceph_port(networks: Mapping[str, GuestNetwork]) -> bool:
+    """Return whether a forward that an earlier release accepted has a port that Ceph uses."""
+    return (
+        any(x.purpose for each in networks.values() for x in each.forwards) and CEPH_RULES.exists()
+    )
+
+
+def _is_router() -> bool:
+    """Return whether the administrator has enabled forwarding too."""
+    pattern = rb"(?m)^\s*net[./]ipv4[./](ip_forward|conf[./]all[./]forwarding)\s*=\s*1"
+    files = (path for path in Path("/etc/sysctl.d").glob("*.conf") if path.is_file())
+    return any(re.search(pattern, path.read_bytes()) for path in files)
 
 
 def _start_network(name: str, network: GuestNetwork, links: Mapping[str, Link]) -> None:

@@ -7,9 +7,7 @@ from dataclasses import dataclass
 from ipaddress import IPv4Interface
 
 from agent.core.process import run
-
-# The interfaces of guest networks are created in this device group, and no others are changed.
-GROUP = 21324
+from agent.node.guest_interfaces import GROUP
 
 
 @dataclass(frozen=True)

@@ -19,14 +19,6 @@ MAX_ENTRIES = 256
 MIN_PREFIX, MAX_PREFIX = 16, 29
 # The node, libvirt and LXC give these names to their own interfaces.
 RESERVED_PREFIXES = ("vmbr", "virbr", "lxcbr", "vnet", "veth")
-# A forwarded port would hide the node's own service from the other members and from its users.
-NODE_PORTS = {
-    "tcp": (
-        *(22, ports.WEB, ports.PCSD, ports.ENROLMENT, ports.TEMPLATES, ports.OVERVIEW),
-        *(ports.API, ports.OPERATIONS, ports.LIBVIRT, ports.CSYNC2, ports.MIGRATION),
-    ),
-    "udp": (68, ports.NTP, ports.COROSYNC),
-}
 
 Protocol = Literal["tcp", "udp"]
 
@@ -79,11 +71,16 @@ class PortForward(Model):
 
     @model_validator(mode="after")
     def _check_port(self) -> Self:
-        for each in NODE_PORTS[self.protocol]:
-            first, _, last = str(each).partition("-")
-            if int(first) <= self.port <= int(last or first):
-                raise ValueError(f"the nodes need port {self.source} for their own services")
+        # A forward hides the node's own service. Stored ones may have Ceph's ports, so the section
+        # refuses only new ones of those.
+        if self.purpose not in ("", "Ceph"):
+            raise ValueError(f"the nodes need port {self.source} for their own services")
         return self
+
+    @property
+    def purpose(self) -> str:
+        """What the nodes reserve the port for, or ""."""
+        return ports.find_purpose(self.protocol, self.port)
 
     @property
     def source(self) -> str:

@@ -10,7 +10,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.document import get_attribute
-from agent.definitions.guest_model.nics import list_interfaces
+from agent.definitions.guest_model.nics import list_interfaces, read_tag
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.keys import format_guest_key, parse_guest_key
 from agent.definitions.lxc.nics import parse_nics
@@ -51,7 +51,7 @@ def _list_vm_needs(xml: str) -> Iterator[NetworkNeed]:
         if network := get_attribute(interface, "source", "network"):
             yield NetworkNeed(network, is_libvirt=True)
         elif bridge := get_attribute(interface, "source", "bridge"):
-            vlan = int(get_attribute(interface, "vlan/tag", "id", "0"))
+            vlan = read_tag(interface)
             is_ovs = get_attribute(interface, "virtualport", "type") == "openvswitch"
             yield NetworkNeed(bridge, vlan, kind="Open vSwitch" if is_ovs else "Linux")
 

@@ -13,7 +13,6 @@ from agent.configuration import change_section, read_local_section, read_section
 from agent.core.caller import Role
 from agent.core.cli_options import split_unless_empty
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.hints import request_run
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.core.request_fields import Option
@@ -29,6 +28,7 @@ from agent.network.guest_networks.model import (
 )
 from agent.network.guest_networks.needs import NodeNetworks
 from agent.network.guest_networks.plan import find_obstacle
+from agent.network.guest_networks.ports import reattach_ports
 from agent.network.guest_networks.section import SECTION, Networks
 from agent.node import hypervisor
 from agent.node.ovs import query as ovs
@@ -116,7 +116,7 @@ def read_node_networks(_request: Request) -> NodeNetworks:
 def apply_local_networks(_request: Request) -> Plan:
     """Create or repair this node's guest networks."""
     problems = apply_networks(lambda: read_local_section(SECTION), local_node_name())
-    request_run("ports")
+    reattach_ports()
     if problems:
         raise SlipwayError("\n".join(problems), hint="See: slipway network list")
     return Plan()

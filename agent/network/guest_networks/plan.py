@@ -18,8 +18,9 @@ from pathlib import Path
 
 from agent.core.command_plan import Command, command
 from agent.core.template import render
-from agent.network.guest_networks.links import GROUP, Link
+from agent.network.guest_networks.links import Link
 from agent.network.guest_networks.model import GuestNetwork
+from agent.node.guest_interfaces import GROUP, NAT_INTERFACES
 
 OVS_KIND, OVS_MASTER = "openvswitch", "ovs-system"
 DHCP_DIR = Path("/run/slipway/networks")
@@ -95,17 +96,23 @@ def plan_network(name: str, network: GuestNetwork, links: Mapping[str, Link]) ->
         yield from _plan_uplink(name, network, network.bridge, links)
 
 
+def has_uplink(name: str, network: GuestNetwork, links: Mapping[str, Link]) -> bool:
+    """Return whether a VLAN network is connected to its bridge, which must exist."""
+    port, _, tagger = (links.get(each, Link()) for each in name_uplink(name, network))
+    parent = links[str(network.bridge)]
+    master = OVS_MASTER if parent.kind == OVS_KIND else network.bridge
+    # The port is brought up last, so it is up only in a complete uplink.
+    return (port.master, port.mtu, port.is_up, tagger.master) == (master, parent.mtu, True, name)
+
+
 def _plan_uplink(
     name: str, network: GuestNetwork, parent: str, links: Mapping[str, Link]
 ) -> Iterator[Command]:
     port, peer, tagger = name_uplink(name, network)
     is_ovs, mtu, vlan = links[parent].kind == OVS_KIND, links[parent].mtu, str(network.vlan)
+    if has_uplink(name, network, links):
+        return
     if found := links.get(port):
-        # The port is brought up last, so it is up only in a complete uplink.
-        is_tagged = links.get(tagger, Link()).master == name
-        state = (found.master, found.mtu, found.is_up, is_tagged)
-        if state == (OVS_MASTER if is_ovs else parent, mtu, True, True):
-            return
         yield from _plan_delete_uplink(port, found)
     common = ("group", str(GROUP), "mtu", str(mtu))
     # A bridge without a fixed MAC address takes the lowest of its ports.
@@ -151,10 +158,18 @@ def _digest(text: str) -> bytes:
     return hashlib.sha256(text.encode()).digest()
 
 
-def render_rules(networks: Mapping[str, GuestNetwork]) -> str:
-    """Return the nftables script that replaces the networks' table."""
+def render_rules(networks: Mapping[str, GuestNetwork], *, only_guests: bool = False) -> str:
+    """Return the script that replaces the networks' table. `only_guests` limits all routing."""
     nats = {name: network for name, network in networks.items() if network.nat}
-    return render("agent/networks/rules.nft", names=list(networks), nats=nats, group=GROUP)
+    # Docker enables forwarding too, possibly later, and has its own rules.
+    routed = (*NAT_INTERFACES, 'name "docker0"', 'name "br-*"')
+    return render(
+        "agent/networks/rules.nft",
+        names=list(networks),
+        nats=nats,
+        group=GROUP,
+        routed=routed if only_guests else (),
+    )
 
 
 def render_dhcp_configuration(name: str, network: GuestNetwork) -> str:

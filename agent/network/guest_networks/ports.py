@@ -18,6 +18,7 @@ from agent.definitions.guest_model.nics import BridgePort, list_bridge_ports
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.ha_containers import read_owned_container
 from agent.definitions.lxc.nics import parse_nics
+from agent.definitions.lxc.query import is_vlan_aware
 from agent.definitions.lxc.running import read_running_config
 from agent.definitions.query import read_container_config
 from agent.network.guest_networks.links import read_links
@@ -36,6 +37,9 @@ def reattach_ports() -> None:
     ]
     problems = []
     for guest, port in (each for each in ports if each[1].interface in loose):
+        if port.vlan and port.bridge in links and not is_vlan_aware(port.bridge):
+            problems.append(f"{guest} is disconnected, because {port.bridge} is not VLAN-aware")
+            continue
         try:
             run_plan(plan_attachment(port))
             report_note(f"connected {guest} to {port.bridge} again")

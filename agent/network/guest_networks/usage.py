@@ -23,6 +23,7 @@ class Connection:
     network: str
     key: str
     node: str
+    vlan: int = 0
 
 
 def read_connections(own: str) -> list[Connection]:
@@ -32,7 +33,7 @@ def read_connections(own: str) -> list[Connection]:
         # One guest's damaged definition must not block the changes of all networks.
         with suppress(InvalidDefinitionError):
             needs = list_network_needs(key, text)
-            found.update(Connection(x.name, key, node) for x in needs if not x.is_libvirt)
+            found.update(Connection(x.name, key, node, x.vlan) for x in needs if not x.is_libvirt)
     return sorted(found)
 
 

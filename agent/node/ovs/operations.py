@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -25,6 +25,7 @@ LOCK = Path("/run/slipway/ovs.lock")
 # It names the NICs by their current names, so it is written again at every boot.
 DEVICES = Path("/run/NetworkManager/conf.d/50-slipway-ovs.conf")
 NIC_WAIT_SECONDS = 20.0
+START = command("systemctl", "start", "openvswitch-switch.service")
 
 
 class ApplyRequest(ChangeRequest):
@@ -46,25 +47,35 @@ def apply_settings(request: ApplyRequest) -> Plan:
     new = model.parse_config(request.text, request.source)
     _require_network_manager()
     with file_lock(LOCK):
-        start = [command("systemctl", "start", "openvswitch-switch.service")]
         # The database can be read only while it runs.
-        plan = apply_plan([] if query.is_running() else start, dry_run=request.dry_run)
+        plan = apply_plan([] if query.is_running() else [START], dry_run=request.dry_run)
         old, state, links = _read_old_config(), query.read_state(), query.read_links()
         new = _with_macs(new, old.macs | new.macs, links)
         check_change(old, new, state, links)
-        before, after = (set(find_nics(each, links).values()) for each in (old, new))
-        switch = plan_switch(new, state, links)
-        commands = (
-            command("systemctl", "add-wants", "multi-user.target", model.UNIT),
-            plan_replace_file(model.PATH, model.format_config(new), 0o644),
-            _plan_devices(new, links),
-            command("nmcli", "general", "reload", "conf"),
-            *(_plan_managed(name, False) for name in sorted(after - before)),
-            *(replace(each, undo_call=partial(_restore, old)) for each in switch[:1]),
-            *switch[1:],
-            *(_plan_managed(name, True) for name in sorted(before - after)),
-        )
+        commands = _plan_change(old, new, stored=new)
         return plan + apply_plan(commands, dry_run=request.dry_run, undo=True)
+
+
+def try_settings(old: OvsConfig, new: OvsConfig) -> None:
+    """Change Open vSwitch until the next boot, which restores the stored settings."""
+    with file_lock(LOCK):
+        apply_plan([] if query.is_running() else [START])
+        apply_plan(_plan_change(old, new, stored=None if model.PATH.exists() else OvsConfig()))
+
+
+def _plan_change(old: OvsConfig, new: OvsConfig, stored: OvsConfig | None) -> Iterator[Command]:
+    links = query.read_links()
+    before, after = (set(find_nics(each, links).values()) for each in (old, new))
+    switch = plan_switch(new, query.read_state(), links)
+    if stored:
+        yield command("systemctl", "add-wants", "multi-user.target", model.UNIT)
+        yield plan_replace_file(model.PATH, model.format_config(stored), 0o644)
+    yield _plan_devices(new, links)
+    yield command("nmcli", "general", "reload", "conf")
+    yield from (_plan_managed(name, False) for name in sorted(after - before))
+    yield from (replace(each, undo_call=partial(_restore, old)) for each in switch[:1])
+    yield from switch[1:]
+    yield from (_plan_managed(name, True) for name in sorted(before - after))
 
 
 @operation("ovs.start", role=Role.ROOT, changes=True)

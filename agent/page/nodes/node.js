@@ -4,11 +4,11 @@ import { usageCharts } from "../charts/usage.js";
 import { nodeFirewallTab } from "../cluster/firewall.js";
 import { count, duration } from "../core/format.js";
 import { may } from "../core/rights.js";
-import { query } from "../core/store.js";
-import { card, cards, externalLink, facts, failure, header, label, loaded, quiet, tabs } from "../widgets/basic.js";
+import { card, cards, externalLink, facts, failure, header, label, quiet, tabs } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { disksTab } from "./disks.js";
 import { drainFailure, maintenanceButton } from "./maintenance.js";
+import { networkTab } from "./network.js";
 import { agentStage, capacityBar, cpuBar, describeSilence, membership, readHost, reportPart } from "./state.js";
 
 const STEP_COLORS = { done: "green", failed: "red", waiting: "red", "in progress": "blue" };
@@ -60,21 +60,6 @@ function agentTab(node) {
                         { title: "Reason", cell: step => step.reason },
                     ],
                 }));
-}
-
-function networkTab(node) {
-    return card({ title: "Network interfaces" }, loaded(query("inventory.network", {}, { node: node.name, seconds: 15 }), rows => table({
-        id: "interfaces", label: "Network interfaces", rows, key: row => `interface-${row.name}`,
-        columns: [
-            { title: "Name", cell: row => row.name },
-            { title: "Type", cell: row => row.vlan ? `VLAN ${row.vlan} on ${row.parent}` : row.kind || "NIC" },
-            { title: "State", cell: row => row.up ? label("green", "up") : label("grey", "down") },
-            { title: "Addresses", cell: row => row.addresses.join(", ") },
-            { title: "Gateway", cell: row => row.gateways.join(", ") },
-            { title: "Ports", cell: row => row.ports.join(", ") },
-            { title: "MTU", kind: "optional", cell: row => String(row.mtu) },
-        ],
-    })));
 }
 
 export function nodeView(node, tab) {

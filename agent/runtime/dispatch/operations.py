@@ -7,6 +7,7 @@ from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
+from agent.node.config import ROLLBACK_SNAPSHOT_MARKER
 from agent.runtime.dispatch.router import call_in_parallel
 from agent.runtime.tasks.model import Task
 from agent.runtime.tasks.operations import (
@@ -19,6 +20,7 @@ from agent.runtime.tasks.operations import (
 READ_ONLY_REPOSITORIES = "read-only-repositories"
 POOL_FIREWALLS = "pool-firewalls"
 GROWING_GROUPS = "growing-groups"
+LARGE_SECTIONS = "large-sections"
 
 
 class TaskList(LenientModel):
@@ -46,7 +48,9 @@ def list_tasks(request: TaskListRequest) -> TaskList:
 @operation("node.features", role=Role.VIEWER, changes=False)
 def list_features(_request: Request) -> tuple[str, ...]:
     """List the shared settings that this release can read, and that an earlier one cannot."""
-    return READ_ONLY_REPOSITORIES, POOL_FIREWALLS, GROWING_GROUPS
+    # This one is used without being asked for, so a rollback must no longer be possible.
+    lasting = () if ROLLBACK_SNAPSHOT_MARKER.exists() else (LARGE_SECTIONS,)
+    return READ_ONLY_REPOSITORIES, POOL_FIREWALLS, GROWING_GROUPS, *lasting
 
 
 def list_members_without(feature: str) -> list[str]:
@@ -59,3 +63,12 @@ def list_members_without(feature: str) -> list[str]:
         except SlipwayError as error:
             lacking += [node] if error.code is ErrorCode.NOT_FOUND else []
     return sorted(lacking)
+
+
+def have_all_members(feature: str) -> bool:
+    """Return whether every member responds, and has a feature."""
+    conf = corosync_conf.read_corosync_conf()
+    if conf is None:
+        return feature in list_features(Request())
+    answers = call_in_parallel(list_features, Request(), [x.name for x in conf.nodes]).values()
+    return all(not each.exception() and feature in each.result() for each in answers)

@@ -24,8 +24,9 @@ from agent.guests.settings.reconcile import reconcile_identities
 from agent.lifecycle.upgrade import rollback
 from agent.network.firewall import enforcement
 from agent.network.firewall.section import reconcile_firewall
-from agent.network.guest_networks.ports import reattach_ports
+from agent.network.guest_networks.section import reconcile_ports
 from agent.node import config, second_factor
+from agent.node.hypervisor import RUNNING_VMS
 from agent.node.systemd import Systemd
 from agent.service.reconcile.guests import reconcile_guests
 from agent.service.reconcile.model import Reconciler, Repair
@@ -128,11 +129,18 @@ RECONCILERS = (
     Reconciler(
         "firewall",
         reconcile_firewall,
-        # libvirt calls no hook when a NIC is hot-plugged, or when an incoming migration ends.
-        inputs=(*enforcement.WATCHED_PATHS, enforcement.FOLDER),
+        inputs=enforcement.WATCHED_PATHS,
         after=(enforcement.SETTINGS, enforcement.LOCK),
         unit="slipway-firewall-sync.service",
         period=60,
+        timeout=300,
+    ),
+    Reconciler(
+        "firewall-nics",
+        enforcement.filter_changed_vms,
+        inputs=(RUNNING_VMS,),
+        needs=(enforcement.GUEST_NAMES,),
+        period=3600,
         timeout=300,
     ),
     Reconciler(
@@ -145,7 +153,7 @@ RECONCILERS = (
         retry=5,
     ),
     Reconciler("consoles", _guard_consoles, needs=(config.PATH,), period=60, timeout=60),
-    Reconciler("ports", reattach_ports, needs=(config.PATH,), period=60, timeout=300),
+    Reconciler("ports", reconcile_ports, needs=(config.PATH,), period=60, timeout=300),
     Reconciler("thin-pools", grow_with_pools, needs=(config.PATH,), period=60),
     Reconciler(
         "guest-devices",

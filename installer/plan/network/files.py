@@ -5,16 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from agent.core.template import render
+from agent.network.node.planning.addressing import select_first_addresses
+from agent.network.node.planning.model import NetworkPlan
+from agent.network.node.planning.profiles import render_profile
 from agent.node.ovs import model as ovs
 from installer.plan.model import PlannedFile
-from installer.plan.network.model import NetworkPlan
 
 NETWORK_MANAGER_DIR = "/etc/NetworkManager"
 
 
 def plan_network_files(network: NetworkPlan) -> Iterator[PlannedFile]:
     name = network.fqdn.partition(".")[0]
-    addresses = _first_of_each_version(network.addresses)
+    addresses = select_first_addresses(network.addresses)
     identity = {"fqdn": network.fqdn, "name": name}
     yield PlannedFile(path="/etc/hostname", content=render("node/etc/hostname", name=name))
     yield PlannedFile(
@@ -32,10 +34,7 @@ def plan_network_files(network: NetworkPlan) -> Iterator[PlannedFile]:
     for profile in network.profiles:
         yield PlannedFile(
             path=f"{NETWORK_MANAGER_DIR}/system-connections/{profile.id}.nmconnection",
-            content=render(
-                f"node{NETWORK_MANAGER_DIR}/system-connections/profile.nmconnection",
-                profile=profile,
-            ),
+            content=render_profile(profile),
             mode="0600",
         )
     if network.ovs:
@@ -49,11 +48,3 @@ def plan_network_files(network: NetworkPlan) -> Iterator[PlannedFile]:
             path=f"/etc/systemd/network/50-slipway-{pin.name}.link",
             content=render("node/etc/systemd/network/pinned.link", pin=pin),
         )
-
-
-def _first_of_each_version(addresses: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the first IPv4 and IPv6 address, without prefix length, for /etc/hosts."""
-    first: dict[bool, str] = {}
-    for address in addresses:
-        first.setdefault(":" in address, address.partition("/")[0])
-    return tuple(first.values())

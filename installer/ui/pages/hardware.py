@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from installer.inventory.model import Inventory, NetworkInterface
+from agent.network.node.planning.hardware import NetworkInterface
+from installer.inventory.model import Inventory
 from installer.plan.disk_checks import find_unusable_reason
 from installer.session.protocol import SetLanguage
 from installer.ui.i18n import LANGUAGES, _

@@ -6,8 +6,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import get_args
 
-from installer.answers.links import BondMode
-from installer.inventory.model import Inventory, NetworkInterface
+from agent.network.node.planning.hardware import NetworkInterface
+from agent.network.node.tables.links import BondMode
+from installer.inventory.model import Inventory
 from installer.session.defaults import network_table_from_lease
 from installer.ui.i18n import _
 from installer.ui.network_choices import DEFAULT_BOND_MODE, NetworkChoices, from_table, to_table

@@ -175,7 +175,7 @@ READ = {
     "netboot/server/*.cfg": Read(trees.boot_menus, GRUB),
     "netboot/tree/grub/*": Read(trees.boot_menus, GRUB),
     "node/etc/NetworkManager/dispatcher.d/*": Read(trees.nodes, SHELL),
-    f"node/{PROFILES}/*": Read(trees.nodes, PROFILE, f"{PROFILES}/*"),
+    "agent/networks/profile.*": Read(trees.nodes, PROFILE, f"{PROFILES}/*"),
     "node/etc/apt/apt.conf.d/*": Read(trees.nodes, APT),
     "node/etc/chrony/chrony.conf": Read(trees.nodes, CHRONY),
     "node/etc/chrony/sources.d/*": Read(trees.time_sources, CHRONY_SOURCES),

@@ -114,8 +114,8 @@ def test_nic_never_lands_in_another_network(node, tmp_path):
     path = tmp_path / "backup"
     assert_rejected(node, path, "--bridge dmz=BRIDGE", make_vma("net0: virtio,bridge=dmz", {}))
     assert_rejected(node, path, "no NIC on 'dnz'", bridges={"dnz": "vmbr1"})
-    assert_rejected(node, path, "VLAN", make_vma("net0: virtio,bridge=vmbr0,tag=20", {}))
-    import_file(path, bridges={"vmbr0.20": "vmbr1"})
+    tagged = make_vma("net0: virtio,bridge=vmbr0,tag=20", {})
+    import_file(path, tagged, bridges={"vmbr0.20": "vmbr1"})
     assert "vmbr1" in read_vm("backup").xml and "<vlan" not in read_vm("backup").xml
 
 

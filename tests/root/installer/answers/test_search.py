@@ -13,6 +13,7 @@ import pytest
 
 from agent.core.errors import CommandFailed
 from agent.core.process import run
+from agent.network.node.planning.hardware import NetworkInterface
 from installer.answers import search
 from installer.answers.discovery import (
     DiscoveredServer,
@@ -23,7 +24,7 @@ from installer.answers.host_identity import build_answer_request_body
 from installer.answers.locations import AnswerSourceError
 from installer.answers.problems import AnswerError
 from installer.answers.search import SearchEnvironment, find_answer, find_device_by_label
-from installer.inventory.model import Disk, FirmwareInfo, Inventory, NetworkInterface
+from installer.inventory.model import Disk, FirmwareInfo, Inventory
 from tests.unit.installer.answers.files import MINIMAL_TOML
 from tests.unit.installer.answers.servers import QUICK, name_server, reply, serving
 

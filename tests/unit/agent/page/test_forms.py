@@ -27,6 +27,13 @@ SECRET = "s3cret"
 ANSWERS = {
     "backup.schedule.list": [{"name": "old", "job": {"on": "weekly", "to": "nas"}, "next_run": 0}],
     "maintenance.table": {"node": "node2", "takers": [], "rows": []},
+    "node.network.list": {
+        "interfaces": {},
+        "changed": ["vmbr1"],
+        "difference": [],
+        "digest": "9f",
+        "confirm_within": 0,
+    },
 }
 
 
@@ -55,6 +62,8 @@ def call_of_command(words, monkeypatch):
     def submit(operation, request, node="", **_):
         if operation.name in ANSWERS:
             return operation.parse_result(ANSWERS[operation.name])
+        if getattr(request, "dry_run", False):
+            return operation.parse_result({})
         raise Submitted(describe_call(operation, request, node))
 
     monkeypatch.setattr(router, "submit", submit)

@@ -7,9 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from agent.network.node.planning.hardware import NetworkInterface
 from installer.__main__ import main
 from installer.answers.schema import answer_json_schema
-from installer.inventory.model import Disk, FirmwareInfo, Inventory, NetworkInterface
+from installer.inventory.model import Disk, FirmwareInfo, Inventory
 from tests.unit.installer.answers.files import MINIMAL, MINIMAL_TOML
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from installer.inventory.model import DhcpLease
+from agent.network.node.planning.hardware import DhcpLease
 from installer.inventory.network import parse_leases, read_interfaces
 from installer.inventory.udev import UdevDevice
 

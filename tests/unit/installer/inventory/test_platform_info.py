@@ -8,8 +8,9 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.core.process import run
+from agent.network.node.planning.hardware import DhcpLease
 from agent.node.secure_boot import VARIABLE
-from installer.inventory.model import DhcpLease, FirmwareInfo
+from installer.inventory.model import FirmwareInfo
 from installer.inventory.network import parse_leases, read_interfaces
 from installer.inventory.platform_info import (
     LSCPU_COMMAND,

@@ -9,9 +9,9 @@ import pytest
 
 from agent.cluster.kit import ClusterKit, generate_cluster_kit
 from agent.core.errors import SlipwayError
+from agent.network.node.planning.hardware import DhcpLease
 from agent.node import config
 from agent.node.config import ClusterConfig
-from installer.inventory.model import DhcpLease
 from installer.plan.formatting import format_installation_plan
 from installer.plan.model import WriteSecret
 from installer.plan.planner import collect_secrets, make_plan

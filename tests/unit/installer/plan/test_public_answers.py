@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import pytest
 
+from agent.network.node.planning.hardware import NetworkInterface
 from installer.answers.load import load_answer
 from installer.answers.problems import AnswerError
-from installer.inventory.model import FirmwareInfo, Inventory, NetworkInterface
+from installer.inventory.model import FirmwareInfo, Inventory
 from installer.plan.model import InstallationPlan, InstallBootLoader
 from installer.plan.planner import make_plan
 from installer.plan.storage_actions import CreateLogicalVolume, CreateZpool

@@ -78,6 +78,8 @@ def lab(cluster, monkeypatch):  # noqa: F811
         if node in cluster.silent:
             ended.wait()
             raise TransientError("it does not respond")
+        if operation.name == "node.network.list":
+            raise TransientError("a member of 0.3.0 has no such operation")
         cluster.told.append((operation.name, node))
         usage = NodeUsage(host=read_host(), active=cluster.active.get(node, {}), storages=[storage])
         return {
@@ -111,7 +113,7 @@ def lab(cluster, monkeypatch):  # noqa: F811
         (guests, "read_rights", lambda: rights),
     ):
         monkeypatch.setattr(module, name, value)
-    monkeypatch.setattr("agent.api.inventory.node_routes.call", call_member)
+    monkeypatch.setattr("agent.api.network_routes.call", call_member)
     yield cluster
     ended.set()
 

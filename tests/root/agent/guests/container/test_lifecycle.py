@@ -282,7 +282,7 @@ def test_bad_input_leaves_nothing(capsys):
         "--nic bridge=none",
         "--nic colour=red",
         "--nic vlan=x",
-        "--vlan 20",
+        "--vlan 4095",
         "--mac 01:00:00:00:00:01",
     ):
         container(f"{CREATE} {options}", 1)

@@ -178,7 +178,7 @@ def test_windows_is_detected_and_gets_uefi_and_a_tpm(vm, isos):
     ("words", "reason"),
     [
         (("--bridge", "vmbr9"), "not a bridge"),
-        (("--vlan", "20"), "not VLAN-aware"),
+        (("--bridge", "vmbr9", "--vlan", "20"), "not a bridge"),
         (("--storage", "nas"), "no storage nas"),
         (("--os", "plan9x"), "no operating system plan9x"),
         (("--ssh-key", "-----BEGIN OPENSSH PRIVATE KEY-----\nsecret"), "not an SSH public key"),

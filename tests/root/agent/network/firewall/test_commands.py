@@ -23,11 +23,8 @@ from agent.network.firewall import enforcement, operations, query
 from agent.network.firewall.confirmation import could_lock_out
 from agent.network.firewall.model import FirewallConfig
 from agent.network.firewall.section import SECTION
-from tests.firewall_wire import wire
+from tests.firewall_wire import VM, wire
 from tests.unit.agent.own_node import own_folders, stand_in
-
-VM = """<domain type='qemu'><name>web</name><devices><interface type='bridge'>
-<mac address='{mac}'/><target dev='{port}'/></interface></devices></domain>"""
 
 
 @pytest.fixture
@@ -306,3 +303,20 @@ def test_a_rule_keeps_repeated_options_and_accepts_proxmox_forms(stations):
     (rule,) = read_section(SECTION).rule
     assert (rule.action, rule.source) == ("drop", ("198.51.100.7", "192.0.2.8/30"))
     assert rule.ports == ("80-90", "443", "22")
+
+
+def test_a_start_loads_only_the_chains_of_its_guest(stations, monkeypatch):
+    node, one, two = stations
+    firewall(f"address-set admins {node.address()}", "guest web --no-stateful")
+    firewall("rule add ACCEPT --guest web --protocol TCP --ports 80:90,ssh --source @admins")
+    firewall("enable", "confirm")
+    start_vm(one)
+    loaded, load = [], enforcement._load
+    monkeypatch.setattr(enforcement, "_load", lambda text: (loaded.append(text), load(text)))
+    start_vm(two)
+    (script,) = loaded
+    assert two.mac in script and one.mac not in script and node.address() not in script
+    assert node.connect(two, 85) and node.is_blocked(two, 91) and one.is_blocked(two, 22)
+    run(["nft", "flush", "ruleset"])
+    start_vm(two)
+    assert node.is_blocked(one, 91) and node.is_blocked(two, 91)

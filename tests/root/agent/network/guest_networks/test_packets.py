@@ -10,10 +10,14 @@ from pathlib import Path
 
 import pytest
 
+from agent.cluster.network import firewall
+from agent.core.errors import SlipwayError
 from agent.core.process import run
+from agent.core.template import TEMPLATES
 from agent.network.guest_networks import apply, plan
 from agent.network.guest_networks.links import read_links
 from agent.network.guest_networks.model import GuestNetwork
+from agent.network.guest_networks.section import SECTION
 from tests.unit.agent.own_node import own_folders, own_network, stand_in
 
 NODE, OUTSIDE, GUEST, MAC = "192.0.2.1", "192.0.2.2", "10.10.0.10", "52:54:00:12:34:56"
@@ -110,6 +114,7 @@ def stack(tmp_path):
     with own_folders(tmp_path), own_network(), ExitStack() as made:
         stand_in("systemctl", SYSTEMCTL)
         ip("link set lo up")
+        apply.FORWARDING.write_text("0")
         try:
             yield made
         finally:
@@ -188,7 +193,7 @@ def test_a_removed_network_disappears_after_its_last_guest(guest):
     ip("link delete tap1")
     assert converge() == []
     assert read_links().keys() == {"lo", "uplink"}
-    assert run(["nft", "list", "tables"]).stdout == ""
+    assert "lab" not in run(["nft", "list", "ruleset"]).stdout
     assert not apply.BOOT_LINK.is_symlink() and not list(plan.DHCP_DIR.iterdir())
 
 
@@ -215,3 +220,47 @@ def test_a_node_without_networks_is_left_alone(stack):
     assert converge(lab=LAB.model_copy(update={"nodes": ("node2",)})) == []
     assert forwarding.read_text() == "0\n" and not apply.BOOT_LINK.is_symlink()
     assert run(["nft", "list", "tables"]).stdout == ""
+
+
+@pytest.mark.parametrize("is_router", [False, True])
+def test_the_node_routes_between_its_networks_only_if_it_did_before(stack, outside, is_router):
+    storage = Peer(stack, "san", "198.51.100.2", gateway="198.51.100.1")
+    ip("address add 198.51.100.1/24 dev san")
+    server = storage.listen(3260)
+    apply.FORWARDING.write_text(str(int(is_router)))
+    for networks in ({"lab": LAB}, {}):
+        assert converge(**networks) == []
+        if is_router:
+            assert find_source(outside.open(), ("198.51.100.2", 3260), server)
+        else:
+            assert outside.is_blocked(("198.51.100.2", 3260))
+
+
+@pytest.mark.parametrize("port", [22, 8006, 9090])
+def test_a_guest_does_not_reach_the_management_of_a_member(stack, guest, outside, port):
+    server = outside.listen(port)
+    assert find_source(guest.open(), (OUTSIDE, port), server)
+    rules = firewall.render_rules([], further=[OUTSIDE]).replace("slipway-enrolment", "nobody")
+    run(["nft", "--file", "-"], input=rules)
+    assert guest.is_blocked((OUTSIDE, port))
+    assert find_source(stack.enter_context(socket.socket()), (OUTSIDE, port), server)
+    assert find_source(guest.open(), (OUTSIDE, 443), outside.listen(443))
+
+
+@pytest.mark.parametrize("port", [3300, 6802])
+def test_the_ports_of_ceph_cannot_be_forwarded_anew(stack, port):
+    stored = GuestNetwork(nat="10.10.0.1/24", forwards=[{"port": port, "to": f"{GUEST}:80"}])
+    SECTION.check({"lab": stored}, {"lab": stored})
+    with pytest.raises(SlipwayError, match="for Ceph"):
+        SECTION.check({"lab": LAB}, {"lab": stored})
+
+
+def test_the_nftables_service_spares_the_tables_of_slipway(guest, tmp_path):
+    text = "flush ruleset\nflush ruleset inet\ntable inet site {\n}\n"
+    (tmp_path / "site.conf").write_text(text)
+    run(["nft", "add table ip old; add table ip nat; add chain ip nat LIBVIRT_PRT"])
+    script = ["sh", TEMPLATES / "package/usr/lib/slipway/load-site-tables"]
+    for words, tables in (([tmp_path / "site.conf"], ["site"]), ([], [])):
+        run([*script, *words])
+        left = run(["nft", "list", "tables"]).stdout.split()[2::3]
+        assert left == ["slipway_networks", "nat", *tables]

@@ -6,10 +6,11 @@ from typing import Any
 
 from pydantic import TypeAdapter
 
-from installer.answers.network import AnyNetworkTable, FqdnFromDhcp
-from installer.inventory.model import DhcpLease, FirmwareInfo, Inventory, NetworkInterface
-from installer.plan.network import plan_network
-from installer.plan.network.model import ConnectionProfile, NetworkPlan
+from agent.network.node.planning.hardware import DhcpLease, NetworkInterface
+from agent.network.node.planning.model import ConnectionProfile, NetworkPlan
+from agent.network.node.planning.planner import plan_network
+from agent.network.node.tables.network import AnyNetworkTable, FqdnFromDhcp
+from installer.inventory.model import FirmwareInfo, Inventory
 
 FQDN = "node1.example.com"
 STATIC: dict[str, Any] = {

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from agent.core.process import run
-from installer.answers.network import AnyNetworkTable
+from agent.network.node.tables.network import AnyNetworkTable
 from installer.plan.network.files import plan_network_files
 from tests.unit.installer.plan.network.machines import lease, machine, network, plan, static
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from installer.plan.network.model import IpConfig, NetworkPlanError
+from agent.network.node.planning.model import IpConfig, NetworkPlanError
 from tests.unit.installer.plan.network.machines import (
     machine,
     management_nics,

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from agent.network.node.planning.addressing import NoLeaseError
+from agent.network.node.planning.model import NetworkPlanError, PinnedNicName
 from installer.inventory.model import Inventory
-from installer.plan.network.addressing import NoLeaseError
-from installer.plan.network.model import NetworkPlanError, PinnedNicName
 from tests.unit.installer.plan.network.machines import (
     lease,
     machine,

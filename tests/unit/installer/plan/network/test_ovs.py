@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from agent.network.node.planning.model import NetworkPlanError
 from agent.node.ovs import model
 from installer.plan.network.files import plan_network_files
-from installer.plan.network.model import NetworkPlanError
 from tests.unit.installer.plan.network.machines import (
     lease,
     machine,

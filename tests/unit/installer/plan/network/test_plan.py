@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from installer.answers.network import FqdnFromDhcp
-from installer.plan.network import check_network
-from installer.plan.network.addressing import NoLeaseError, parse_lease_addresses
-from installer.plan.network.model import IpConfig, NetworkPlanError
+from agent.network.node.planning.addressing import NoLeaseError, parse_lease_addresses
+from agent.network.node.planning.model import IpConfig, NetworkPlanError
+from agent.network.node.planning.planner import check_network
+from agent.network.node.tables.network import FqdnFromDhcp
 from tests.unit.installer.plan.network.machines import (
     FQDN,
     lease,

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from pydantic import ValidationError
 
+from agent.network.node.planning.model import NetworkPlanError
+from agent.network.node.tables.network import FqdnFromDhcp
 from installer.answers.cluster import Cluster
-from installer.answers.network import FqdnFromDhcp
 from installer.plan.cluster import collect_cluster_warnings, plan_cluster
-from installer.plan.network.model import NetworkPlanError
 from installer.session.defaults import network_table_from_lease
 from tests.unit.installer.plan.network.machines import (
     lease,

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import ValidationError
 
-from installer.answers.network import FqdnFromDhcp, NetworkFromAnswer
+from agent.network.node.tables.network import FqdnFromDhcp, NetworkFromAnswer
 from tests.unit.installer.plan.network.machines import ADAPTER, STATIC, network, static
 
 BOND = {"name": "bond0", "mode": "802.3ad", "interfaces": ["eno1", "eno2"]}

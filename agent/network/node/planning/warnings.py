@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from installer.answers.links import Bond, Bridge
-from installer.inventory.model import DhcpLease
-from installer.plan.network.topology import ETHERNET_MTU, NetworkTopology
+from agent.network.node.planning.hardware import DhcpLease
+from agent.network.node.planning.topology import ETHERNET_MTU, NetworkTopology
+from agent.network.node.tables.links import Bond, Bridge
 
 # The size of the NIC's VLAN table, by driver. The NIC drops the VLANs that do not fit.
 VLAN_TABLE_SIZES = {"mlx4_en": 128, "mlx4_core": 128, "mlx5_core": 512}

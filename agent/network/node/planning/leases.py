@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from installer.answers.links import Bond, Vlan
-from installer.inventory.model import DhcpLease
-from installer.plan.network.addressing import NoLeaseError, NoVlanLeaseError
-from installer.plan.network.model import NetworkPlanError
-from installer.plan.network.topology import NetworkTopology
+from agent.network.node.planning.addressing import NoLeaseError, NoVlanLeaseError
+from agent.network.node.planning.hardware import DhcpLease
+from agent.network.node.planning.model import NetworkPlanError
+from agent.network.node.planning.topology import NetworkTopology
+from agent.network.node.tables.links import Bond, Vlan
 
 
 def find_link_leases(

@@ -12,7 +12,8 @@ from typing import Annotated, Literal, Self
 from pydantic import AfterValidator, Field, StrictBool, field_validator, model_validator
 
 from agent.core.field_types import invalid_value_error
-from installer.answers.addresses import (
+from agent.core.table import Table, conflict_error
+from agent.network.node.tables.addresses import (
     Domain,
     Domains,
     HostAddress,
@@ -23,7 +24,7 @@ from installer.answers.addresses import (
     MacAddress,
     Mtu,
 )
-from installer.answers.links import (
+from agent.network.node.tables.links import (
     MAX_LINKS_OR_ROUTES,
     Bond,
     Bridge,
@@ -33,7 +34,6 @@ from installer.answers.links import (
     Routes,
     Vlan,
 )
-from installer.answers.table import AnswerTable, conflict_error
 
 # The default interface for the management address.
 MANAGEMENT_BRIDGE = "vmbr0"
@@ -54,7 +54,7 @@ def _one_for_each_version(gateway: tuple[HostAddress, ...]) -> tuple[HostAddress
 Gateways = Annotated[HostAddresses, AfterValidator(_one_for_each_version)]
 
 
-class FqdnFromDhcp(AnswerTable):
+class FqdnFromDhcp(Table):
     """Use the host name of the DHCP lease (option 12). `domain` overrides the lease's domain."""
 
     source: Literal["from-dhcp"] = Field(
@@ -65,7 +65,7 @@ class FqdnFromDhcp(AnswerTable):
     )
 
 
-class InterfaceNamePinning(AnswerTable):
+class InterfaceNamePinning(Table):
     """Fixed NIC names by MAC address. NICs that are not in the mapping become nic0, nic1 …"""
 
     enabled: StrictBool = Field(description="Pin the names of all NICs")
@@ -82,7 +82,7 @@ class InterfaceNamePinning(AnswerTable):
         return mapping
 
 
-class NetworkTable(AnswerTable):
+class NetworkTable(Table):
     """The keys of [network] that apply to every address source."""
 
     filter: dict[str, GlobPattern] | None = Field(

@@ -6,10 +6,11 @@ from collections.abc import Mapping
 from itertools import groupby
 from uuid import NAMESPACE_DNS, uuid5
 
-from installer.answers.links import BOND_OPTION_MODES, Bond, Bridge, LinkTable, Vlan
-from installer.plan.network.model import ConnectionProfile, IpConfig, ProfileType
-from installer.plan.network.nic_selection import Nic
-from installer.plan.network.topology import NetworkTopology
+from agent.core.template import render
+from agent.network.node.planning.model import ConnectionProfile, IpConfig, ProfileType
+from agent.network.node.planning.nic_selection import Nic
+from agent.network.node.planning.topology import NetworkTopology
+from agent.network.node.tables.links import BOND_OPTION_MODES, Bond, Bridge, LinkTable, Vlan
 
 BOND_TIMING_OPTIONS = ("miimon", "updelay", "downdelay")
 PROFILE_TYPES: dict[type[LinkTable], ProfileType] = {Bond: "bond", Vlan: "vlan", Bridge: "bridge"}
@@ -44,6 +45,11 @@ def make_profiles(
     )
     nics = (_nic(topology, nic, fqdn) for name, nic in topology.nics.items() if name not in ovs)
     return (*links, *nics)
+
+
+def render_profile(profile: ConnectionProfile) -> str:
+    """Return a profile as NetworkManager's keyfile."""
+    return render("agent/networks/profile.nmconnection", profile=profile)
 
 
 def _ovs_link(name: str, fqdn: str, addressing: Mapping[str, IpConfigPair]) -> ConnectionProfile:

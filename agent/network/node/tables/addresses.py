@@ -23,7 +23,7 @@ from pydantic import (
 )
 
 from agent.core.field_types import Address, check_domain, invalid_value_error, parse_address
-from installer.answers.table import OneOrMany
+from agent.core.table import OneOrMany
 
 IpInterface = IPv4Interface | IPv6Interface
 IpNetwork = IPv4Network | IPv6Network

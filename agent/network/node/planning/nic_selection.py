@@ -9,11 +9,10 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from itertools import count
 
-from installer.answers.links import InterfaceMatch
-from installer.answers.network import InterfaceNamePinning
-from installer.inventory.model import DhcpLease, NetworkInterface
-from installer.plan.disk_match import format_udev_properties
-from installer.plan.network.model import NetworkPlanError
+from agent.network.node.planning.hardware import DhcpLease, NetworkInterface, format_udev_properties
+from agent.network.node.planning.model import NetworkPlanError
+from agent.network.node.tables.links import InterfaceMatch
+from agent.network.node.tables.network import InterfaceNamePinning
 
 # The drivers of a BMC's USB NIC, which connects only to the BMC.
 BMC_NIC_DRIVERS = ("cdc_ether", "cdc_eem", "rndis_host")

@@ -5,7 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from installer.answers.links import (
+from agent.network.node.planning.model import NetworkPlanError
+from agent.network.node.planning.nic_selection import (
+    Nic,
+    find_nic_by_name,
+    format_nic_list,
+    select_bond_or_bridge_ports,
+)
+from agent.network.node.tables.links import (
     TAGGED_VLANS,
     Bond,
     Bridge,
@@ -14,13 +21,6 @@ from installer.answers.links import (
     LinkTable,
     Vlan,
     parse_vlan_ids,
-)
-from installer.plan.network.model import NetworkPlanError
-from installer.plan.network.nic_selection import (
-    Nic,
-    find_nic_by_name,
-    format_nic_list,
-    select_bond_or_bridge_ports,
 )
 
 # The kernel's limit for stacked interfaces (MAX_NEST_DEV in include/linux/netdevice.h).

@@ -6,18 +6,7 @@ from collections.abc import Sequence
 
 from pydantic_core import PydanticCustomError
 
-from installer.answers.addresses import check_fqdn
-from installer.answers.links import Bridge, InterfaceMatch, LinkTable
-from installer.answers.network import (
-    AnyNetworkTable,
-    FqdnFromDhcp,
-    NetworkDhcp,
-    NetworkFromAnswer,
-    NetworkFromDhcp,
-)
-from installer.inventory.model import DhcpLease, Inventory
-from installer.inventory.network import is_link_local
-from installer.plan.network.addressing import (
+from agent.network.node.planning.addressing import (
     LinkAddressing,
     NoLeaseError,
     build_ip_configs,
@@ -27,14 +16,15 @@ from installer.plan.network.addressing import (
     plan_link_addresses,
     plan_management_addresses,
 )
-from installer.plan.network.leases import (
+from agent.network.node.planning.hardware import DhcpLease, Hardware, is_link_local
+from agent.network.node.planning.leases import (
     find_link_leases,
     format_lacp_hint,
     keep_first_nic_leases,
     missing_lease_error,
 )
-from installer.plan.network.model import NetworkPlan, NetworkPlanError, PinnedNicName
-from installer.plan.network.nic_selection import (
+from agent.network.node.planning.model import NetworkPlan, NetworkPlanError, PinnedNicName
+from agent.network.node.planning.nic_selection import (
     Nic,
     assign_nic_names,
     filter_by_match,
@@ -46,15 +36,24 @@ from installer.plan.network.nic_selection import (
     list_default_candidates,
     pick_nic_by_link_state,
 )
-from installer.plan.network.ovs import check_ovs_links, plan_ovs
-from installer.plan.network.profiles import make_profiles
-from installer.plan.network.topology import NetworkTopology, build_topology
-from installer.plan.network.unlock import plan_unlock_network
-from installer.plan.network.warnings import collect_lease_warnings, collect_link_warnings
+from agent.network.node.planning.ovs import check_ovs_links, plan_ovs
+from agent.network.node.planning.profiles import make_profiles
+from agent.network.node.planning.topology import NetworkTopology, build_topology
+from agent.network.node.planning.unlock import plan_unlock_network
+from agent.network.node.planning.warnings import collect_lease_warnings, collect_link_warnings
+from agent.network.node.tables.addresses import check_fqdn
+from agent.network.node.tables.links import Bridge, InterfaceMatch, LinkTable
+from agent.network.node.tables.network import (
+    AnyNetworkTable,
+    FqdnFromDhcp,
+    NetworkDhcp,
+    NetworkFromAnswer,
+    NetworkFromDhcp,
+)
 
 
 def plan_network(
-    network: AnyNetworkTable, fqdn_setting: str | FqdnFromDhcp, inventory: Inventory
+    network: AnyNetworkTable, fqdn_setting: str | FqdnFromDhcp, inventory: Hardware
 ) -> NetworkPlan:
     """Plan the management NIC, the node's FQDN, its addresses and all interfaces.
 
@@ -79,7 +78,7 @@ def plan_network(
     management = plan_management_addresses(network, leases, search)
     by_link = {link.name: plan_link_addresses(link) for link in network.links}
     by_link[name] = management
-    _check_addresses(by_link)
+    check_unique_addresses(by_link)
     dynamic = isinstance(network, NetworkDhcp)
     known = (*management.interfaces, *(parse_lease_addresses(leases) if dynamic else ()))
     return NetworkPlan(
@@ -123,7 +122,7 @@ def check_network(network: AnyNetworkTable) -> None:
     by_link = {link.name: plan_link_addresses(link) for link in network.links}
     if not isinstance(network, NetworkFromDhcp):
         by_link[network.management_interface] = plan_management_addresses(network, (), ())
-    _check_addresses(by_link)
+    check_unique_addresses(by_link)
     for link in by_link.values():
         build_ip_configs(link)
     check_ovs_links(network.links)
@@ -238,7 +237,8 @@ def _fqdn(setting: str | FqdnFromDhcp, leases: Sequence[DhcpLease], lacp: str | 
         ) from error
 
 
-def _check_addresses(by_link: dict[str, LinkAddressing]) -> None:
+def check_unique_addresses(by_link: dict[str, LinkAddressing]) -> None:
+    """Raise NetworkPlanError if two interfaces have the same address."""
     owners: dict[object, str] = {}
     for name, link in by_link.items():
         for interface in link.interfaces:

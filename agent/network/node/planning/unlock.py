@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from agent.network.node.planning.addressing import LinkAddressing
+from agent.network.node.planning.topology import NetworkTopology
+from agent.network.node.tables.links import Bond, Vlan
 from agent.node.encryption.names import (
     BOND_PARAMETER,
     DHCP,
@@ -11,9 +14,6 @@ from agent.node.encryption.names import (
     NICS_PARAMETER,
     VLAN_PARAMETER,
 )
-from installer.answers.links import Bond, Vlan
-from installer.plan.network.addressing import LinkAddressing
-from installer.plan.network.topology import NetworkTopology
 
 # The options on which a bond and its switch must agree.
 BOND_OPTIONS = ("lacp_rate", "xmit_hash_policy")

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import get_args
 
+from agent.network.node.planning.model import NetworkPlanError
+from agent.network.node.planning.topology import NetworkTopology
+from agent.network.node.tables.links import Bond, Bridge, LinkTable, Vlan
 from agent.node.ovs import model
-from installer.answers.links import Bond, Bridge, LinkTable, Vlan
-from installer.plan.network.model import NetworkPlanError
-from installer.plan.network.topology import NetworkTopology
 
 # The keys of a bond that Open vSwitch has no equivalent for.
 LINUX_BOND_KEYS = ("miimon", "ad_select", "min_links", "xmit_hash_policy")

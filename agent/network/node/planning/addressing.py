@@ -9,13 +9,12 @@ from dataclasses import dataclass
 from pydantic_core import PydanticCustomError
 
 from agent.core.field_types import Address, parse_address
-from installer.answers.addresses import IpInterface, parse_ip_interface
-from installer.answers.links import LinkTable, Route
-from installer.answers.network import NetworkDhcp, NetworkFromAnswer, NetworkTable
-from installer.inventory.model import DhcpLease
-from installer.inventory.network import is_link_local
-from installer.plan.network.model import IpConfig, IpMethod, NetworkPlanError
-from installer.plan.network.profiles import IpConfigPair
+from agent.network.node.planning.hardware import DhcpLease, is_link_local
+from agent.network.node.planning.model import IpConfig, IpMethod, NetworkPlanError
+from agent.network.node.planning.profiles import IpConfigPair
+from agent.network.node.tables.addresses import IpInterface, parse_ip_interface
+from agent.network.node.tables.links import LinkTable, Route
+from agent.network.node.tables.network import NetworkDhcp, NetworkFromAnswer, NetworkTable
 
 IP_VERSIONS = (4, 6)
 
@@ -88,6 +87,12 @@ def plan_management_addresses(
         )
     else:
         found = _addresses_from_leases(network, leases, search)
+    check_usable(found)
+    return found
+
+
+def check_usable(found: LinkAddressing) -> None:
+    """Raise NetworkPlanError if an address cannot be a node's."""
     for interface in found.interfaces:
         if is_link_local(str(interface)):
             raise NetworkPlanError(
@@ -95,7 +100,6 @@ def plan_management_addresses(
             )
         if interface.ip in found.gateways:
             raise NetworkPlanError(f"the gateway {interface.ip} is the node's own address")
-    return found
 
 
 def _addresses_from_leases(
@@ -220,4 +224,12 @@ def _first_of_each_version(addresses: Iterable[Address]) -> tuple[Address, ...]:
     first: dict[int, Address] = {}
     for address in addresses:
         first.setdefault(address.version, address)
+    return tuple(first.values())
+
+
+def select_first_addresses(addresses: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the first IPv4 and IPv6 address, without prefix length, for /etc/hosts."""
+    first: dict[bool, str] = {}
+    for address in addresses:
+        first.setdefault(":" in address, address.partition("/")[0])
     return tuple(first.values())

@@ -18,7 +18,8 @@ from pydantic import (
 )
 
 from agent.core.field_types import invalid_value_error
-from installer.answers.addresses import (
+from agent.core.table import Table, conflict_error
+from agent.network.node.tables.addresses import (
     HostAddress,
     HostInterfaces,
     LinkName,
@@ -26,7 +27,6 @@ from installer.answers.addresses import (
     RouteDestination,
     VlanId,
 )
-from installer.answers.table import AnswerTable, conflict_error
 
 # More interfaces or routes than this are a mistake, or an attempt to overload the planner.
 MAX_LINKS_OR_ROUTES = 256
@@ -57,7 +57,7 @@ BOND_OPTION_MODES: dict[str, tuple[BondMode, ...]] = {
 }
 
 
-class InterfaceMatch(AnswerTable):
+class InterfaceMatch(Table):
     """Selects NICs by their attributes. Values are globs, and a NIC must match all of them."""
 
     name: GlobPattern | None = Field(
@@ -98,7 +98,7 @@ InterfaceSelector = Annotated[
 ]
 
 
-class Route(AnswerTable):
+class Route(Table):
     """A static route."""
 
     to: RouteDestination = Field(description="Destination network")
@@ -119,7 +119,7 @@ class Route(AnswerTable):
 Routes = Annotated[tuple[Route, ...], Field(max_length=MAX_LINKS_OR_ROUTES)]
 
 
-class LinkTable(AnswerTable):
+class LinkTable(Table):
     """The keys that bonds, VLANs and bridges have in common."""
 
     name: LinkName = Field(description="Interface name on the node")

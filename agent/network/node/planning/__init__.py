@@ -1,0 +1,1 @@
+"""Plans NetworkManager's profiles and Open vSwitch's settings from [network]. Pure."""

@@ -1,0 +1,1 @@
+"""The answer file's table [network]."""
