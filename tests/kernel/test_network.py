@@ -209,7 +209,7 @@ def test_guests_return_to_a_restarted_bridge():
 
 @pytest.mark.parametrize("by", ["slipway", "checkpoint"])
 def test_a_change_that_cuts_the_node_off_is_reverted(by):
-    before = network("list --json")
+    before, stored = network("list --json"), read_stored()
     network("delete bond0", "set vmbr1 --ports none --address 10.9.0.2/24", "apply --timeout 5")
     assert not reaches(1)
     if by == "checkpoint":
@@ -220,7 +220,7 @@ def test_a_change_that_cuts_the_node_off_is_reverted(by):
     wait_for(30)
     check_guests()
     assert network("revert", "list --json") == before
-    assert len(read_stored().files) == 6
+    assert read_stored() == stored
 
 
 def test_open_vswitch_takes_a_nic_and_returns_it():

@@ -8,7 +8,7 @@ Slipway cannot run; it restarts the interfaces, and does not know Open vSwitch.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
 from ipaddress import ip_address
@@ -170,6 +170,7 @@ def revert(trial: Trial) -> None:
     # After NetworkManager's own rollback, guests' ports may have lost their VLANs.
     restart = not manager.destroy_checkpoint(trial.checkpoint)
     _remove_runtime_files(trial.change)
+    _delete_copies(trial.change.old.stored.files)
     steps = list(_list_steps(trial.change.new, trial.change.old, restart=restart))
     steps += [partial(_restore_mtus, trial), _connect_guests]
     for step in steps:
@@ -179,6 +180,14 @@ def revert(trial: Trial) -> None:
             warn(f"the previous configuration may be incomplete until the next boot: {error}")
     PATH.unlink()
     report_note("reverted the network change")
+
+
+def _delete_copies(files: Mapping[str, str]) -> None:
+    """NetworkManager's rollback stores each hidden profile once more, as ID-UUID."""
+    for uuid in filter(None, (parse_keyfile(text).get(UUID) for text in files.values())):
+        for path in PROFILES.iterdir():
+            if path.name.endswith(f"-{uuid}.nmconnection") and path.name not in files:
+                path.unlink()
 
 
 def _list_steps(old: Side, new: Side, *, restart: bool = False) -> Iterator[Callable[[], None]]:
