@@ -279,7 +279,10 @@ def _read_secret(path: Path | None) -> SecretStr | None:
         return None
     text = read_text_file(path)
     if not text.strip() or "\0" in text:
-        raise SlipwayError("the file has no secret", where=str(path), code=ErrorCode.INVALID)
+        message = (
+            "the secret contains a NUL character" if "\0" in text else "the file has no secret"
+        )
+        raise SlipwayError(message, where=str(path), code=ErrorCode.INVALID)
     return SecretStr(strip_lines(text.strip()))
 
 

@@ -254,7 +254,8 @@ def _read_secret(storage: Storage, path: Path | None) -> str:
 def _read_secret_file(path: Path) -> str:
     secret = read_password_file(path)
     if not secret or not secret.isprintable():
-        raise SlipwayError("the secret must be one line", where=str(path), code=ErrorCode.INVALID)
+        message = "the secret must be one line that is not empty, without invisible characters"
+        raise SlipwayError(message, where=str(path), code=ErrorCode.INVALID)
     return secret
 
 

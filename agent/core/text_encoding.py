@@ -51,7 +51,7 @@ def decode_file(content: bytes, name: str | Path) -> str:
         return decode_text(content)
     except UnicodeDecodeError:
         raise SlipwayError(
-            "the file is not text",
+            "the file is not text in UTF-8 or UTF-16",
             where=str(name),
             hint="Save it as UTF-8.",
             code=ErrorCode.INVALID,

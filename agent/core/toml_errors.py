@@ -6,6 +6,7 @@ import re
 import unicodedata
 
 from pydantic import ValidationError
+from pydantic_core import ErrorDetails
 
 from agent.core.key_positions import offset_to_line_and_column
 
@@ -53,5 +54,15 @@ def explain_invalid_file(error: ValueError, text: str) -> str:
     problems = []
     for each in error.errors()[:MAX_SHOWN_PROBLEMS]:
         key = "".join(f"[{x}]" if isinstance(x, int) else f".{x}" for x in each["loc"])[1:]
-        problems.append(": ".join(filter(None, (key, each["msg"].removeprefix("Value error, ")))))
+        problems.append(": ".join(filter(None, (key, explain_problem(each)))))
     return "; ".join(problems)
+
+
+def explain_problem(problem: ErrorDetails) -> str:
+    """Describe one of a model's errors, without quoting the value."""
+    if problem["type"] == "union_tag_not_found":
+        return f"the key {problem['ctx']['discriminator']} is missing"
+    message, value = problem["msg"].removeprefix("Value error, "), problem["input"]
+    wants_number = problem["type"] == "int_type" or re.fullmatch(r"Input should be \d+", message)
+    is_quoted = wants_number and isinstance(value, str) and value.isdecimal()
+    return f"{message}; write it without quotes" if is_quoted else message

@@ -32,7 +32,7 @@ from agent.node.storage import (
 def _word(value: str) -> str:
     if not re.fullmatch(r"[^\x00-\x20,/-][^\x00-\x1f,/]*", value):
         raise invalid_value_error(
-            "a name without commas and slashes, not one that begins with a hyphen"
+            "a name without commas and slashes, not empty and not beginning with a hyphen"
         )
     return value
 

@@ -133,7 +133,8 @@ def _password(value: SecretStr) -> SecretStr:
     if "\N{NO-BREAK SPACE}" in text:
         raise invalid_value_error(f"{PASSWORD_REQUIREMENT}, without the no-break space that it has")
     if not is_valid_password(text):
-        raise invalid_value_error(PASSWORD_REQUIREMENT)
+        cause = "" if text.isprintable() else ", without the invisible character that it has"
+        raise invalid_value_error(PASSWORD_REQUIREMENT + cause)
     return value
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from pydantic import ValidationError
 from agent.core.bounded import read_bounded
 from agent.core.errors import SlipwayError
 from agent.core.text_encoding import decode_text
+from agent.core.toml_errors import explain_problem, explain_syntax
 from installer.inventory.model import Inventory
 
 MAXIMUM_INVENTORY_BYTES = 16 << 20
@@ -26,9 +28,17 @@ def read_inventory_file(path: Path) -> Inventory:
     except ValidationError as error:
         reason = error.errors()[0]
         location = ".".join(map(str, reason["loc"])) or "the file"
+        cause = _explain_json(reason["msg"], content)
         raise SlipwayError(
-            f"this is not an inventory: {location}: {reason['msg']}",
+            f"this is not an inventory: {location}: {explain_problem(reason)}{cause}",
             where=str(path),
             hint="Create one on the server with: slipway inventory > inventory.json\n"
             "In the ISO image's shell, the command is: python3 -m installer inventory",
         ) from None
+
+
+def _explain_json(message: str, content: bytes) -> str:
+    if "invalid unicode code point" in message:
+        return "; save the file as UTF-8"
+    line = re.search(r"at line ([1-9]\d*) column", message)
+    return explain_syntax(content.decode(errors="replace"), int(line[1])) if line else ""

@@ -6,6 +6,7 @@ import email
 import re
 
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.toml_errors import explain_syntax
 
 CLOUD_CONFIG = "#cloud-config"
 MIME_HEADERS = ("content-type:", "mime-version:")
@@ -22,7 +23,10 @@ def check_user_data(text: str) -> None:
     """Raise SlipwayError unless a guest would use the text. No error quotes it."""
     start = text.lstrip().lower()
     if not start.startswith(HEADERS):
-        raise _invalid("the user-data must begin with a line such as #cloud-config or #!/bin/sh")
+        cause = "; put it above ---" if start.startswith("---") else explain_syntax(start, 1)
+        raise _invalid(
+            f"the user-data must begin with a line such as #cloud-config or #!/bin/sh{cause}"
+        )
     if re.match(rf"{CLOUD_CONFIG}(?!-)", start):
         _check_yaml(text, "the user-data")
     elif start.startswith(MIME_HEADERS):

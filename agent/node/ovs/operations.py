@@ -45,6 +45,8 @@ def read_settings(_: Request) -> str:
 def apply_settings(request: ApplyRequest) -> Plan:
     """Replace the node's settings, and make Open vSwitch match them."""
     new = model.parse_config(request.text, request.source)
+    if not request.text.strip():
+        warn(f"{request.source} is empty, which means that the node has no Open vSwitch bridges")
     _require_network_manager()
     with file_lock(LOCK):
         # The database can be read only while it runs.

@@ -12,6 +12,7 @@ import hashlib
 import hmac
 import secrets
 import time
+import unicodedata
 from collections.abc import Callable
 from pathlib import Path
 
@@ -147,4 +148,6 @@ def _read(path: Path) -> str:
 
 
 def _derive(password: str, salt: bytes) -> bytes:
-    return hashlib.scrypt(password.encode(), salt=salt, dklen=32, **SCRYPT)
+    # An editor may decompose accents, or make a space a no-break one. A keyboard does neither.
+    typed = unicodedata.normalize("NFKC", password)
+    return hashlib.scrypt(typed.encode(), salt=salt, dklen=32, **SCRYPT)

@@ -54,6 +54,11 @@ def test_sessions_survive_a_restart_and_end_with_the_password(tmp_path: Path) ->
     assert not session.load_sessions_and_password(tmp_path, None)[0].valid(made)
 
 
+def test_a_password_is_typed_as_it_looks(tmp_path: Path) -> None:
+    (tmp_path / "file").write_text("cafe\u0301\u00a0noir")
+    assert session.load_sessions_and_password(tmp_path, tmp_path / "file")[0].right("café noir")
+
+
 def test_who_guesses_waits_longer_and_longer() -> None:
     now = [100.0]
     guesses = session.LoginRateLimiter(lambda: now[0])
