@@ -26,7 +26,7 @@ from agent.core.operation import Request
 from agent.network.firewall import model, operations
 
 POLICIES = get_args(model.Policy)
-ADDRESSES_HELP = "IP addresses, networks and @SETS, separated by commas"
+ADDRESSES_HELP = "IP addresses, networks, ranges and @SETS, separated by commas"
 NUMBER_HELP = "number of the rule in `slipway firewall show`"
 LEVELS = {
     "node": "a node",

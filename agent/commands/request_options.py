@@ -155,7 +155,7 @@ def _describe(argument: FieldOption) -> str:
         choices = ", ".join(_list_choices(argument))
         text += f": {choices}" if choices else ""
         text += "; repeatable" if argument.collection else ""
-        text += "".join(f"; or {word}" for word in option.empty if word)
+        text += "".join(f"; or {word}" for word in option.empty if word not in choices)
     return f"{text}; default: {default}" if type(default) in (int, str) and default else text
 
 

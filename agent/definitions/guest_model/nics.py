@@ -32,7 +32,7 @@ KILOBYTES_PER_MEGABIT = 125
 NicName = Annotated[str, Field(pattern=r"^net(0|[1-9][0-9]?)$")]
 # Containers' NICs have these options too.
 MAC_OPTION = Option("MAC address", "ADDRESS")
-VLAN_OPTION = Option("VLAN on a VLAN-aware bridge; 0 for none", "ID")
+VLAN_OPTION = Option("VLAN tag; 0 for none", "ID")
 RATE_OPTION = Option("limit in Mbit/s for each direction; 0 for none", "MBITS")
 MTU_OPTION = Option("MTU; 0 for that of the bridge", "BYTES")
 
