@@ -18,6 +18,9 @@ from agent.core.model import Model
 PATH = Path("/usr/lib/slipway/stack.toml")
 # The roles that Slipway's own code asks for. A stack may have any others.
 BASE, HYPERVISOR, CLUSTER, SIGN_IN = "base", "hypervisor", "cluster", "sign-in"
+STORAGE = "storage"
+# With this role, the kernel, its firmware and OpenZFS come from Debian's backports.
+BACKPORTS = "backports"
 WEB = "web"
 # The commands that work only with a role. `cluster status` tells that the node is standalone.
 ROLE_COMMANDS = {

@@ -87,7 +87,7 @@ def add_build_parser(
     parser.add_argument(
         "--stack",
         metavar="FILE",
-        help="build the stack of this file, or the stack `storage`, into out/stack-NAME",
+        help="build the stack of this file, or `backports` or `storage`, into out/stack-NAME",
     )
     return parser
 

@@ -15,6 +15,7 @@ from agent.core.process import run
 from agent.node.stack import SoftwareStack
 from image.core.lock import format_paragraphs, parse_paragraphs
 from image.core.progress import OutputListener
+from image.core.stack_source import SUITE
 
 DATE = re.compile(r"^Date: (.+)$", re.MULTILINE)
 DOWNLOAD_LINE = re.compile(r"^'.+' ([^_ ]+)_([^_ ]+)_\S+\.deb ", re.MULTILINE)
@@ -22,6 +23,8 @@ DOWNLOAD_LINE = re.compile(r"^'.+' ([^_ ]+)_([^_ ]+)_\S+\.deb ", re.MULTILINE)
 MINIMAL_SYSTEM = ("?essential", "?priority(required)")
 # The security archive keeps its files here, and the main archive directly in pool/.
 SECURITY_POOL = "pool/updates/"
+# The source packages that a stack with the role `backports` takes from there.
+BACKPORTED = ("firmware-nonfree", "linux", "linux-base", "linux-signed-amd64", "zfs-linux")
 
 
 def list_stack_packages(stack: SoftwareStack) -> Sequence[str]:
@@ -59,7 +62,8 @@ class PackageLists:
         """Run one of apt's programs on these lists. Its output goes to `hear`, or is returned."""
         options = {
             "Dir::Etc::SourceList": self.apt / "sources.list",
-            "Dir::Etc::SourceParts": "-",
+            "Dir::Etc::SourceParts": self.folder / "sources",
+            "Dir::Etc::Preferences": self.folder / "state/preferences",
             "Dir::State::Lists": self.folder / "lists",
             "Dir::State::Status": self.folder / "state/status",
             "Dir::State::extended_states": self.folder / "state/extended",
@@ -76,22 +80,41 @@ class PackageLists:
 
 @contextmanager
 def fetch_package_lists(
-    apt: Path, provided: Collection[str] = (), hear: OutputListener | None = None
+    apt: Path,
+    provided: Collection[str] = (),
+    hear: OutputListener | None = None,
+    backported: Collection[str] = (),
 ) -> Iterator[PackageLists]:
     """Download the archive's current lists. Raises CommandFailed.
 
     Args:
         provided: The virtual packages that the build provides itself.
         hear: Receives apt's progress.
+        backported: The source packages whose versions in Debian's backports are preferred.
     """
     with TemporaryDirectory() as name:
         lists = PackageLists(apt, Path(name))
         # apt downloads as another user.
         lists.folder.chmod(0o755)
-        for folder in ("lists", "state"):
+        for folder in ("lists", "sources", "state"):
             (lists.folder / folder).mkdir()
         installed = {"Status": "install ok installed", "Version": "1", "Architecture": "all"}
         own = ({"Package": f"own-{x}", **installed, "Provides": x} for x in provided)
         (lists.folder / "state/status").write_text(format_paragraphs(own))
+        if backported:
+            _add_backports(lists, backported)
         lists.run("apt-get", "update", "--error-on=any", hear=hear)
         yield lists
+
+
+def _add_backports(lists: PackageLists, sources: Collection[str]) -> None:
+    """Add the main mirror's backports. apt takes no other package from them unless it must."""
+    main = (lists.apt / "sources.list").read_text().splitlines()[0]
+    line = main.replace(f" {SUITE} ", f" {SUITE}-backports ")
+    (lists.folder / "sources/backports.list").write_text(f"{line}\n")
+    pin = {
+        "Package": " ".join(f"src:{name}" for name in sources),
+        "Pin": f"release n={SUITE}-backports",
+        "Pin-Priority": "990",
+    }
+    (lists.folder / "state/preferences").write_text(format_paragraphs([pin]))

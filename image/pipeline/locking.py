@@ -14,9 +14,14 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 from agent.core.process import run
-from agent.node.stack import SoftwareStack
+from agent.node.stack import BACKPORTS, SoftwareStack
 from image.core.cache import hash_inputs
-from image.core.debian_archive import PackageLists, fetch_package_lists, list_stack_packages
+from image.core.debian_archive import (
+    BACKPORTED,
+    PackageLists,
+    fetch_package_lists,
+    list_stack_packages,
+)
 from image.core.lock import (
     OPTIONAL_FIELDS,
     REQUIRED_FIELDS,
@@ -58,6 +63,8 @@ def list_requests(stack: SoftwareStack) -> Requests:
         COMPILER: (stack.kernel, headers, *zfs_modules.COMPILER_PACKAGES),
         BOOT: BOOT_LOADER_PACKAGES,
         SOURCE: (zfs_modules.SOURCE_PACKAGE,),
+        # This is no group: it names source packages.
+        BACKPORTS: BACKPORTED if stack.has_role(BACKPORTS) else (),
     }
     return {group: sorted(names) for group, names in requests.items() if names}
 
@@ -70,9 +77,11 @@ def read_tool_versions() -> dict[str, str]:
 
 def resolve_lock(requests: Requests, apt: Path) -> PackageLock:
     """Return a lock of the archive's newest packages. Raises CommandFailed."""
-    with fetch_package_lists(apt, ["zfs-modules"]) as lists, ThreadPoolExecutor() as threads:
-        found = threads.map(lambda group: _resolve_group(group, requests, lists), requests)
-        versions = dict(zip(requests, found, strict=True))
+    fetching = fetch_package_lists(apt, ["zfs-modules"], backported=requests.get(BACKPORTS, ()))
+    with fetching as lists, ThreadPoolExecutor() as threads:
+        wanted = [group for group in requests if group != BACKPORTS]
+        found = threads.map(lambda group: _resolve_group(group, requests, lists), wanted)
+        versions = dict(zip(wanted, found, strict=True))
         groups: dict[str, list[str]] = {}
         for group, packages in versions.items():
             for name, version in packages.items():
@@ -132,8 +141,8 @@ def read_matching_lock(path: Path, requests: Requests) -> PackageLock:
     lock = read_lock(path)
     differing = {
         name
-        for group in requests
-        for name in set(requests[group]) ^ set(lock.requested.get(group, ()))
+        for group in (*requests, BACKPORTS)
+        for name in set(requests.get(group, ())) ^ set(lock.requested.get(group, ()))
     }
     if differing:
         raise SlipwayError(

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.lifecycle.upgrade.installed import is_older
+from agent.node.stack import BACKPORTS
 from image.core.debian_archive import SECURITY_POOL, fetch_package_lists
 from image.core.lock import LockedPackage, PackageLock
 from image.core.progress import OutputListener
@@ -28,13 +29,15 @@ def find_updates(lock: PackageLock, apt: Path, hear: OutputListener) -> list[Upd
     packages = [each for each in lock.packages if each.groups != [COMPILER]]
     offered: dict[str, list[dict[str, str]]] = {}
     hear("Downloading Debian's package lists")
-    with fetch_package_lists(apt, hear=hear) as lists:
+    backported = lock.requested.get(BACKPORTS, ())
+    with fetch_package_lists(apt, hear=hear, backported=backported) as lists:
         hear(f"Comparing {len(packages)} packages")
         # apt would take the name of a dropped package as a regular expression.
         known = set(lists.run("apt-cache", "pkgnames").split())
         names = sorted(known.intersection(each.name for each in packages))
         for fields in lists.describe(*names) if names else ():
-            offered.setdefault(fields["Package"], []).append(fields)
+            if "~bpo" not in fields["Version"] or LockedPackage(fields).source[0] in backported:
+                offered.setdefault(fields["Package"], []).append(fields)
     return [update for x in packages for update in _compare(x, offered.get(x.name, []))]
 
 

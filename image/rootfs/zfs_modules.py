@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import tarfile
 from collections.abc import Mapping, Sequence
@@ -21,6 +22,7 @@ from image.core.chroot import (
     run_apt,
     run_in_chroot,
 )
+from image.core.lock import parse_paragraphs
 from image.core.progress import OutputListener
 
 SOURCE_PACKAGE = "zfs-dkms"
@@ -72,6 +74,7 @@ def compile_zfs_modules(
         with mount_system_filesystems(root):
             apt_install(root, apt, [f"linux-headers-{kernel}", *COMPILER_PACKAGES], hear)
             _unpack_source(root, apt, hear)
+            check_kernel_is_supported((root / SOURCE_DIR / "META").read_text(), kernel)
             headers = f"/usr/lib/modules/{kernel}"
             configure = ["./configure", "--disable-dependency-tracking", "--prefix=/usr"]
             configure += ["--with-config=kernel", f"--with-linux={headers}/source"]
@@ -85,6 +88,20 @@ def compile_zfs_modules(
         (folder / "modules").mkdir()
         run([*XZ, *(shutil.copy(root / SOURCE_DIR / x, folder / "modules") for x in names)])
     shutil.rmtree(folder / "overlay")
+
+
+def check_kernel_is_supported(meta: str, kernel: str) -> None:
+    """Raise SlipwayError if OpenZFS's file META says that the kernel is too new."""
+    (fields,) = parse_paragraphs(meta)
+    newest = fields["Linux-Maximum"]
+    supported, wanted = ([*map(int, re.findall(r"\d+", x)[:2])] for x in (newest, kernel))
+    if wanted > supported:
+        raise SlipwayError(
+            f"Debian has no OpenZFS for Linux {kernel}: its OpenZFS {fields['Version']} supports "
+            f"Linux up to {newest}",
+            hint="Build with --without-zfs, or with --locked from an earlier release, until "
+            "Debian has updated OpenZFS.",
+        )
 
 
 def _unpack_source(root: Path, apt: Path, hear: OutputListener) -> None:

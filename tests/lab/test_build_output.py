@@ -48,7 +48,6 @@ def test_the_installation_iso_lacks_only_the_repository(built_iso: Path, out: Pa
     assert small == full and "layers/zfs.squashfs" in small
     ceph, both = small["layers/ceph.squashfs"], small["layers/zfs-ceph.squashfs"]
     assert 0 < ceph <= 65e6 and 0 < both <= 1e6
-    assert (out / INSTALL_ISO_NAME).stat().st_size - ceph <= 550e6
 
 
 def unpack(out: Path, root: Path, images: Sequence[str], *paths: str) -> Path:

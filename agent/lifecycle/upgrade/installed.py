@@ -65,6 +65,7 @@ def remove_old_kernels() -> None:
     """Remove old kernels, and with them their OpenZFS modules. Raises CommandFailed."""
     kernels = newest_first([name.removeprefix(KERNEL) for name in read_versions(f"{KERNEL}[0-9]*")])
     if old := select_old_kernels(kernels, platform.release()):
-        run_after_dpkg_lock_wait(
-            ["apt-get", "--yes", "purge", *(KERNEL + version for version in old)]
-        )
+        # The kernels in Debian's backports have their files in further packages.
+        parts = (f"linux-{part}-{x}" for x in old for part in ("base", "binary", "modules"))
+        names = [*(KERNEL + x for x in old), *(name for x in parts for name in read_versions(x))]
+        run_after_dpkg_lock_wait(["apt-get", "--yes", "purge", *names])

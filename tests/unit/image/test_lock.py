@@ -18,6 +18,7 @@ from image.core.lock import read_lock
 from image.core.package_pool import SNAPSHOT_SETTINGS, PackagePool
 from image.packaging.bill_of_materials import Contents, write_bill_of_materials
 from image.pipeline import commands, locking, outdated
+from image.rootfs.zfs_modules import check_kernel_is_supported
 
 REQUESTS = {"node": ["server"], "live": ["viewer"], "source": ["game"]}
 DEPENDS = {"server": "library", "viewer": "library, zfs-modules", "game": "missing"}
@@ -134,6 +135,39 @@ def test_outdated_tells_security_updates_from_others(mirror):
     report = outdated.format_updates(outdated.find_updates(lock, mirror.folder, print))
     expected = "Security updates: 1 library 1 -> 2 Other updates: 1 viewer 1 -> 3"
     assert report.split() == expected.split()
+
+
+def test_only_the_named_sources_come_from_backports(mirror, tmp_path):
+    def publish(suite, version):
+        archive = Mirror(tmp_path / suite)
+        for name in ("server", "library", "viewer", "game"):
+            archive.add(name, version)
+        dists = tmp_path / f"debian/dists/{suite}"
+        (dists / "main/binary-amd64").mkdir(parents=True)
+        shutil.copy(archive.folder / "main/Packages", dists / "main/binary-amd64")
+        text = run(["apt-ftparchive", "release", "."], cwd=dists).stdout
+        manual = "NotAutomatic: yes\nButAutomaticUpgrades: yes\n" if "backports" in suite else ""
+        (dists / "Release").write_text(f"Codename: {suite}\nComponents: main\n{manual}{text}")
+
+    publish("trixie", "1")
+    publish("trixie-backports", "2~bpo13+1")
+    (mirror.folder / "sources.list").write_text(
+        f"deb [trusted=yes] copy:{tmp_path}/debian trixie main\n"
+    )
+    lock = locking.resolve_lock(REQUESTS | {"backports": ["game", "library"]}, mirror.folder)
+    assert [each.name for each in lock.packages if each.version != "1"] == ["game", "library"]
+    assert outdated.find_updates(lock, mirror.folder, print) == []
+    (tmp_path / "lock").write_text(lock.format())
+    with pytest.raises(SlipwayError, match="another stack"):
+        locking.read_matching_lock(tmp_path / "lock", REQUESTS)
+
+
+def test_a_kernel_that_is_too_new_for_openzfs_is_named():
+    meta = "Meta:          1\nVersion:       2.4.5\nLinux-Maximum: 7.3\n"
+    for kernel in ("6.12.122+deb13-amd64", "7.3.8+deb13-amd64"):
+        check_kernel_is_supported(meta, kernel)
+    with pytest.raises(SlipwayError, match="no OpenZFS for Linux 7.10.*up to 7.3\n.*--without-zfs"):
+        check_kernel_is_supported(meta, "7.10.1+deb13-amd64")
 
 
 def test_outdated_shows_progress_apart_from_its_report(mirror, tmp_path, monkeypatch, capsys):

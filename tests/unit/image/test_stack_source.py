@@ -68,7 +68,7 @@ def test_a_changed_file_makes_a_newer_package(site, name):
     [
         ('name = "filer"', 'name = "kvm-ha"', "one of Slipway's stacks"),
         ('name = "filer"', 'name = "../x"', "name: String should match"),
-        ('extends = "storage"', 'extends = "filer"', "one of: kvm-ha, storage"),
+        ('extends = "storage"', 'extends = "filer"', "one of: backports, kvm-ha, storage"),
         ('extends = "storage"', "", "`extends` or `kernel`"),
         ('extends = "storage"', 'kernel = "linux-image-amd64"', "lacks the role base"),
         ('files = "files"', 'suite = "forky"', "only from trixie"),
@@ -94,7 +94,7 @@ def test_mistakes_are_named(site, old, new, message):
 
 
 def test_an_unknown_name_lists_the_stacks():
-    with pytest.raises(SlipwayError, match="one of: kvm-ha, storage"):
+    with pytest.raises(SlipwayError, match="one of: backports, kvm-ha, storage"):
         read_stack_source(find_stack_file("nas"))
 
 
