@@ -10,6 +10,8 @@ from installer.core import medium
 from installer.core.kernel_cmdline import CMDLINE_PATH
 from installer.engine import BackgroundMediumVerifier, Engine, to_user_error
 from installer.interactive import run_interactive_session
+from installer.inventory.drivers import naming_driverless
+from installer.inventory.probe import probe_driverless
 from installer.report.events import LOG_PATH, EventReporter
 from installer.report_setup import configure_logging, open_report_and_session
 from installer.session.preview import make_progress_steps
@@ -39,7 +41,10 @@ def _run(report: EventReporter, session: Session, unattended: bool) -> int:
         return 0
     try:
         check = BackgroundMediumVerifier(medium.read_medium_manifest())
-        with report.step("look for an answer file"):
+        with (
+            report.step("look for an answer file"),
+            naming_driverless(probe_driverless(), "network"),
+        ):
             loaded = find_answer(report.message)
         if loaded:
             answer = loaded.answer

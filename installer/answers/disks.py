@@ -356,6 +356,11 @@ class DiskSetup(DiskLayout):
     )
     data: tuple[DataPool, ...] = Field((), description="Additional storage pools for guests")
     encryption: Encryption | None = Field(None, description="[Disk encryption](encryption.md)")
+    multipath: bool = Field(
+        False,
+        description="The disk in `disk-list` is a [LUN with several paths]"
+        "(storage.md#boot-from-a-multipath-lun)",
+    )
 
     @property
     def ceph(self) -> DataPool | None:
@@ -367,6 +372,14 @@ class DiskSetup(DiskLayout):
         if self.filesystem == "zfs" or self.filesystem == "btrfs":
             return self.filesystem
         return "lvm"
+
+    @model_validator(mode="after")
+    def _check_multipath(self) -> DiskSetup:
+        if self.multipath and not (self.disk_list and self.has_one_disk and not self.encryption):
+            raise conflict_error(
+                "multipath needs one LUN in disk-list, ext4 or xfs, and no encryption"
+            )
+        return self
 
     @model_validator(mode="after")
     def _check_data(self) -> DiskSetup:

@@ -33,6 +33,7 @@ FIRMWARE_RAID_PATTERN = re.compile(
     r"_raid_member"
 )
 
+UNREADABLE_REASON = "cannot be read"
 HOLDS_MEDIUM_REASON = "holds the installation medium"
 # The reason for not using the disk that the answer file was read from.
 HOLDS_ANSWER_REASON = "holds the answer file"

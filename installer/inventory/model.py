@@ -96,6 +96,22 @@ class ExistingVolumeGroup(Model):
     devices: tuple[str, ...]
 
 
+class DriverlessDevice(Model):
+    """A PCI network or storage controller that no driver has taken.
+
+    Attributes:
+        id: The vendor's and the device's ID, such as "8086:57b0".
+    """
+
+    kind: Literal["network", "storage"]
+    slot: str
+    id: str
+    name: str = ""
+
+    def __str__(self) -> str:
+        return " ".join(filter(None, (self.slot, self.name, f"[{self.id}]")))
+
+
 class FirmwareInfo(Model):
     """The server's boot mode.
 
@@ -133,3 +149,4 @@ class Inventory(Model):
     volume_groups: tuple[ExistingVolumeGroup, ...] = ()
     interfaces: tuple[NetworkInterface, ...] = ()
     leases: tuple[DhcpLease, ...] = ()
+    driverless: tuple[DriverlessDevice, ...] = ()

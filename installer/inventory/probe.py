@@ -6,7 +6,8 @@ Without root privileges, some information is taken from udev or omitted.
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from itertools import chain
 from pathlib import Path
 
@@ -15,12 +16,20 @@ from agent.core.process import run
 from agent.network.node.planning.hardware import DhcpLease
 from installer.inventory.disks import (
     LSBLK_COLUMNS,
+    UNREADABLE_REASON,
     LsblkDevice,
     list_partition_paths,
     make_disk,
     parse_lsblk_disks,
 )
-from installer.inventory.model import NOMODESET, Disk, ExistingVolumeGroup, Inventory
+from installer.inventory.drivers import find_driverless
+from installer.inventory.model import (
+    NOMODESET,
+    Disk,
+    DriverlessDevice,
+    ExistingVolumeGroup,
+    Inventory,
+)
 from installer.inventory.network import parse_leases, read_interfaces
 from installer.inventory.platform_info import (
     LSCPU_COMMAND,
@@ -50,7 +59,7 @@ def read_inventory() -> Inventory:
 
     Raises CommandFailed or ToolMissing if udev or lsblk cannot be queried.
     """
-    devices = parse_udev_database(run(["udevadm", "info", "--export-db"]).stdout)
+    devices = _read_udev_database()
     cpu_model, cpu_threads, cpu_virtualization = parse_cpu(run(LSCPU_COMMAND).stdout)
     command_line = (PROC_DIR / "cmdline").read_text()
     return Inventory(
@@ -66,7 +75,18 @@ def read_inventory() -> Inventory:
         volume_groups=_probe_volume_groups(),
         interfaces=read_interfaces(devices, SYS_DIR),
         leases=_probe_leases(),
+        driverless=tuple(find_driverless(devices)),
     )
+
+
+def probe_driverless() -> Iterator[DriverlessDevice]:
+    """Yield the controllers without a driver. udev is asked only once the first is wanted."""
+    with suppress(CommandFailed, ToolMissing):
+        yield from find_driverless(_read_udev_database())
+
+
+def _read_udev_database() -> tuple[UdevDevice, ...]:
+    return parse_udev_database(run(["udevadm", "info", "--export-db"]).stdout)
 
 
 def _probe_disks(devices: Mapping[str, UdevDevice]) -> tuple[Disk, ...]:
@@ -94,7 +114,7 @@ def _probe_disk(node: LsblkDevice, devices: Mapping[str, UdevDevice]) -> Disk:
     try:
         found = parse_wipefs(paths, run(command).stdout)
     except CommandFailed as error:
-        return make_disk(node, devices, (), f"cannot be read: {error.output}", answer)
+        return make_disk(node, devices, (), f"{UNREADABLE_REASON}: {error.output}", answer)
     return make_disk(node, devices, found, answer=answer)
 
 

@@ -28,7 +28,8 @@ ANSWER_FILE_SYSTEMS = ("vfat", "exfat", "ntfs", "iso9660", "udf", "ext2", "ext3"
 MEDIUM_LABEL_PATTERN = re.compile(r"SLIPWAY_\d.*|SLIPWAY-EFI|VTOYEFI", re.IGNORECASE)
 MEDIUM_FILE_SYSTEMS = ("iso9660", "udf", "vfat", "exfat", "ntfs")
 MULTIPATH_HINT = (
-    "Slipway cannot boot a node from a multipath disk: choose one that has a single path."
+    "To boot from a multipath LUN, name it in disk-setup.disk-list and set multipath = true. "
+    "Other disks must have a single path."
 )
 
 

@@ -14,6 +14,7 @@ from agent.network.node.planning.hardware import format_udev_properties
 from installer.answers.disks import DataPool, DiskLayout, DiskSelect, DiskSetup
 from installer.inventory.model import Disk, Inventory
 from installer.plan.disk_checks import (
+    MULTIPATH_HINT,
     check_selected_disks,
     find_other_path,
     find_unusable_reason,
@@ -190,7 +191,10 @@ def _find_named_disk(entry: str, machine: list[Disk], where: str) -> Disk:
         raise SlipwayError(
             f"{entry} matches more than one disk",
             where=where,
-            hint=f"Name one of them by its device path: {_describe_all(found)}",
+            hint=f"Name one of them by its device path: {_describe_all(found)}"
+            + (
+                f"\n  {MULTIPATH_HINT}" if found[0].wwn and find_other_path(found[0], found) else ""
+            ),
         )
     return found[0]
 

@@ -108,6 +108,10 @@ def _has_only_keys_for_sudo(user: User) -> bool:
 
 def _disk_files(storage: StoragePlan) -> Iterator[PlannedFile]:
     yield _file("/etc/fstab", fstab=storage.fstab)
+    if storage.multipath:
+        yield _file("/etc/multipath/wwids", wwid=storage.multipath)
+        yield _file("/etc/multipath/conf.d/system-disk.conf", wwid=storage.multipath)
+        yield _file("/etc/systemd/system/sysinit.target.d/slipway-multipath.conf")
     if storage.zfs_arc_max_bytes:
         yield _file("/etc/modprobe.d/zfs.conf", arc_max_bytes=storage.zfs_arc_max_bytes)
 

@@ -11,6 +11,7 @@ from installer.plan.model import InstallationPlan, PlanAction, PlannedDisk
 ACTION_TITLES = {
     "try-storage": "load the modules {modules}, and try the new storage on small files",
     "seal-keys": "generate the encryption keys, and verify that they can be unsealed",
+    "detach-paths": "detach the other paths to the LUN: {devices}",
     "wipe-disk": "clear every signature on {device}",
     "partition-disk": "write the partition table of {device}",
     "name-partition": "mark the installation on {device} as finished",

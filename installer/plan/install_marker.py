@@ -27,6 +27,7 @@ KEYS_EXCLUDED_FROM_ID: dict[str, bool | set[str]] = {
     "webhook": True,
     "post_installation_webhook": True,
     "global_": {"reboot_on_error"},
+    "disk_setup": {"multipath"},
     **dict.fromkeys(SECTION_FIELDS, True),
 }
 # A partition's name has 36 characters at most.

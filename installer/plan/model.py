@@ -226,6 +226,7 @@ class StoragePlan(Model):
         guests: The default storage for guests.
         data_pools: The additional storage for guests, by pool name.
         zfs_arc_max_bytes: The value of zfs_arc_max; 0 uses the ZFS default.
+        multipath: The WWID of the system disk, if it is a multipath LUN.
     """
 
     disks: tuple[PlannedDisk, ...]
@@ -237,6 +238,7 @@ class StoragePlan(Model):
     guests: GuestStorage
     data_pools: dict[str, GuestStorage] = {}
     zfs_arc_max_bytes: int
+    multipath: str = ""
     summary: str
     warnings: tuple[str, ...] = ()
 

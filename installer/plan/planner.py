@@ -12,6 +12,7 @@ from agent.network.node.planning.planner import check_network, plan_network
 from agent.node.config import FIRST_BOOT, ZFS_POOL
 from installer.answers.schema import Answer
 from installer.core.medium import CEPH_IMAGE, NODE_IMAGE, TEMPLATE_IMAGE, ZFS_CEPH_IMAGE, ZFS_IMAGE
+from installer.inventory.drivers import describe_driverless, naming_driverless
 from installer.inventory.model import Inventory
 from installer.plan.alerts import plan_alerts_file, serialize_alert_settings
 from installer.plan.answer_warnings import collect_answer_warnings
@@ -79,14 +80,16 @@ def make_plan(answer: Answer, inventory: Inventory) -> InstallationPlan:
         SlipwayError: The answer file cannot be applied to this server. Nothing was changed.
     """
     check_answer(answer)
-    storage = plan_storage(
-        answer.disk_setup,
-        answer.wipe,
-        inventory,
-        rename_old=answer.rename_old_storage,
-        installation=derive_installation_id(answer, inventory),
-    )
-    network = plan_network(answer.network, answer.global_.fqdn, inventory)
+    with naming_driverless(inventory.driverless, "storage"):
+        storage = plan_storage(
+            answer.disk_setup,
+            answer.wipe,
+            inventory,
+            rename_old=answer.rename_old_storage,
+            installation=derive_installation_id(answer, inventory),
+        )
+    with naming_driverless(inventory.driverless, "network"):
+        network = plan_network(answer.network, answer.global_.fqdn, inventory)
     cluster = plan_cluster(answer.cluster, network)
     parameters = (*storage.kernel_root, "ro", *_module_options(storage))
     parameters += plan_unlock_parameters(answer, network)
@@ -220,6 +223,7 @@ def _boot_loaders(
 def _machine_warnings(inventory: Inventory) -> Iterator[str]:
     if not inventory.cpu_virtualization:
         yield "hardware virtualization is unavailable or disabled: VMs will be slow"
+    yield from describe_driverless(inventory.driverless)
 
 
 def check_answer(answer: Answer) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from agent.core.errors import SlipwayError
-from agent.node.stack import CLUSTER, HYPERVISOR, SIGN_IN, SoftwareStack
+from agent.node.stack import CLUSTER, HYPERVISOR, SIGN_IN, STORAGE, SoftwareStack
 from installer.answers.schema import Answer
 
 
@@ -32,6 +32,8 @@ def _list_needed_roles(answer: Answer) -> Iterator[tuple[str, str]]:
         yield "cluster", CLUSTER
     if answer.disk_setup.ceph:
         yield "disk-setup.data", HYPERVISOR
+    if answer.disk_setup.multipath:
+        yield "disk-setup.multipath", STORAGE
     if answer.storage:
         yield "storage", HYPERVISOR
     if any(bridge.kind == "openvswitch" for bridge in answer.network.bridges):

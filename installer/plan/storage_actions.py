@@ -21,6 +21,14 @@ class Partition(Model):
     device: str
 
 
+class DetachPaths(Model):
+    """Make the kernel forget these paths to a LUN, so that every tool sees the LUN once."""
+
+    kind: Literal["detach-paths"] = "detach-paths"
+    wwn: str
+    devices: tuple[str, ...]
+
+
 class WipeDisk(Model):
     """Erase all signatures at both ends of the disk and of its partitions.
 
@@ -186,6 +194,7 @@ class StoragePreflight(Model):
 
 StorageAction = (
     StoragePreflight
+    | DetachPaths
     | WipeDisk
     | PartitionDisk
     | SetPartitionName

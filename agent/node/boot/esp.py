@@ -70,14 +70,15 @@ def find_esp(uuid: str) -> Esp | None:
     if not link.exists():
         return None
     partition = str(link.resolve())
-    disk = f"/dev/{_lsblk(partition, 'PKNAME')[0]['pkname']}"
-    rows = _lsblk(disk, "PATH,PARTN,PARTTYPE")
-    number = next(int(row["partn"]) for row in rows if row["path"] == partition)
+    # The partition of a multipath LUN is a mapped device, which has a parent only in this view.
+    own, parent, *_ = _lsblk(partition, "PATH,PARTN", "--inverse")
+    disk, number = parent["path"], int(own["partn"])
+    rows = _lsblk(disk, "PARTTYPE")
     return Esp(uuid, partition, disk, number, any(r["parttype"] == BIOS_BOOT_TYPE for r in rows))
 
 
-def _lsblk(device: str, columns: str) -> list[dict[str, str]]:
-    argv = ["lsblk", "--json", "--list", "--output", columns, device]
+def _lsblk(device: str, columns: str, *options: str) -> list[dict[str, str]]:
+    argv = ["lsblk", "--json", "--list", "--output", columns, *options, device]
     rows: list[dict[str, str]] = json.loads(run(argv).stdout)["blockdevices"]
     return rows
 

@@ -7,12 +7,22 @@ from pathlib import Path
 from typing import Any
 
 from agent.core.model import Model
-from installer.execute.storage import filesystems, lvm, partition, preflight, raid, wipe, zfs
+from installer.execute.storage import (
+    filesystems,
+    lvm,
+    multipath,
+    partition,
+    preflight,
+    raid,
+    wipe,
+    zfs,
+)
 from installer.plan import storage_actions as actions
 
 # The executor of each action type. It is called with the action and the target's root directory.
 EXECUTORS: Mapping[type[Model], Callable[[Any, Path], None]] = {
     actions.StoragePreflight: preflight.run_storage_preflight,
+    actions.DetachPaths: multipath.detach_paths,
     actions.WipeDisk: wipe.wipe_disk,
     actions.PartitionDisk: partition.partition_disk,
     actions.SetPartitionName: partition.set_partition_name,

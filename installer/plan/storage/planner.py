@@ -32,6 +32,7 @@ from installer.plan.storage.existing_storage import (
 )
 from installer.plan.storage.layout import StorageLayout, derive_fat_volume_id
 from installer.plan.storage.layout_warnings import collect_layout_warnings
+from installer.plan.storage.multipath import find_lun
 from installer.plan.storage.pool_names import check_pool_name
 from installer.plan.storage.zfs_arc import calculate_arc_max_bytes
 from installer.plan.storage_actions import MakeFilesystem, Partition, PartitionDisk, WipeDisk
@@ -58,6 +59,14 @@ def plan_storage(
     Raises:
         SlipwayError: The disks cannot be selected, or the layout does not fit on them.
     """
+    lun = (
+        find_lun(setup.disk_list[0], inventory.disks)
+        if setup.multipath and setup.disk_list
+        else None
+    )
+    if lun:
+        inventory = lun.hide_other_paths(inventory)
+        setup = setup.model_copy(update={"disk_list": (lun.name,)})
     choice = select_disks(setup, wipe, inventory, installation)
     header_kib = HEADER_KIB if setup.encryption else 0
     system = _plan_system(setup, choice.system, inventory.memory_mib, header_kib)
@@ -79,7 +88,7 @@ def plan_storage(
         summaries += (summarize_encryption(setup.encryption, has_ceph=bool(ceph_disks)),)
     _check_modules(layouts, inventory)
     esps = tuple(_esp(disk, system) for disk in choice.system)
-    return StoragePlan(
+    plan = StoragePlan(
         disks=_planned_disks(choice, system, tables, inventory),
         prepare=tuple(_prepare(choice, layouts, tables, inventory, rename_old, installation)),
         finish=tuple(action for layout in layouts for action in layout.finish),
@@ -92,6 +101,7 @@ def plan_storage(
         summary="\n".join(summaries),
         warnings=tuple(_collect_warnings(setup, choice, system, pools)),
     )
+    return lun.add_to(plan) if lun else plan
 
 
 def _list_disks(choice: DiskSelection) -> list[Disk]:

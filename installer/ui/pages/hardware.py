@@ -89,6 +89,8 @@ def _warnings(inventory: Inventory | None) -> Iterator[str]:
         yield _("  Enable VT-x, AMD-V or SVM in the firmware setup.")
     if inventory.memory_mib < RECOMMENDED_RAM_MIB:
         yield _("! This server has too little RAM to run guests.")
+    for device in inventory.driverless:
+        yield _("! No driver for {device}").format(device=device)
     if not any(nic.link_up for nic in inventory.interfaces):
         yield _("! No network link is up. Check the cables and switches.")
     if all(find_unusable_reason(disk, machine=inventory.disks) for disk in inventory.disks):

@@ -418,7 +418,7 @@ def test_the_smallest_disks(system: bool, gib: int) -> None:
 
 
 def test_one_of_several_paths_is_refused_with_the_way_on() -> None:
-    with pytest.raises(SlipwayError, match="multipath disk: choose one that has a single path"):
+    with pytest.raises(SlipwayError, match="set multipath = true"):
         _choose(disk("sda", in_use="one of 2 paths to a disk"))
 
 
