@@ -72,8 +72,8 @@ Unchanged steps come from the cache.
   --zfs-modules FILE
                   take the compiled modules from another build's
                   slipway-zfs-modules.tar
-  --stack FILE    build the stack of this file, or the stack 'storage', into
-                  out/stack-NAME
+  --stack FILE    build the stack of this file, or 'backports' or 'storage',
+                  into out/stack-NAME
 
 example:
   ./build.sh build --refresh
@@ -146,8 +146,8 @@ HELP
     try)
         cat <<HELP
 usage: ./build.sh try [--layout LAYOUT] [--firmware bios|uefi|uefi-sb] [--keep]
-                      [--awkward | --slow-medium | --nodes N [--netboot]]
-                      [--without-zfs] [--mirror URL] [--out FOLDER]
+                      [--awkward | --slow-medium | --nodes N [--netboot]] [--bmc [BOOT]]
+                      [--without-zfs] [--stack FILE] [--mirror URL] [--out FOLDER]
 
 Build the ISO image if needed, install it on QEMU VMs, and wait until the nodes
 are ready.
@@ -158,9 +158,12 @@ are ready.
   --firmware      firmware of the servers; uefi-sb enables Secure Boot; default: uefi
   --nodes N       install 2 to 8 servers, which form one cluster
   --netboot       install the cluster over the network (PXE)
+  --bmc [BOOT]    begin with servers that are off, and install them through
+                  emulated BMCs; BOOT is network (default) or media
   --awkward       no serial port, a wrong clock, no time server
   --slow-medium   boot the menu entry that copies the ISO image to RAM first
   --without-zfs   build without OpenZFS, which is much faster
+  --stack FILE    the stack, as for build
   --keep          leave the nodes running
 
 example:
@@ -169,7 +172,7 @@ HELP
         ;;
     serve)
         cat <<HELP
-usage: ./build.sh serve [validate | render SERVER] --site FILE
+usage: ./build.sh serve [validate | render SERVER | install [SERVER ...]] --site FILE
 
 Run the netboot server until Ctrl-C. It serves boot files, an answer file for
 each server, and a web UI that shows the progress.
@@ -177,6 +180,8 @@ Warning: the selected disks of every approved server are erased.
 
   validate        check the site file and exit
   render SERVER   print the answer file that a server would get
+  install         power the servers on through their BMCs, install them, and
+                  exit when all are ready; see 'slipway serve install -h'
   --site FILE     the site file
 
 example:

@@ -37,9 +37,11 @@ def _report(options: argparse.Namespace) -> int:
 
 
 def _try(options: argparse.Namespace) -> int:
+    from image.pipeline.commands import Workspace
+
     tryout.check_options(options)
-    build(argparse.Namespace(without_zfs=options.without_zfs))
-    tryout.run_tryout(options)
+    build(argparse.Namespace(without_zfs=options.without_zfs, stack=options.stack))
+    tryout.run_tryout(options, Workspace.open(options.stack).out)
     return 0
 
 

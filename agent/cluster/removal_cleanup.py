@@ -32,6 +32,7 @@ NODE_RECORDS: tuple[RecordFamily[Any], ...] = (
     registry.REPLICATION_KEYS,
     registry.TRANSFER_ADDRESSES,
     registry.FURTHER_ADDRESSES,
+    registry.SERVER_IDENTITIES,
     registry.MAINTENANCE,
     registry.SHUTDOWNS,
     registry.REQUESTED_ADDRESSES,

@@ -17,7 +17,7 @@ from pydantic import BaseModel
 from pydantic.fields import FieldInfo
 
 from agent.commands.guest_options import read_password, read_ssh_keys, resolve_image, split_list
-from agent.commands.input_files import read_text_file
+from agent.commands.input_files import read_password_file, read_text_file
 from agent.core.cli_options import ListOption, split_commas
 from agent.core.cli_terminal import is_dry_run
 from agent.core.errors import ErrorCode, SlipwayError
@@ -28,6 +28,7 @@ from agent.core.sizes import parse_size
 _READERS: dict[str, Callable[[str], object]] = {
     "image": resolve_image,
     "password": read_password,
+    "secret": read_password_file,
     "text": read_text_file,
 }
 # parse_size rounds down to a sector, and 0 would remove a setting.

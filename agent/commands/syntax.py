@@ -80,6 +80,9 @@ def _describe(action: argparse.Action) -> Argument:
         # A command merges the options of another model with the current values.
         default = declared.field.default if issubclass(declared.model, Request) else None
         values |= {"path": declared.path, "empty": next(iter(declared.option.empty), "")}
-        values |= {"is_size": declared.is_size, "is_secret": declared.option.read == "password"}
+        values |= {
+            "is_size": declared.is_size,
+            "is_secret": declared.option.read in ("password", "secret"),
+        }
     is_plain = names and isinstance(default, int | str | tuple | list)
     return Argument(**values, default=default if is_plain else None)

@@ -71,8 +71,13 @@ def is_terminal(stream: TextIO | None) -> bool:
 
 def ask_for_confirmation(options: argparse.Namespace, question: str) -> None:
     """Ask on a terminal, unless --yes is given. Raises SlipwayError if the user declines."""
-    if not options.yes and is_terminal(sys.stdin) and is_terminal(sys.stderr):
+    if not options.yes and can_ask():
         _confirm(question)
+
+
+def can_ask() -> bool:
+    """Return whether a user at a terminal could answer a question."""
+    return is_terminal(sys.stdin) and is_terminal(sys.stderr)
 
 
 def _confirm(question: str) -> None:

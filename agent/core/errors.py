@@ -16,6 +16,7 @@ from agent.core.urls import mask_secrets
 PROGRAMS = {
     "dnsmasq-base": ("dnsmasq",),
     "iproute2": ("ip",),
+    "ipmitool": ("ipmitool",),
     "lvm2": ("pvs",),
     "network-manager": ("nmcli",),
     "nginx": ("nginx",),

@@ -53,7 +53,7 @@ class Option:
     name: str = ""
     aliases: tuple[str, ...] = ()
     empty: tuple[str, ...] = ()
-    read: Literal["", "image", "password", "ssh-keys", "text"] = ""
+    read: Literal["", "image", "password", "secret", "ssh-keys", "text"] = ""
     parse: Callable[[str], object] | None = None
     dest: str = ""
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Annotated, Any
 
 from pydantic import (
@@ -72,4 +73,12 @@ def _line(value: str) -> str:
     return value
 
 
+def _fingerprint(value: str) -> str:
+    digits = value.replace(":", "").lower()
+    if not re.fullmatch(r"[0-9a-f]{64}", digits):
+        raise invalid_value_error('a SHA-256 fingerprint: 64 hexadecimal digits, or "AA:BB:…"')
+    return digits
+
+
 SingleLine = Annotated[str, Field(min_length=1), AfterValidator(_line)]
+Fingerprint = Annotated[str, AfterValidator(_fingerprint)]

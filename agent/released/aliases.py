@@ -2903,7 +2903,11 @@ NAMES = {
     "image.serve.facts": {
         "BadFacts": "InvalidFactsError",
         "Facts": "MachineFacts",
+        "MAXIMUM_CHARACTERS": "agent.core.server_identity.MAXIMUM_CHARACTERS",
+        "PLACEHOLDERS": "agent.core.server_identity.PLACEHOLDERS",
+        "UUID_TEXT": "agent.core.server_identity.UUID_TEXT",
         "boot_facts": "parse_boot_query",
+        "list_uuid_byte_order_variants": "agent.core.server_identity.list_uuid_byte_order_variants",
         "nodes_in": "list_installed_node_ids",
         "posted_facts": "parse_installer_host_facts",
     },

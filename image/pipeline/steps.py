@@ -412,12 +412,15 @@ class BuildSteps:
         """The netboot tree, which shares its large files with the ISO image."""
         inputs = {
             **_list_ids(*parts, loaders),
-            "templates": _hash_templates("netboot", "boot"),
+            "templates": _hash_templates("netboot", "iso", "boot"),
+            "epoch": str(self.epoch),
             "code": self._hash_code(netboot.build_netboot_tree),
         }
         root = _locate_root(loaders)
         return BuildStep(
-            "netboot", inputs, lambda folder, _: netboot.build_netboot_tree(files, folder, root)
+            "netboot",
+            inputs,
+            lambda folder, _: netboot.build_netboot_tree(files, folder, root, self.epoch),
         )
 
     def bill(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Mapping
 
 from agent.core.errors import SlipwayError
 from image.serve import answers, boot, machines, match, tokens
@@ -32,6 +33,7 @@ def serve_answer(
     bearer: str,
     client: str,
     hook: tuple[str, str],
+    bmc: Mapping[str, str] | None = None,
 ) -> bytes | None:
     """Return the answer for the installer that posted these facts with this token.
 
@@ -53,7 +55,7 @@ def serve_answer(
     if machine.state == "approved":
         machines.store_installer_host_report(db, machine, facts.identity)
     webhook = Webhook(hook[0], hook[1], tokens.issue_token(db, machine, "events"))
-    rendered = answers.render_answer(db, loaded, matched, machine, facts, webhook)
+    rendered = answers.render_answer(db, loaded, matched, machine, facts, webhook, bmc)
     _check_repetition(db, machine, rendered, client)
     answers.record_served_answer(db, machine, matched, rendered, client)
     machines.record_refusal(db, machine, "")

@@ -61,8 +61,12 @@ def render_answer(
     machine: Machine,
     facts: MachineFacts,
     webhook: Webhook | None,
+    bmc: Mapping[str, str] | None = None,
 ) -> RenderedAnswer:
-    """Render the machine's answer file. Allocated numbers stay allocated. Raises AnswerProblem."""
+    """Render the machine's answer file. Allocated numbers stay allocated. Raises AnswerProblem.
+
+    `bmc` is the table with which the machine's cluster fences it.
+    """
     try:
         content = render_unvalidated_answer(db, loaded, matched, machine, facts)
     except TemplateProblem as error:
@@ -75,6 +79,7 @@ def render_answer(
         content["global"] = content.get("global", {}) | {"reboot-on-error": True}
     elif machines.is_erase_confirmed(db, machine):
         content |= {"wipe": "selected"}
+    content = _format_bmc_table(content, matched, bmc) | content
     if webhook:
         content["webhook"] = {
             "url": webhook.url,
@@ -119,16 +124,10 @@ def render_unvalidated_answer(
     NotANode.
     """
     tree = templates.merge_layers(list_applicable_answer_tables(loaded, matched))
-    values = _values(db, loaded, matched, machine, facts)
-    group = matched.group
-    if not (group and group.cluster):
-        return templates.render_tree(tree, values, answer_schema_index())
-    fqdn = _render_fqdn(tree, values)
-    listed = group.addresses.get(fqdn.partition(".")[0], ())
-    values = _values(db, loaded, matched, machine, facts, listed)
+    fqdn, values = _bind_values(db, loaded, matched, machine, facts, tree)
     content = templates.render_tree(tree, values, answer_schema_index())
-    own = content.get("cluster", {})
-    if isinstance(own, dict):
+    group, own = matched.group, content.get("cluster", {})
+    if group and group.cluster and isinstance(own, dict):
         # A token in the site file replaces the node's part of the kit.
         made: dict[str, Any] = {"mode": "join"}
         if "token" not in own:
@@ -139,6 +138,46 @@ def render_unvalidated_answer(
             # The kit decides, or the node that creates the cluster.
             content["cluster"].pop("ha", None)
     return content
+
+
+def _format_bmc_table(
+    content: Mapping[str, Any], matched: MatchedSiteEntries, bmc: Mapping[str, str] | None
+) -> dict[str, Any]:
+    if not (bmc and matched.group and matched.group.cluster):
+        return {}
+    return {"bmc": {content["global"]["fqdn"].partition(".")[0]: bmc}}
+
+
+def render_network_table(
+    db: sqlite3.Connection,
+    loaded: LoadedSite,
+    matched: MatchedSiteEntries,
+    machine: Machine,
+    facts: MachineFacts,
+) -> dict[str, Any]:
+    """Render only [network], as the whole answer will have it. Raises TemplateProblem."""
+    tree = templates.merge_layers(list_applicable_answer_tables(loaded, matched))
+    _, values = _bind_values(db, loaded, matched, machine, facts, tree)
+    part = {key: each for key, each in tree.items() if key == "network"}
+    network = templates.render_tree(part, values, answer_schema_index()).get("network")
+    return network if isinstance(network, dict) else {}
+
+
+def _bind_values(
+    db: sqlite3.Connection,
+    loaded: LoadedSite,
+    matched: MatchedSiteEntries,
+    machine: Machine,
+    facts: MachineFacts,
+    tree: templates.Tree,
+) -> tuple[str, dict[str, object]]:
+    """Return a cluster node's FQDN, and the templates' values with that node's addresses."""
+    values = _values(db, loaded, matched, machine, facts)
+    if not (matched.group and matched.group.cluster):
+        return "", values
+    fqdn = _render_fqdn(tree, values)
+    listed = matched.group.addresses.get(fqdn.partition(".")[0], ())
+    return fqdn, _values(db, loaded, matched, machine, facts, listed)
 
 
 def _render_fqdn(tree: templates.Tree, values: Mapping[str, object]) -> str:

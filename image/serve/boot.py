@@ -49,16 +49,17 @@ def decide_boot(
             return _plain(machines.read_machine(db, machine.id))
         if machines.count_installation_restarts(db, machine) == MAXIMUM_RESTARTS:
             return _plain(machines.apply_transition(db, machine, "restarted", RESTARTED))
-        return _install(db, machines.record_installation_restart(db, machine))
+        return decide_installation(db, machines.record_installation_restart(db, machine))
     boot = machine.boot
     if machine.state == "seen":
         machine, boot = _new(db, loaded.site, machine, facts)
     if boot != "install":
         return BootDecision(machine, boot)
-    return _install(db, machine)
+    return decide_installation(db, machine)
 
 
-def _install(db: sqlite3.Connection, machine: Machine) -> BootDecision:
+def decide_installation(db: sqlite3.Connection, machine: Machine) -> BootDecision:
+    """Return the decision to install, with new tokens."""
     return BootDecision(
         machine,
         "install",

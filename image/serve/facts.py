@@ -8,24 +8,14 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
-from uuid import UUID
 
 from agent.core.errors import SlipwayError
+from agent.core.server_identity import clean_serial, clean_uuid
 
 MAC = re.compile(r"[0-9a-f]{2}(:[0-9a-f]{2}){5}")
-UUID_TEXT = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 # The Linux names of USB NICs. Many mainboards have one for their BMC, with a MAC address that all
 # boards of the model share.
 USB_LINK = re.compile(r"enx[0-9a-f]{12}|usb\d+|en\w+u\d+(c\d+)?(i\d+)?")
-# No real value is longer, and the web UI must be able to show them.
-MAXIMUM_CHARACTERS = 128
-# Vendors' placeholder values, in lower case. They do not identify a machine.
-PLACEHOLDERS = (
-    *("", "0", "none", "n/a", "not specified", "not applicable", "unknown", "123456789"),
-    *("to be filled by o.e.m.", "default string", "system serial number", "0123456789"),
-    *("00000000-0000-0000-0000-000000000000", "ffffffff-ffff-ffff-ffff-ffffffffffff"),
-    "03000200-0400-0500-0006-000700080009",
-)
 
 
 class InvalidFactsError(SlipwayError):
@@ -84,7 +74,9 @@ def _disks_with_nodes(identity: Mapping[str, Any] | None) -> Iterator[Mapping[st
 def parse_boot_query(query: Mapping[str, str]) -> MachineFacts:
     """Parse a boot loader's query. Raises BadFacts if it has no MAC address."""
     return MachineFacts(
-        (_mac(query.get("mac", "")),), _real(query.get("serial")), _uuid(query.get("uuid"))
+        (_mac(query.get("mac", "")),),
+        clean_serial(query.get("serial")),
+        clean_uuid(query.get("uuid")),
     )
 
 
@@ -100,7 +92,10 @@ def parse_installer_host_facts(identity: object) -> MachineFacts:
     system = dmi.get("system") if isinstance(dmi, dict) else None
     system = system if isinstance(system, dict) else {}
     return MachineFacts(
-        tuple(dict.fromkeys(macs)), _real(system.get("serial")), _uuid(system.get("uuid")), identity
+        tuple(dict.fromkeys(macs)),
+        clean_serial(system.get("serial")),
+        clean_uuid(system.get("uuid")),
+        identity,
     )
 
 
@@ -113,22 +108,3 @@ def _mac(value: object) -> str:
             "there is no hardware address of 6 bytes", hint="Expected mac=52:54:00:12:34:56."
         )
     return text
-
-
-def _uuid(value: object) -> str:
-    text = _real(value).lower()
-    return "" if any(form in PLACEHOLDERS for form in list_uuid_byte_order_variants(text)) else text
-
-
-def list_uuid_byte_order_variants(text: str) -> tuple[str, ...]:
-    """A UUID as given, and with its first three fields in the other byte order.
-
-    GRUB always reads them as little-endian, Linux only from SMBIOS 2.6 on.
-    """
-    return (text, str(UUID(bytes_le=UUID(text).bytes))) if UUID_TEXT.fullmatch(text) else (text,)
-
-
-def _real(value: object) -> str:
-    text = value.strip()[:MAXIMUM_CHARACTERS] if isinstance(value, str) else ""
-    text = "".join(character for character in text if character.isprintable())
-    return "" if text.lower() in PLACEHOLDERS else text

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -70,8 +70,14 @@ class MachineApi:
     """The request handlers for boot loaders, installers and agents."""
 
     def __init__(
-        self, store: StateDatabase, loaded: LoadedSite, addresses: ServerUrls, netboot: Path
+        self,
+        store: StateDatabase,
+        loaded: LoadedSite,
+        addresses: ServerUrls,
+        netboot: Path,
+        find_bmc: Callable[[MachineFacts], Mapping[str, str] | None] = lambda _: None,
     ) -> None:
+        self._find_bmc = find_bmc
         self._store = store
         self._loaded = loaded
         self._addresses = addresses
@@ -147,13 +153,14 @@ class MachineApi:
         self, known: MachineFacts, token: str, address: str, hook: tuple[str, str]
     ) -> bytes | None:
         """Render an answer whose IP addresses are unused; None if the machine keeps its node."""
+        bmc = self._find_bmc(known)
 
         def give(db: Connection, others: Collection[str]) -> tuple[bytes | None, frozenset[str]]:
             machine = tokens.check_token(db, token, "answer").machine
             if others:
                 allocation.exclude_conflicting_addresses(db, others)
                 withdraw_unsent_answer(db, machine)
-            content = answer_access.serve_answer(db, self._loaded, known, token, address, hook)
+            content = answer_access.serve_answer(db, self._loaded, known, token, address, hook, bmc)
             return content, allocation.list_allocated_addresses(db, machine)
 
         others: frozenset[str] = frozenset()
@@ -191,6 +198,10 @@ class MachineApi:
 
     async def _change(self, change: Callable[[Connection], T]) -> T:
         return await asyncio.wrap_future(self._store.change(change))
+
+    def list_kernel_parameters(self, decision: BootDecision, further: Sequence[str]) -> list[str]:
+        """Return the whole kernel command line of a machine that is to install."""
+        return list(self._tree().with_parameters((*self._parameters(decision), *further)))
 
     def _tree(self) -> netboot_scripts.NetbootTree:
         try:

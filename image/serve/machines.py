@@ -15,8 +15,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from agent.core.errors import SlipwayError
+from agent.core.server_identity import list_uuid_byte_order_variants
 from image.serve import states
-from image.serve.facts import MachineFacts, list_uuid_byte_order_variants
+from image.serve.facts import MachineFacts
 from image.serve.report_parser import INSTALLED
 from image.serve.states import Boot, MachineStatus, State
 

@@ -15,7 +15,8 @@ from itertools import islice
 from typing import Any, Generic, TypeVar
 
 from agent.core.errors import SlipwayError
-from image.serve.facts import MachineFacts, list_uuid_byte_order_variants
+from agent.core.server_identity import list_uuid_byte_order_variants
+from image.serve.facts import MachineFacts
 from image.serve.index import MatchPatternIndex, merge_sorted_unique
 from image.serve.site import Group, Machine, Match, Scope, Site
 

@@ -30,6 +30,9 @@ LIVE_SUMS = "live/SHA256SUMS"
 # The seconds until a waiting machine asks again, and until a failed request is retried.
 WAIT_SECONDS, RETRY_SECONDS = 15, 3
 TEMPLATES = "netboot/server"
+# The ISO image for virtual media below a netboot tree, and its menu until a server fills that in.
+BOOT_IMAGE = "boot.iso"
+BLANK_MENU = b"# The netboot server writes the menu here.\n".ljust(4096, b"\n")
 # The characters that have no special meaning in iPXE scripts or in GRUB's single quotes.
 WORD = re.compile(r"[A-Za-z0-9_.,:;/=?&%+@~\[\]-]+")
 
@@ -111,6 +114,15 @@ def render_grub_install_script(tree: NetbootTree, parameters: Sequence[str] = ()
     return render(
         f"{TEMPLATES}/install.cfg", device=_device(parts), path=parts.path, parameters=words
     )
+
+
+def render_media_menu(parameters: Sequence[str]) -> bytes:
+    """GRUB on virtual media: start the installer. It replaces BLANK_MENU. Raises SlipwayError."""
+    text = render(f"{TEMPLATES}/media.cfg", parameters=_checked(parameters), serial=SERIAL_LINES)
+    # Linux ignores what follows the first 2,047 characters.
+    if len(" ".join(parameters)) > 2000:
+        raise SlipwayError("the kernel parameters are longer than 2,000 characters")
+    return text.encode().ljust(len(BLANK_MENU), b"\n")
 
 
 def render_grub_disk_boot_script() -> str:

@@ -8,8 +8,9 @@ import shutil
 import signal
 import socket
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass
+from functools import partial
 from ipaddress import IPv6Address, ip_address
 from pathlib import Path
 from tempfile import mkdtemp
@@ -27,6 +28,10 @@ from image.serve.page import session
 from image.serve.page.session import Sessions
 from image.serve.page.views import WebUiHandlers
 from image.serve.paths import OUT
+from image.serve.rack.installation import RackInstallation
+from image.serve.rack.media import BootMedia
+from image.serve.rack.servers import Rack
+from image.serve.rack.targets import read_targets
 from image.serve.store import StateDatabase
 
 NETBOOT = OUT / "netboot"
@@ -48,8 +53,9 @@ class Folders:
     netboot: Path
 
 
-def serve(loaded: LoadedSite) -> None:
-    """Serve until a signal says to stop. Raises SlipwayError."""
+def serve(loaded: LoadedSite, installation: RackInstallation | None = None) -> None:
+    """Serve until a signal says to stop, or the installation has ended. Raises SlipwayError."""
+    targets = read_targets(loaded)
     with ExitStack() as stack:
         folders = Folders(
             stack.enter_context(lock_state_folder(state_folder(loaded))),
@@ -67,8 +73,15 @@ def serve(loaded: LoadedSite) -> None:
         trusted = server_certificate(loaded, folders.state)
         addresses = build_server_urls(loaded, trusted)
         sessions, password = load_sessions(loaded, folders.state)
-        api = MachineApi(store, loaded, addresses, folders.netboot)
-        app = create_application(api, *WebUiHandlers(store, sessions).routes())
+        media = BootMedia(folders.netboot, addresses.http)
+        rack = Rack(targets, loaded, store, media)
+        api = MachineApi(store, loaded, addresses, folders.netboot, rack.find_fence_settings)
+        app = create_application(
+            api, *media.routes(), *WebUiHandlers(store, sessions, rack).routes()
+        )
+        stack.enter_context(rack.running(api.list_kernel_parameters))
+        if installation and not installation.plan(rack):
+            return
         listener = stack.enter_context(
             listen_on_socket(folders.run / daemons.SOCKET, folders.netboot)
         )
@@ -95,9 +108,10 @@ def serve(loaded: LoadedSite) -> None:
             print(f"the password of the page, told only once: {password}")
         install_signal_handlers(server)
         print(f"serving {addresses.https}/ and {addresses.http}/", flush=True)
-        asyncio.run(server.serve(sockets=[listener]))
-        if problems:
-            raise problems[0]
+        with installation.running(rack, partial(_stop, server)) if installation else nullcontext():
+            asyncio.run(server.serve(sockets=[listener]))
+            if problems:
+                raise problems[0]
 
 
 def install_signal_handlers(server: uvicorn.Server) -> None:
@@ -106,12 +120,12 @@ def install_signal_handlers(server: uvicorn.Server) -> None:
     uvicorn handles them while it runs, and then raises the signal again. With the default handlers,
     Python would exit before the cleanup.
     """
-
-    def end(*_: object) -> None:
-        server.should_exit = True
-
     for each in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(each, end)
+        signal.signal(each, partial(_stop, server))
+
+
+def _stop(server: uvicorn.Server, *_: object) -> None:
+    server.should_exit = True
 
 
 def netboot_folder(loaded: LoadedSite) -> Path:

@@ -8,6 +8,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, Field, model_validator
 
+from agent.bmc.model import BmcAddress, BootDevice
 from agent.core.field_types import ClusterName, Host, Name, NodeName, Port, invalid_value_error
 from installer.answers.table import AnswerTable, HttpUrl, SingleLine, conflict_error
 
@@ -77,6 +78,11 @@ class Server(AnswerTable):
     answer_timeout: Seconds = Field(
         86400, description="Seconds that a booted installer waits for approval"
     )
+    boot_timeout: Seconds = Field(
+        1800,
+        description="Seconds until a server that was powered on through its BMC must have "
+        "requested its answer file, and between its later reports",
+    )
 
     @model_validator(mode="after")
     def _check_certificate(self) -> Server:
@@ -138,6 +144,31 @@ class Match(AnswerTable):
         return self
 
 
+class BmcSettings(AnswerTable):
+    """The keys of a BMC that the site's [bmc] table can set for all."""
+
+    username: SingleLine | None = Field(None, description="Account on the BMC")
+    password_file: Path | None = Field(None, description="File with that account's password")
+    boot: BootDevice = Field(
+        "network", description="Boot the installer by PXE, or from virtual media (Redfish only)"
+    )
+    firmware: Literal["uefi", "bios"] = Field(
+        "uefi", description="The server's boot mode, which IPMI must be told"
+    )
+    kernel_parameters: tuple[SingleLine, ...] = Field(
+        (),
+        description="Kernel parameters of virtual media, such as `ip=` or `vlan=`; default: the "
+        "static IPv4 address of the answer file, or else DHCP",
+    )
+    fencing: bool = Field(
+        True, description="Give the BMC and its password to the server's cluster, for fencing"
+    )
+
+
+class SiteBmc(BmcSettings, BmcAddress):
+    """The BMC of one server."""
+
+
 class Scope(AnswerTable):
     """The keys that groups and machines share."""
 
@@ -165,6 +196,9 @@ class Group(Scope):
         description="Let the first node create the cluster and the others join with tokens, even "
         "if all addresses are known",
     )
+    bmcs: tuple[SiteBmc, ...] = Field(
+        (), description="The [BMCs](bmc.md) of its servers that have no `[[machines]]` table"
+    )
 
     @property
     def addresses(self) -> dict[str, tuple[str, ...]]:
@@ -184,12 +218,15 @@ class Group(Scope):
 class Machine(Scope):
     """One machine. It belongs to the group that also matches it, if any."""
 
+    bmc: SiteBmc | None = Field(None, description="Its [BMC](bmc.md)")
+
 
 class Site(AnswerTable):
     """A site file."""
 
     server: Server = Field(description="The server itself")
     dhcp: Dhcp | None = Field(None, description="DHCP and TFTP; without it neither is served")
+    bmc: BmcSettings = Field(BmcSettings(), description="Defaults for all [BMCs](bmc.md)")
     variables: dict[str, Any] = Field({}, description="Values for templates, by name")
     answer: dict[str, Any] = Field(
         {}, description="Keys of every machine's answer file; strings are templates"

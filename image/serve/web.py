@@ -91,7 +91,9 @@ def client_address(request: Request) -> str:
 
 async def on_error(request: Request, error: Exception) -> Response:
     """Log an error, and return its HTTP response."""
-    who = f"{client_address(request)} {request.method} {quote(request.scope['path'])}"
+    # The URL of virtual media is secret.
+    path = re.sub("^/media/.*", "/media/", request.scope["path"])
+    who = f"{client_address(request)} {request.method} {quote(path)}"
     if not isinstance(error, SlipwayError):
         log.error("%s: a defect of the server", who, exc_info=error)
         # uvicorn closes the connection afterwards, so nginx must not reuse it.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+from pathlib import Path
 from typing import get_args
 
 from agent.core.cli_help import add_command
@@ -49,6 +50,15 @@ def add_parser(
         "--netboot", action="store_true", help="install the cluster over the network (PXE)"
     )
     parser.add_argument(
+        "--bmc",
+        nargs="?",
+        const="network",
+        choices=("network", "media"),
+        metavar="BOOT",
+        help="begin with servers that are off, and install them through emulated BMCs; "
+        "BOOT is network (default) or media",
+    )
+    parser.add_argument(
         "--awkward",
         action="store_true",
         help="no serial port, a clock eight hours fast, no time server, an address in 10.0.3.0/24",
@@ -61,12 +71,21 @@ def add_parser(
     parser.add_argument(
         "--without-zfs", action="store_true", help="build without OpenZFS, which is much faster"
     )
+    parser.add_argument("--stack", metavar="FILE", help="the stack, as for build")
     parser.add_argument("--keep", action="store_true", help="leave the nodes running")
     return parser
 
 
 def check_options(options: argparse.Namespace) -> None:
     """Raise SlipwayError if the options contradict each other."""
+    if getattr(options, "bmc", None):
+        names = ("netboot", "keep", "awkward", "slow_medium", "stack")
+        if given := [name.replace("_", "-") for name in names if getattr(options, name)]:
+            raise SlipwayError(f"--bmc does not work with --{given[0]}")
+        if options.firmware == "bios":
+            raise SlipwayError("--bmc needs UEFI", hint="Omit --firmware.")
+    if options.netboot and getattr(options, "stack", None):
+        raise SlipwayError("--netboot installs only the default stack", hint="Omit --stack.")
     if options.netboot and options.nodes == 1:
         raise SlipwayError("--netboot installs a cluster", hint="Add --nodes 3.")
     if options.netboot and options.keep:
@@ -84,19 +103,26 @@ def check_options(options: argparse.Namespace) -> None:
         )
 
 
-def run_tryout(options: argparse.Namespace) -> None:
-    """Install the built image on emulated servers, and wait until they are ready."""
+def run_tryout(options: argparse.Namespace, built: Path | None = None) -> None:
+    """Install the built image on emulated servers, and wait until they are ready.
+
+    Args:
+        built: The stack's output directory.
+    """
     # These need libraries that `--help` must work without.
     from image.serve.paths import OUT
     from image.tryout.cluster import try_cluster
     from image.tryout.netboot_cluster import try_netboot_cluster
+    from image.tryout.rack import try_rack
     from image.tryout.single_node import try_single_node
 
     firmware, keep = options.firmware, options.keep
-    if options.netboot:
+    if getattr(options, "bmc", None):
+        try_rack(options.nodes, firmware, options.bmc, folder=OUT / "try-bmc")
+    elif options.netboot:
         try_netboot_cluster(options.nodes, firmware, folder=OUT / "try-netboot")
     elif options.nodes > 1:
-        try_cluster(options.nodes, firmware, keep=keep, folder=OUT / "try-fleet")
+        try_cluster(options.nodes, firmware, keep=keep, folder=OUT / "try-fleet", built=built)
     else:
         try_single_node(
             options.layout,
@@ -105,4 +131,5 @@ def run_tryout(options: argparse.Namespace) -> None:
             folder=OUT / "try",
             awkward=options.awkward,
             slow_medium=getattr(options, "slow_medium", False),
+            built=built,
         )

@@ -26,12 +26,14 @@ from image.tryout.ssh import ensure_key_pair
 SETTLE_TIMEOUT = 300.0
 
 
-def try_cluster(count: int, firmware: FirmwareName, *, keep: bool, folder: Path) -> None:
+def try_cluster(
+    count: int, firmware: FirmwareName, *, keep: bool, folder: Path, built: Path | None = None
+) -> None:
     """Install `count` servers, wait for an HA cluster, and write `folder`/report.json.
 
     With `keep`, the nodes stay running. Raises SlipwayError if a step fails.
     """
-    image = iso.find_newest_iso(installation_only=True)
+    image = iso.find_newest_iso(installation_only=True, built=built)
     shutil.rmtree(folder, ignore_errors=True)
     key = ensure_key_pair(folder / "key")
     chosen = accelerator.detect_accelerator(iso.extract_file(image, iso.KERNEL, folder / "vmlinuz"))

@@ -13,13 +13,14 @@ INITRD = "/live/initrd.img"
 NODE_IMAGE = "/live/10-node.squashfs"
 
 
-def find_newest_iso(*, installation_only: bool = False) -> Path:
+def find_newest_iso(*, installation_only: bool = False, built: Path | None = None) -> Path:
     """Return the most recently built ISO image. Raises SlipwayError if there is none."""
+    built = built or OUT
     pattern = "slipway-*-amd64-install.iso" if installation_only else "slipway-*-amd64.iso"
-    images = sorted(OUT.glob(pattern), key=lambda path: path.stat().st_mtime)
+    images = sorted(built.glob(pattern), key=lambda path: path.stat().st_mtime)
     if not images:
         raise SlipwayError(
-            "no ISO image was found", where=str(OUT), hint="Build one with: slipway build"
+            "no ISO image was found", where=str(built), hint="Build one with: slipway build"
         )
     return images[-1]
 

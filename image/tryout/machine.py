@@ -86,7 +86,8 @@ class QemuVm:
                 wait_until(
                     self._is_state_loaded, SAVE_TIMEOUT, "the memory to be loaded", where=spec.name
                 )
-            self.qmp.execute("cont")
+            if not spec.is_off:
+                self.resume()
         except BaseException:
             self._kill()
             raise

@@ -74,6 +74,11 @@ def make_node_address(number: int) -> str:
     return f"{HOST_ADDRESS.rpartition('.')[0]}.{FIRST_HOST_NUMBER + number}"
 
 
+def make_serial(number: int) -> str:
+    """Return the serial number of server `number`, counted from 1."""
+    return f"LAB-{number:04}"
+
+
 def make_netboot_specs(count: int, firmware: FirmwareName) -> tuple[VmSpec, ...]:
     """Return the specs of blank servers that boot from their only NIC."""
     return tuple(
@@ -82,7 +87,7 @@ def make_netboot_specs(count: int, firmware: FirmwareName) -> tuple[VmSpec, ...]
             firmware,
             disks=(DiskSpec("vda", serial=f"LAB-{number}"),),
             nics=(NicSpec(f"52:54:00:00:00:{number:02x}", TapNetwork(f"tap{number}"), boot=True),),
-            extra=("-smbios", f"type=1,serial=LAB-{number:04}", *fleet.WATCHDOG),
+            extra=("-smbios", f"type=1,serial={make_serial(number)}", *fleet.WATCHDOG),
         )
         for number in range(1, count + 1)
     )

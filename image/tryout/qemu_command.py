@@ -185,7 +185,7 @@ def _nic(number: int, nic: NicSpec, paths: VmPaths, spec: VmSpec) -> Iterator[st
     # BIOS needs QEMU's iPXE ROM to boot from the network. UEFI has its own network stack and cannot
     # load a signed boot loader through iPXE, so the ROM would only slow down every boot.
     boot = f",bootindex={number}" if nic.boot and spec.firmware == "bios" else ",romfile="
-    yield from ("-device", f"virtio-net-pci,netdev={name},mac={nic.mac}{boot}")
+    yield from ("-device", f"virtio-net-pci,id={name}-device,netdev={name},mac={nic.mac}{boot}")
 
 
 def _user_network(name: str, network: UserNetwork) -> str:

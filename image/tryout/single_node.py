@@ -45,6 +45,7 @@ def try_single_node(
     folder: Path,
     awkward: bool = False,
     slow_medium: bool = False,
+    built: Path | None = None,
 ) -> None:
     """Install a node, boot it, wait until it is ready, and write `folder`/report.json.
 
@@ -52,8 +53,9 @@ def try_single_node(
         keep: Leave the node running.
         awkward: Use the server of image.tryout.awkward.
         slow_medium: Boot the menu entry that copies the image to RAM.
+        built: The output directory of another stack than the default one.
     """
-    image = iso.find_newest_iso(installation_only=True)
+    image = iso.find_newest_iso(installation_only=True, built=built)
     shutil.rmtree(folder, ignore_errors=True)
     key = ensure_key_pair(folder / "key")
     chosen = accelerator.detect_accelerator(iso.extract_file(image, iso.KERNEL, folder / "vmlinuz"))

@@ -133,6 +133,7 @@ class VmSpec:
         dilation: See image.tryout.dilation.
         write_cache: Disks lose unflushed writes at a power cut; see image.tryout.write_cache.
         extra: Additional QEMU arguments.
+        is_off: The VM stays paused until it is resumed.
     """
 
     name: str
@@ -152,6 +153,7 @@ class VmSpec:
     dilation: SlowedVmClock | None = None
     write_cache: bool = False
     extra: tuple[str, ...] = ()
+    is_off: bool = False
 
     @property
     def slowness(self) -> int:

@@ -12,6 +12,7 @@ from agent.access.sign_in.model import SignIn
 from agent.api.model import ApiSettings
 from agent.backup.repository.section import SECTION as BACKUP_REPOSITORIES
 from agent.backup.section import SECTION as BACKUP_JOBS
+from agent.bmc.model import NodeBmcs
 from agent.guests.templates.section import SECTION as TEMPLATE_SOURCES
 from agent.ha.transfers.model import TransfersConfig
 from agent.network.firewall.model import FirewallConfig
@@ -101,6 +102,9 @@ class Answer(AnswerTable):
     )
     api: Annotated[SectionData, SectionTable(ApiSettings)] = section_field(
         "Whether all nodes serve the [REST API](api.md#enable-the-api)"
+    )
+    bmc: Annotated[SectionData, SectionTable(NodeBmcs)] = section_field(
+        "The [BMCs](bmc.md#fence-through-the-bmcs) that fence the nodes, by node name"
     )
     schema_version: Literal[1] = Field(1, description="Version of the answer file format")
 

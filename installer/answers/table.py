@@ -12,11 +12,18 @@ from urllib.parse import urlsplit
 from pydantic import AfterValidator, Field, PlainSerializer
 
 from agent.core.field_types import invalid_value_error
-from agent.core.table import OneOrMany, SingleLine, Table, conflict_error, to_kebab_case
+from agent.core.table import (
+    Fingerprint,
+    OneOrMany,
+    SingleLine,
+    Table,
+    conflict_error,
+    to_kebab_case,
+)
 from agent.core.urls import mask_secrets
 
 # These are shared with the tables of the cluster's configuration.
-__all__ = ["OneOrMany", "SingleLine", "conflict_error", "to_kebab_case"]
+__all__ = ["Fingerprint", "OneOrMany", "SingleLine", "conflict_error", "to_kebab_case"]
 
 # Marks a key that is parsed only to tell the user what replaces it. The reference omits such keys.
 RETIRED: dict[str, Any] = {"deprecated": True}
@@ -26,13 +33,6 @@ MAX_GIB = 2.0**33
 
 class AnswerTable(Table):
     """A table of the answer file."""
-
-
-def _fingerprint(value: str) -> str:
-    digits = value.replace(":", "").lower()
-    if not re.fullmatch(r"[0-9a-f]{64}", digits):
-        raise invalid_value_error('a SHA-256 fingerprint: 64 hexadecimal digits, or "AA:BB:…"')
-    return digits
 
 
 def _url(value: str) -> str:
@@ -52,7 +52,6 @@ def _has_host(url: str) -> bool:
 SingleLines = Annotated[tuple[SingleLine, ...], Field(min_length=1), OneOrMany()]
 Gibibytes = Annotated[float, Field(gt=0, le=MAX_GIB)]
 GibibytesOrZero = Annotated[float, Field(ge=0, le=MAX_GIB)]
-Fingerprint = Annotated[str, AfterValidator(_fingerprint)]
 # Like a SecretStr, the secrets in a URL are masked whenever an answer is dumped as JSON.
 MASK_CREDENTIALS = PlainSerializer(mask_secrets, when_used="json")
 HttpUrl = Annotated[str, AfterValidator(_url), MASK_CREDENTIALS]

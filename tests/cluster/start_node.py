@@ -33,6 +33,18 @@ def add_watchdog(root: str) -> None:
     (watchdog / "identity").write_text("laboratory\n")
 
 
+def add_serial_number(root: str, name: str) -> None:
+    """Give the node its own identity, which its BMC must report. The host may have no DMI."""
+    classes, copy = Path(root, "sys/class"), Path(root, "mnt")
+    mount("-t", "tmpfs", "-o", "mode=755,size=1m", "classes", str(copy))
+    (copy / "dmi/id").mkdir(parents=True)
+    (copy / "dmi/id/product_serial").write_text(f"LAB-{name}\n")
+    for each in (x for x in classes.iterdir() if x.name != "dmi"):
+        (copy / each.name).mkdir()
+        mount("--rbind", str(each), str(copy / each.name))
+    mount("--move", str(copy), str(classes))
+
+
 def add_loop_devices(root: str) -> None:
     """Containers on raw files need them, and no udev creates them."""
     os.mknod(f"{root}/dev/loop-control", stat.S_IFCHR | 0o600, os.makedev(10, 237))
@@ -50,6 +62,8 @@ def main(root: str, name: str, role: str = "") -> None:
         protect(root)
     mount("-t", "sysfs", "-o", "rw" if guests else "ro", "sys", f"{root}/sys")
     add_watchdog(root)
+    if Path(root, "etc/has-bmc").exists():
+        add_serial_number(root, name)
     mount("-t", "cgroup2", "cgroup2", f"{root}/sys/fs/cgroup")
     mount("-t", "tmpfs", "-o", "mode=755,size=64m", "run", f"{root}/run")
     for folder in ("run/lock", "run/dbus"):

@@ -6,7 +6,6 @@ import json
 import re
 import socket
 import subprocess
-import sys
 from contextlib import suppress
 
 import pytest
@@ -24,6 +23,7 @@ from tests.cluster.api import (
 )
 from tests.cluster.members import running
 from tests.places import DATA
+from tests.pypi import install_from_pypi
 
 __all__ = ["members"]
 
@@ -35,29 +35,10 @@ VM, CONTAINER = 400, 201
 SECONDS = 1800
 
 
-def download_pip(folder):
-    """Return Debian's wheel of pip, which the tools tree lacks."""
-    places = (
-        f"Dir::State::Lists={folder}/lists",
-        f"Dir::Cache={folder}",
-        "APT::Sandbox::User=root",
-    )
-    apt = ["apt-get", *(f"--option={place}" for place in places)]
-    (folder / "lists").mkdir()
-    run([*apt, "update"], timeout=SECONDS)
-    run([*apt, "download", "python3-pip-whl"], cwd=folder, timeout=SECONDS)
-    run(["dpkg-deb", "--extract", *folder.glob("*.deb"), folder / "pip"])
-    return next(folder.glob("pip/usr/share/python-wheels/pip-*.whl"))
-
-
 @pytest.fixture(scope="module")
 def venv(tmp_path_factory):
     """A virtual environment with the newest clients."""
-    folder = tmp_path_factory.mktemp("clients")
-    run([sys.executable, "-m", "venv", "--without-pip", folder / "venv"])
-    pip = [folder / "venv/bin/python", download_pip(folder) / "pip"]
-    run([*pip, "install", "--quiet", "--no-compile", "--no-cache-dir", *CLIENTS], timeout=SECONDS)
-    return folder / "venv"
+    return install_from_pypi(tmp_path_factory.mktemp("clients"), CLIENTS)
 
 
 @pytest.fixture(scope="module")

@@ -10,7 +10,7 @@ from tests.places import TOP
 
 # The lowest comes first. A module belongs to the layer with the longest matching name.
 LAYERS = """
-agent agent.core agent.node agent.cluster agent.runtime agent.configuration agent.storage
+agent agent.core agent.node agent.cluster agent.runtime agent.configuration agent.bmc agent.storage
 agent.definitions agent.access agent.network agent.ha agent.guests agent.backup agent.importing
 agent.monitoring agent.lifecycle agent.service agent.api agent.commands agent.__main__
 installer.inventory installer.core installer.answers installer.plan installer.report

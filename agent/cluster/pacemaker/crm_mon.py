@@ -52,7 +52,7 @@ class PacemakerView:
     """A snapshot of the cluster.
 
     `controller` is empty while no designated controller is elected. `resources` has the active
-    ones.
+    ones, except fence devices, which have no state to lose.
     """
 
     quorate: bool
@@ -135,12 +135,17 @@ def parse_status(xml: str) -> PacemakerView:
     """Parse crm_mon's XML."""
     root = ElementTree.fromstring(xml)
     controller = root.find("summary/current_dc")
+    devices = {
+        x.get("id") for x in root.iter("resource") if "stonith:" in x.get("resource_agent", "")
+    }
     leads = controller is not None and controller.get("present") == "true"
     return PacemakerView(
         quorate=leads and controller is not None and controller.get("with_quorum") == "true",
         controller=controller.get("name", "") if leads and controller is not None else "",
         nodes=tuple(_node(node) for node in root.iterfind("nodes/node")),
-        resources=tuple(each.id for each in parse_resources(root) if each.active),
+        resources=tuple(
+            each.id for each in parse_resources(root) if each.active and each.id not in devices
+        ),
         fenced=tuple(_fenced(event) for event in root.iterfind("fence_history/fence_event")),
     )
 

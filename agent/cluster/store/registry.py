@@ -142,6 +142,8 @@ REPLICATION_KEYS = _declare_family("ssh-", TEXT, Watcher.GUESTS)
 TRANSFER_ADDRESSES = _declare_family("transfers-", ADDRESSES, Watcher.TOKENS, Watcher.GUESTS)
 # addresses-NODE: the node's addresses besides those of its cluster links, if it has any.
 FURTHER_ADDRESSES = _declare_family("addresses-", ADDRESSES, Watcher.TOKENS)
+# hardware-NODE: the serial number and UUID of a node that has a BMC, as JSON.
+SERVER_IDENTITIES = _declare_family("hardware-", TEXT)
 
 # lvm-lock-GROUP: the node that changes a shared volume group, for the duration of one command.
 VOLUME_GROUP_LOCKS = _declare_family("lvm-lock-", TEXT)

@@ -14,6 +14,7 @@ from pydantic import ValidationError
 
 from agent.core.files import write_atomically
 from agent.monitoring.health import (
+    bmc,
     certificates,
     clock,
     encryption,
@@ -29,7 +30,7 @@ from agent.monitoring.health import (
     updates,
 )
 from agent.monitoring.health.isolation import collect_failures
-from agent.monitoring.health.model import HealthReport
+from agent.monitoring.health.model import FIVE_MINUTES, HealthReport
 
 HEALTH_PATH = Path("/run/slipway/health.json")
 TEN_MINUTES, HALF_DAY = 600.0, 43200.0
@@ -64,6 +65,7 @@ HEALTH_CHECKS: Mapping[str, HealthCheck] = {
     "beyond": HealthCheck(sensors.read_bmc_faults, TEN_MINUTES),
     "restarts": HealthCheck(fail_counts.read_fail_counts),
     "unlocking": HealthCheck(encryption.read_unlock_problems),
+    "bmcs": HealthCheck(bmc.read_bmc_problems, FIVE_MINUTES),
 }
 
 

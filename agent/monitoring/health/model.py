@@ -270,6 +270,7 @@ class HealthReport(LenientModel):
         beyond: Readings of BMC sensors that report a fault.
         restarts: Failures by Pacemaker resource.
         unlocking: What could keep an encrypted node from unlocking its disks.
+        bmcs: Why this node cannot use the BMC of another, by that node's name.
         failed: The error of each check that failed.
     """
 
@@ -290,5 +291,6 @@ class HealthReport(LenientModel):
     beyond: dict[str, str] = {}
     restarts: dict[str, DailyCounter] = {}
     unlocking: tuple[UnlockProblem, ...] = ()
+    bmcs: dict[str, str] = {}
     delivery: NotificationDeliveryHealth = NotificationDeliveryHealth()
     failed: dict[str, str] = {}

@@ -16,7 +16,7 @@ ROOT = Path("/")
 IPMITOOL_TIMEOUT = 60
 # Disk temperatures come from SMART. Polling these drivers would keep the disks from sleeping.
 DISK_DRIVERS = ("drivetemp", "nvme")
-# The BMC's device. ipmitool is optional; the administrator may install it.
+# The BMC's device. A stack may lack ipmitool.
 BMC_DEVICE = Path("/dev/ipmi0")
 IPMITOOL_COMMAND = ("ipmitool", "sdr", "elist")
 # ipmitool's status codes for readings beyond a critical threshold.

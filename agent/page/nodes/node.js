@@ -9,6 +9,7 @@ import { table } from "../widgets/table.js";
 import { disksTab } from "./disks.js";
 import { drainFailure, maintenanceButton } from "./maintenance.js";
 import { networkTab } from "./network.js";
+import { powerTab } from "./power.js";
 import { agentStage, capacityBar, cpuBar, describeSilence, membership, readHost, reportPart } from "./state.js";
 
 const STEP_COLORS = { done: "green", failed: "red", waiting: "red", "in progress": "blue" };
@@ -71,6 +72,7 @@ export function nodeView(node, tab) {
             { id: "disks", title: "Disks", render: () => disksTab(node) },
             may("viewer") && { id: "network", title: "Network", render: () => networkTab(node) },
             may("viewer") && { id: "firewall", title: "Firewall", render: () => nodeFirewallTab(node.name) },
+            may("viewer") && { id: "power", title: "Power", render: () => powerTab(node) },
             { id: "agent", title: "Services", render: () => agentTab(node) },
         ]),
     ];

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from agent.access.sign_in.second_factors.operations import synchronize_secrets
+from agent.bmc import section as bmc
 from agent.cluster import operations as cluster
 from agent.cluster import peer_config
 from agent.cluster.clock import peers
@@ -151,6 +152,12 @@ RECONCILERS = (
         after=(configuration.RUNTIME / "status.json",),
         period=60,
         retry=5,
+    ),
+    Reconciler(
+        "fence-device",
+        bmc.reconcile_fencing,
+        inputs=(bmc.IN_USE,),
+        needs=(*IN_SERVICE, MEMBER, bmc.IN_USE),
     ),
     Reconciler("consoles", _guard_consoles, needs=(config.PATH,), period=60, timeout=60),
     Reconciler("ports", reconcile_ports, needs=(config.PATH,), period=60, timeout=300),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
@@ -57,10 +57,13 @@ def is_applicable(button: Button, machine: Machine) -> bool:
 
 
 def list_required_confirmations(
-    db: sqlite3.Connection, button: Button, chosen: Sequence[Machine]
+    db: sqlite3.Connection,
+    button: Button,
+    chosen: Sequence[Machine],
+    more: Mapping[int, str] | None = None,
 ) -> tuple[Confirmation, ...]:
-    """Return a confirmation for each machine, if any of them needs one."""
-    texts = [_text(button, machine) for machine in chosen]
+    """Return a confirmation for each machine, if any needs one. `more` has warnings by ID."""
+    texts = [f"{_text(button, x)} {(more or {}).get(x.id, '')}".strip() for x in chosen]
     if not any(texts):
         return ()
     return tuple(
@@ -79,8 +82,9 @@ def apply_button(db: sqlite3.Connection, button: Button, machine: Machine, who: 
 
 def apply_to_selected(
     db: sqlite3.Connection, button: Button, chosen: Sequence[Machine], who: str
-) -> None:
-    """Apply the button to each machine whose state has not changed since it was selected."""
+) -> set[int]:
+    """Apply the button to each machine whose state has not changed, and return their IDs."""
+    applied = set()
     for shown in chosen:
         try:
             machine = machines.read_machine(db, shown.id)
@@ -93,6 +97,8 @@ def apply_to_selected(
             machines.record_erase_confirmation(
                 db, moved, f"what is on its disks was given up, at {who}"
             )
+        applied.add(machine.id)
+    return applied
 
 
 def _text(button: Button, machine: Machine) -> str:

@@ -26,9 +26,10 @@ from starlette.staticfiles import StaticFiles
 
 from image.serve import machines
 from image.serve.machines import Machine, MachineNotFoundError
-from image.serve.page import buttons, metrics, overview
+from image.serve.page import buttons, metrics, overview, power
 from image.serve.page.listing import list_machines
 from image.serve.page.session import COOKIE, SESSION_SECONDS, LoginRateLimiter, Sessions
+from image.serve.rack.servers import Rack
 from image.serve.store import StateDatabase
 from image.serve.web import (
     BadRequest,
@@ -79,8 +80,9 @@ def require_session(handler: Handler) -> Handler:
 class WebUiHandlers:
     """The web UI. Reads use their own connection, which never waits for the writer."""
 
-    def __init__(self, store: StateDatabase, sessions: Sessions) -> None:
+    def __init__(self, store: StateDatabase, sessions: Sessions, rack: Rack | None = None) -> None:
         self._store = store
+        self._rack = rack if rack and rack.servers else None
         self._sessions = sessions
         self._guesses = LoginRateLimiter()
         self._templates = jinja2.Environment(
@@ -101,6 +103,8 @@ class WebUiHandlers:
             Route("/machines/{number}", self.machine),
             Route("/machines/{button}", self.press, methods=["POST"]),
             Route("/machines/{number}/{button}", self.command, methods=["POST"]),
+            Route("/power", self.show_power),
+            Route("/power/{button}", self.press_power, methods=["POST"]),
             Route("/logs/{number}", self.log),
             Route("/live", self.live),
             Route("/api/machines", self.api),
@@ -190,14 +194,60 @@ class WebUiHandlers:
         self._check_form(request, form)
         button = _button(request)
         chosen = self._chosen(button, frozenset(form.getlist("machine")))
+        rows = await self._read_power_rows() if button == "retry" else []
+        servers = {x.machine.id: x.server for x in rows if x.machine and x.machine in chosen}
+        more = dict.fromkeys(servers, power.RESET_WARNING)
         if not form.get("sure") and (
-            asked := buttons.list_required_confirmations(self._store.reader, button, chosen)
+            asked := buttons.list_required_confirmations(self._store.reader, button, chosen, more)
         ):
             return self._html(request, "question.html", button=button, asked=asked)
         who = client_address(request)
         change = self._store.change(lambda db: buttons.apply_to_selected(db, button, chosen, who))
-        await asyncio.wrap_future(change)
+        applied = await asyncio.wrap_future(change)
+        for server in (x for number, x in servers.items() if number in applied):
+            self._require_rack().boot(server, may_reset=True)
         return RedirectResponse("/", 303)
+
+    @require_session
+    async def show_power(self, request: Request) -> Response:
+        """List the servers that have a BMC."""
+        rows = await self._read_power_rows()
+        return self._html(request, "power.html", rows=rows, labels=power.LABELS)
+
+    @require_session
+    async def press_power(self, request: Request) -> Response:
+        """Handle a button for one or more BMCs, asking for confirmation where needed."""
+        form, rack, button = (
+            await _form(request),
+            self._require_rack(),
+            request.path_params["button"],
+        )
+        self._check_form(request, form)
+        if button not in power.LABELS:
+            raise BadRequest(f"there is no command {button}")
+        keys = frozenset(form.getlist("server"))
+        rows = [
+            x for x in await self._read_power_rows() if x.key in keys and button in x.list_buttons()
+        ]
+        if not form.get("sure") and any(row.describe_risk(button) for row in rows):
+            return self._html(request, "power-question.html", button=button, rows=rows)
+        who = client_address(request)
+        for row in rows:
+            if button != power.INSTALL:
+                rack.act(row.server, power.ACTIONS[button])
+                continue
+            await asyncio.wrap_future(self._store.change(functools.partial(row.approve, who=who)))
+            rack.boot(row.server, may_reset=row.server.power == "on")
+        return RedirectResponse("/power", 303)
+
+    def _require_rack(self) -> Rack:
+        if self._rack is None:
+            raise BadRequest("the site file names no BMC")
+        return self._rack
+
+    async def _read_power_rows(self) -> list[power.PowerRow]:
+        found = await asyncio.to_thread(self._rack.read_machines) if self._rack else {}
+        return [power.PowerRow(*each) for each in found.items()]
 
     def _chosen(self, button: buttons.Button, given: Collection[str]) -> list[Machine]:
         """Return the selected machines, except those whose state has changed since."""
@@ -233,6 +283,7 @@ class WebUiHandlers:
         while not await request.is_disconnected():
             # Counts the commits of all other connections, that is, of the writer.
             version = self._store.reader.execute("PRAGMA data_version").fetchone()[0]
+            version += self._rack.version if self._rack else 0
             quiet += LIVE_SECONDS
             if version != before:
                 yield f"data: {version}\n\n"
@@ -285,7 +336,11 @@ class WebUiHandlers:
         cookie = self.cookie(request)
         token = self._sessions.form_token(cookie) if cookie else ""
         text = self._templates.get_template(name).render(
-            token=token, duration=overview.format_duration, json=json, **values
+            token=token,
+            duration=overview.format_duration,
+            json=json,
+            has_bmcs=bool(self._rack),
+            **values,
         )
         return HTMLResponse(text, status, HEADERS)
 

@@ -198,6 +198,7 @@ READ = {
     "package/etc/ssh/*": Read(trees.package, SSHD, "etc/ssh/sshd_config.d/*"),
     "package/etc/sudoers.d/*": Read(trees.package, SUDO),
     "package/usr/bin/slipway": Read(trees.package, PYTHON),
+    "package/usr/sbin/fence_slipway": Read(trees.package, PYTHON),
     "package/usr/lib/NetworkManager/*": Read(trees.package, SHELL, "usr/lib/NetworkManager/*/*"),
     "package/usr/lib/modprobe.d/*": Read(trees.package, MODPROBE),
     "package/usr/lib/ocf/*": Read(trees.package, SHELL, "usr/lib/ocf/resource.d/*/*"),

@@ -367,6 +367,7 @@ def boot_menus(folder: Path) -> Iterator[Path]:
                 "http://[2001:db8::1]:8080"
             ),
             f"{server}/install.cfg": scripts.render_grub_install_script(tree, ["a=%;/?:@&[x]"]),
+            f"{server}/media.cfg": scripts.render_media_menu(["a=%;/?:@&[x]"]).decode(),
             f"{server}/wait.cfg": scripts.render_grub_wait_script(),
         },
     )

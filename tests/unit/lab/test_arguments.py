@@ -136,9 +136,9 @@ def test_networks() -> None:
         *USB,
         "-netdev",
         "user,id=net0,hostfwd=tcp:127.0.0.1:2222-:22,hostfwd=tcp:127.0.0.1:9999-:9090",
-        *("-device", "virtio-net-pci,netdev=net0,mac=52:54:00:00:00:01,romfile="),
+        *("-device", "virtio-net-pci,id=net0-device,netdev=net0,mac=52:54:00:00:00:01,romfile="),
         *("-netdev", "socket,id=net1,mcast=230.0.0.1:4444,localaddr=127.0.0.1"),
-        *("-device", "virtio-net-pci,netdev=net1,mac=52:54:00:00:00:02,romfile="),
+        *("-device", "virtio-net-pci,id=net1-device,netdev=net1,mac=52:54:00:00:00:02,romfile="),
     ]
 
 
@@ -152,7 +152,7 @@ def test_a_network_card_to_start_from(firmware: FirmwareName, boot: str) -> None
     assert words[-4:] == [
         *("-netdev", "tap,id=net1,ifname=tap0,script=no,downscript=no"),
         "-device",
-        f"virtio-net-pci,netdev=net1,mac=52:54:00:00:00:02{boot}",
+        f"virtio-net-pci,id=net1-device,netdev=net1,mac=52:54:00:00:00:02{boot}",
     ]
 
 
@@ -181,7 +181,7 @@ def test_a_wire_and_the_user_network_meet_in_a_hub() -> None:
         *("-netdev", "hubport,hubid=0,id=net0-user-port,netdev=net0-user"),
         *("-netdev", "hubport,hubid=0,id=net0-wire-port,netdev=net0-wire"),
         *("-netdev", "hubport,hubid=0,id=net0"),
-        *("-device", "virtio-net-pci,netdev=net0,mac=52:54:00:00:00:01,romfile="),
+        *("-device", "virtio-net-pci,id=net0-device,netdev=net0,mac=52:54:00:00:00:01,romfile="),
     ]
 
 

@@ -257,6 +257,12 @@ def _evaluate_unlocking(health: HealthReport) -> Findings:
         yield f"unlock/{each.name}", "danger" if each.blocking else "warning", each.what, each.todo
 
 
+def _evaluate_bmcs(health: HealthReport) -> Findings:
+    for node, why in health.bmcs.items():
+        what = f"the BMC of {node} cannot be used, so only its watchdog can fence it: {why}"
+        yield f"bmc/{node}", "warning", what, f"slipway node power status {node}"
+
+
 def _evaluate_failures(health: HealthReport) -> Findings:
     for name, why in health.failed.items():
         yield f"health/{name}", "warning", why, "journalctl -b -u slipway-watch"
@@ -276,6 +282,7 @@ EVALUATORS = (
     _evaluate_ends,
     _evaluate_updates,
     _evaluate_unlocking,
+    _evaluate_bmcs,
     find_notification_problems,
     _evaluate_failures,
 )

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from agent.core.server_identity import MAXIMUM_CHARACTERS
 from image.serve.facts import (
-    MAXIMUM_CHARACTERS,
     InvalidFactsError,
     parse_boot_query,
     parse_installer_host_facts,

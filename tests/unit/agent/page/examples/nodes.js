@@ -1,5 +1,6 @@
 import { drainForm, endMaintenanceForm } from "../../../../../agent/page/nodes/maintenance.js";
 import { applyNetworkForm, confirmNetworkForm, deleteInterfaceForm, interfaceForm, revertNetworkForm } from "../../../../../agent/page/nodes/network.js";
+import { bmcForm, cutPowerForm, deleteBmcForm, locatorForm, powerOnForm } from "../../../../../agent/page/nodes/power.js";
 import { checkUpgradeForm, resumeUpgradeForm, rollBackForm, startUpgradeForm } from "../../../../../agent/page/nodes/upgrade.js";
 
 const INTERFACES = { eno1: { kind: "nic" }, eno2: { kind: "nic" }, vmbr0: { kind: "bridge", ports: ["eno1"], mtu: 9000, dns: ["192.0.2.53"] } };
@@ -12,6 +13,12 @@ export default [
     [applyNetworkForm, ["node2", { digest: "9f" }], { timeout: "120" }],
     [confirmNetworkForm, ["node2"], { force: true }],
     [revertNetworkForm, ["node2"], {}],
+    [bmcForm, ["node2"], { url: "ipmi://192.0.2.102", username: "slipway", password: "s3cret", compare: "serial" }],
+    [deleteBmcForm, ["node2"], {}],
+    [powerOnForm, ["node2"], {}],
+    [cutPowerForm, ["node2", "off"], {}],
+    [cutPowerForm, ["node2", "reset"], {}],
+    [locatorForm, ["node2", true], {}],
     [drainForm, ["node2"], { stay: true }],
     [endMaintenanceForm, ["node2"], {}],
     [checkUpgradeForm, [], { source: "https://example.org/slipway" }],

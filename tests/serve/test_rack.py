@@ -1,0 +1,144 @@
+"""`slipway serve install` and the page Power, with simulated servers behind emulated BMCs."""
+
+import re
+import subprocess
+import sys
+import threading
+from contextlib import ExitStack
+from dataclasses import dataclass
+
+import httpx
+import pytest
+
+from agent.core.wait import wait_until
+from image.serve.netboot_scripts import BLANK_MENU, BOOT_IMAGE
+from image.tryout.bmc import USERNAME
+from tests.bmcs import PASSWORD, Recorded, redfish
+from tests.serve.process import TOP, free_ports, make_site, serving, site_text
+from tests.serve.simulated import SimulatedMachine, mac_of, trusting
+
+SECONDS = 120
+
+
+@dataclass
+class Simulated(Recorded):
+    """Its server installs itself if it is told to boot the installer."""
+
+    machine: SimulatedMachine | None = None
+    url: str = ""
+    menu: str = ""
+
+    def load(self, url):
+        if url:
+            self.url, headers = url, {"Range": f"bytes=100-{99 + len(BLANK_MENU)}"}
+            self.menu = httpx.get(url, headers=headers).text.replace("'", " ")
+
+    def start(self, device):
+        super().start(device)
+        if self.machine and device != "None":
+            threading.Thread(target=self.install, args=(device,)).start()
+
+    def install(self, device):
+        machine = self.machine
+        with httpx.Client(verify=trusting(), timeout=SECONDS) as client:
+
+            def boots():
+                script = self.menu if device == "Cd" else client.get(machine.boot_url()).text
+                return machine.understand(script) == "install"
+
+            wait_until(boots, SECONDS, "the installer")
+            machine.take(client.send(machine.answer_request()))
+            for reports in (machine.installation, machine.agent):
+                for document in reports():
+                    client.send(machine.report(document)).raise_for_status()
+
+
+class Rack:
+    def __init__(self, folder, stack):
+        self.folder, self.stack, self.tables = folder, stack, ""
+        self.ports = free_ports(2)
+        (folder / "bmc-password").write_text(f"{PASSWORD}\n")
+
+    def add(self, number, *, named=None, boots=True, more="", **state):
+        machine = SimulatedMachine(number, f"http://127.0.0.1:{self.ports[0]}") if boots else None
+        mock = Simulated(f"SIM{number:05}", (mac_of(number),), machine=machine, **state)
+        bmc = self.stack.enter_context(redfish(mock, self.folder))
+        self.tables += (
+            f'[[machines]]\nname = "server{number}"\nmatch.serial = "SIM{named or number:05}"\n'
+            f'bmc = {{ url = "{bmc.url}", fingerprint = "{bmc.fingerprint}"{more} }}\n'
+        )
+        return mock
+
+    def format_site(self, *ports):
+        text = site_text(*ports, "by-hand").replace("[server]", "[server]\nboot-timeout = 5")
+        return (
+            f'{text}[bmc]\nusername = "{USERNAME}"\npassword-file = "bmc-password"\n{self.tables}'
+        )
+
+    def install(self, *words):
+        if not (self.folder / "site.toml").exists():
+            make_site(self.folder, self.format_site(*self.ports))
+            (self.folder / "netboot" / BOOT_IMAGE).write_bytes(bytes(100) + BLANK_MENU + bytes(100))
+        argv = [sys.executable, "-m", "image", "serve", "install", *words, "--site"]
+        done = subprocess.run(
+            [*argv, self.folder / "site.toml"],
+            cwd=TOP,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=SECONDS,
+        )
+        said = done.stdout + done.stderr
+        assert PASSWORD not in said and "Traceback" not in said and "/media/" not in said
+        return done.returncode, said
+
+
+@pytest.fixture
+def rack(tmp_path):
+    with ExitStack() as stack:
+        yield Rack(tmp_path, stack)
+
+
+def test_servers_with_problems_do_not_hold_up_the_others(rack):
+    good = [rack.add(1), rack.add(2, more=', boot = "media"')]
+    silent = rack.add(3, boots=False)
+    spared = [rack.add(4, named=9), rack.add(5, is_on=True)]
+    locked = rack.add(6, password="another")
+    status, said = rack.install("--yes")
+    assert status == 1 and "4 of 6 servers need attention" in said
+    for reason in (
+        "server1: ready as node",
+        "server2: ready as node",
+        "server3: it has not asked for its answer file in 5 seconds. Its BMC says: the server is",
+        "server4: the BMC reports a server with serial number SIM00004",
+        "server5: it is on, and may be in use",
+        "server6: the BMC rejects the login",
+    ):
+        assert reason in said, said
+    events = [each.events for each in (*good, silent, *spared, locked)]
+    assert events == [["Pxe"], ["Cd"], ["Pxe"], [], [], ["rejected"]]
+    address = good[1].machine.answers[0]["network"]["cidr"].partition("/")[0]
+    assert f"ip={address}::10.0.0.1:255.255.0.0" in good[1].menu and not good[1].image
+    assert "--reset needs confirmation" in rack.install("--reset")[1]
+    # Even --reset leaves a ready node alone.
+    assert rack.install("--yes", "--reset", "server1", "server5")[0] == 0
+    assert (good[0].events, spared[1].events) == (["Pxe"], ["off", "Pxe"])
+    stored = (x for x in rack.folder.rglob("*") if x.is_file() and x.name != "bmc-password")
+    assert not [each for each in stored if PASSWORD.encode() in each.read_bytes()]
+
+
+def test_the_page_asks_before_it_cuts_the_power(rack, client):
+    mock = rack.add(1, boots=False, is_on=True)
+    with serving(rack.folder, rack.format_site) as server:
+        client.base_url, client.follow_redirects = server.https, True
+        assert "server1" not in client.get("/power").text
+        client.post("/login", data={"password": "let me in"})
+        wait_until(lambda: "Power off server1" in client.get("/power").text, SECONDS, "the BMC")
+        page = client.get("/power").text
+        form = dict(re.findall(r'name="(token|server)" value="(.*?)"', page))
+        assert "Guests on it are killed" in client.post("/power/off", data=form).text
+        assert client.post("/power/off", data=form | {"token": "", "sure": "yes"}).is_error
+        assert not mock.events
+        client.post("/power/off", data=form | {"sure": "yes"})
+        wait_until(lambda: "Power on server1" in client.get("/power").text, SECONDS, "power-off")
+        assert mock.events == ["off"] and "Qx7" not in page + server.log

@@ -1,0 +1,1 @@
+"""Tests of the control of servers through their BMCs."""
