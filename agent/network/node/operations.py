@@ -55,7 +55,7 @@ class ApplyRequest(ChangeRequest):
 
     Attributes:
         digest: That of the changes which the caller has seen.
-        client: A host that the node must go on reaching, besides its gateway and the members.
+        client: A host that the node must still reach, besides its gateway and the members.
     """
 
     timeout: Annotated[
