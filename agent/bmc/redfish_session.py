@@ -84,17 +84,24 @@ class _Login(auth.SessionAuth):  # type: ignore[misc]
     is_basic = is_refused = False
 
     def _do_authenticate(self) -> None:
+        root = self._root_resource.json
+        # A BMC without sessions may answer a login with 401, whatever the password is.
+        has_sessions = "SessionService" in root or "Sessions" in root.get("Links", ())
+        if not (has_sessions and self._open_session()):
+            self._connector.set_http_basic_auth(self._username, self._password)
+            self.is_basic = True
+
+    def _open_session(self) -> bool:
         try:
             super()._do_authenticate()
         except exceptions.HTTPError as error:
             # An iLO rejects a login with the status 400.
-            self.is_refused = error.status_code in (401, 403) or "UnauthorizedLogin" in str(
-                error.body
-            )
+            is_ilo = "UnauthorizedLogin" in str(error.body)
+            self.is_refused = error.status_code in (401, 403) or is_ilo
             if error.status_code not in (200, 201, 404, 405, 501):
                 raise
-            self._connector.set_http_basic_auth(self._username, self._password)
-            self.is_basic = True
+            return False
+        return True
 
 
 @contextmanager
