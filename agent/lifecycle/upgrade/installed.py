@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fnmatch
 import platform
 import re
 from collections.abc import Sequence
@@ -63,9 +64,11 @@ def select_old_kernels(kernels: Sequence[str], running: str) -> Sequence[str]:
 
 def remove_old_kernels() -> None:
     """Remove old kernels, and with them their OpenZFS modules. Raises CommandFailed."""
-    kernels = newest_first([name.removeprefix(KERNEL) for name in read_versions(f"{KERNEL}[0-9]*")])
+    present = read_versions("linux-*")
+    images = fnmatch.filter(present, f"{KERNEL}[0-9]*")
+    kernels = newest_first([name.removeprefix(KERNEL) for name in images])
     if old := select_old_kernels(kernels, platform.release()):
         # The kernels in Debian's backports have their files in further packages.
-        parts = (f"linux-{part}-{x}" for x in old for part in ("base", "binary", "modules"))
-        names = [*(KERNEL + x for x in old), *(name for x in parts for name in read_versions(x))]
-        run_after_dpkg_lock_wait(["apt-get", "--yes", "purge", *names])
+        parts = ("image", "base", "binary", "modules")
+        names = (f"linux-{part}-{version}" for version in old for part in parts)
+        run_after_dpkg_lock_wait(["apt-get", "--yes", "purge", *(x for x in names if x in present)])

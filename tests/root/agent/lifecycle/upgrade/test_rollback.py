@@ -227,6 +227,7 @@ def test_replaced_files_stay_for_a_week_and_old_kernels_go(tmp_path, monkeypatch
     monkeypatch.setattr(rollback, "detect_root_volume", lambda: None)
     with own_folders(tmp_path):
         listed = "".join(f"installed linux-image-{version} 1\n" for version in kernels)
+        listed += "".join(f"installed linux-modules-{x} 1\n" for x in (kernels[0], kernels[3]))
         stand_in("dpkg-query", f"printf '{listed}'")
         for program in ("apt-get", "systemctl"):
             stand_in(program, f'echo "$*" >>{asked}')
@@ -234,9 +235,8 @@ def test_replaced_files_stay_for_a_week_and_old_kernels_go(tmp_path, monkeypatch
         os.utime(rollback.REPLACED / "old", (time.time() - rollback.WEEK - 60,) * 2)
         steps.delete_expired_rollback()
         assert [path.name for path in rollback.REPLACED.iterdir()] == ["young"]
-        assert (
-            asked.read_text() == f"--yes purge linux-image-{kernels[1]} linux-image-{kernels[0]}\n"
-        )
+        images = f"linux-image-{kernels[1]} linux-image-{kernels[0]}"
+        assert asked.read_text() == f"--yes purge {images} linux-modules-{kernels[0]}\n"
 
 
 def test_the_trial_also_ends_in_emergency_mode():
