@@ -1,7 +1,8 @@
 """A real cloud image for the tests, built from Debian's packages on first use and then cached.
 
-It has cloud-init, the guest agent and SSH. It boots with BIOS and with UEFI (without Secure Boot)
-from a virtio or virtio-scsi disk, and logs to the first serial port. The default user is "debian".
+Like Debian's own, it has cloud-init with netplan and systemd-resolved, and SSH; it also has the
+guest agent. It boots with BIOS and with UEFI (without Secure Boot) from a virtio or virtio-scsi
+disk, and logs to the first serial port. The default user is "debian".
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ SUITE = "trixie"
 PACKAGES = (
     *("linux-image-cloud-amd64", "tiny-initramfs", "systemd-sysv", "udev", "dbus", "iproute2"),
     *("cloud-init", "cloud-guest-utils", "fdisk", "e2fsprogs", "qemu-guest-agent"),
-    *("openssh-server", "sudo"),
+    *("openssh-server", "sudo", "netplan.io", "systemd-resolved"),
 )
 ROOT_UUID = "5119a7e0-0000-4000-8000-000000000001"
 MIB = 1 << 20
@@ -52,7 +53,6 @@ FILES = {
     # The guest never looks for a metadata server, and skips what is slow under emulation.
     "etc/cloud/cloud.cfg.d/99-tests.cfg": (
         "datasource_list: [NoCloud, None]\nssh_genkeytypes: [ed25519]\nlocale: false\n"
-        "system_info: {network: {renderers: [networkd], activators: [networkd]}}\n"
     ),
 }
 MASKED_UNITS = (
@@ -95,6 +95,7 @@ def _configure(root: Path) -> None:
     run_in_chroot(root, ["mktirfs", "-o", initrd, "-m", "no", "-M", "no", modules, kernel])
     (root / "initrd.img").symlink_to(initrd.lstrip("/"))
     delete_matching_paths(root, (*PACKAGING_LEFTOVERS, "etc/ssh/ssh_host_*", "etc/resolv.conf"))
+    (root / "etc/resolv.conf").symlink_to("../run/systemd/resolve/stub-resolv.conf")
     for name, text in FILES.items():
         (root / name).write_text(text)
     run(["systemctl", f"--root={root}", "enable", "systemd-networkd.service"])

@@ -68,7 +68,9 @@ def check_clone_source(name: str, definition: Vm | ContainerConfig) -> None:
 def check_own_disk(vm: Vm, disk: Disk, action: str) -> None:
     """Raise SlipwayError for a disk that the VM only uses, such as another guest's volume."""
     if not disk.is_own and disk.source not in read_volume_record(vm).detached:
-        require_cluster_administrator(f"{action} the read-only or shareable disk {disk.target}")
+        require_cluster_administrator(
+            f"{action} the read-only, shareable or independent disk {disk.target}"
+        )
 
 
 def check_rollback(current: Vm, saved: Vm) -> None:

@@ -23,6 +23,7 @@ from agent.api.errors import ApiError, invalid
 from agent.api.parameters import Flag, Parameters, list_numbered_keys, parse_flag, split_words
 from agent.api.properties import OptionTexts, format_properties, parse_properties
 from agent.core.errors import SlipwayError
+from agent.core.progress import warn
 from agent.definitions.guest_model.metadata import GuestMetadata
 from agent.guests.metadata import MetadataRequest
 
@@ -39,7 +40,9 @@ class MetadataOptions(Parameters):
     tags: Tags | None = Field(None, description="Tags, separated by commas or semicolons.")
     description: str | None = Field(None, description="Notes about the guest.")
     protection: Flag | None = Field(None, description="Prevent the guest's deletion.")
-    startup: str | None = Field(None, description="The start at boot: order=NUMBER,up=SECONDS.")
+    startup: str | None = Field(
+        None, description="The start at boot: order=NUMBER,up=SECONDS,down=SECONDS."
+    )
 
 
 def collect_texts(
@@ -111,17 +114,19 @@ def _parse_metadata_key(key: str, text: str) -> dict[str, object]:
         return {"protected": parse_flag(text or "0")}
     if key == "description":
         return {"description": text}
-    values = parse_properties(key, text, implied="order", allowed=("up",))
+    values = parse_properties(key, text, implied="order", allowed=("up", "down"))
     return {
         # For clients, 0 is the first rank; for Slipway it means that the guest has none.
         "start_order": max(parse_integer(values["order"]), 1) if "order" in values else 0,
         "start_delay": parse_integer(values.get("up", "0")),
+        "shutdown_timeout": parse_integer(values.get("down", "0")),
     }
 
 
 def format_metadata(metadata: GuestMetadata, spellings: Mapping[str, str]) -> Config:
     """Return those of METADATA_KEYS that are set, and `template`."""
     startup = {"order": metadata.start_order or None, "up": metadata.start_delay or None}
+    startup["down"] = metadata.shutdown_timeout or None
     actual = {
         "tags": ";".join(metadata.tags),
         "description": metadata.description,
@@ -149,13 +154,34 @@ def assign_unused_keys(
 
 
 def check_firewall_flag(key: str, *, is_filtered: bool) -> None:
-    """Raise ApiError for a NIC's `firewall=1`, unless the guest's firewall is in force."""
+    """Warn of a NIC's `firewall=1`, unless the guest's firewall is in force.
+
+    As in Proxmox VE, the flag filters nothing alone, and clients set it before any rule.
+    """
     if not is_filtered:
-        raise invalid(
-            key,
-            "firewall=1 needs the firewall of the cluster and of this guest to be enabled first; "
-            "otherwise set firewall=0",
-        )
+        warn(f"{key} is filtered only once the cluster's and the guest's firewall are enabled")
+
+
+def number_devices(
+    stem: str,
+    names: Collection[str],
+    spellings: Mapping[str, str],
+    parse: Callable[[str], str],
+    show: Callable[[str], str],
+    taken: Collection[str] = (),
+) -> dict[str, str]:
+    """Give the keys STEM0 and so on to devices that Slipway only lists, and return their texts.
+
+    A device keeps the key and the text that a client has written. `parse` returns a text's device.
+    """
+    left, found = list(names), {}
+    for key, text in spellings.items():
+        with suppress(ApiError, ValueError):
+            if re.fullmatch(f"{stem}[0-9]+", key) and key not in taken:
+                left.remove(parse(text))
+                found[key] = text
+    free = (key for number in count() if (key := f"{stem}{number}") not in {*found, *taken})
+    return found | {next(free): show(name) for name in left}
 
 
 def compute_digest(config: Mapping[str, object], revision: str = "") -> str:

@@ -1,7 +1,9 @@
 """Converts between volume IDs and Slipway's disks, images, templates and backups.
 
 * `local:100/web-vda.qcow2` and `tank:web-vda` name a volume of the storage.
-* `local:iso/NAME` names an ISO, and `local:import/NAME` a cloud image.
+* `local-lvm:web-vda` names the same file, because clients expect only raw volumes there.
+* `local:iso/NAME` names an ISO, `local:import/NAME` a cloud image, and `local:snippets/NAME` a
+  snippet. Clients also store cloud images as `local:iso/NAME.img`.
 * `local:vztmpl/NAME.tar.zst` names the node's container template NAME.
 * `nas:backup/vzdump-qemu-100-TIME` names a backup.
 
@@ -19,20 +21,23 @@ from agent.guests.images.store import FILE_NAME, classify_name
 from agent.guests.templates.catalogue import ARCHIVE_SUFFIXES, find_archive_suffix, is_template_name
 from agent.runtime.dispatch.router import call
 from agent.storage.management.operations import list_storage_states
+from agent.storage.sources import INDEPENDENT_NAME, is_independent
 from agent.storage.volumes.query import DEFAULT_STORAGE
 
 # The default storage of several clients. It is a second name for Slipway's default storage.
 LVM_ALIAS = "local-lvm"
 STORAGE_NAME = r"[A-Za-z0-9][A-Za-z0-9_.+-]{0,99}"
+IMG = ".img"
 DISK_FILE_SUFFIXES = (".qcow2", ".raw", ".img", ".vmdk")
 
 # "images" stands for the disks of both VMs and containers.
-Content = Literal["images", "iso", "import", "vztmpl", "backup"]
+Content = Literal["images", "iso", "import", "vztmpl", "backup", "snippets"]
 _FOLDERS: dict[str, Content] = {
     "iso": "iso",
     "import": "import",
     "vztmpl": "vztmpl",
     "backup": "backup",
+    "snippets": "snippets",
 }
 
 
@@ -87,8 +92,8 @@ def check_volume_name(content: Content, name: str) -> None:
             raise ValueError("the volume's name is invalid")
     elif not re.fullmatch(FILE_NAME, name):
         raise ValueError("a name has at most 200 letters, digits and the characters ._+~-")
-    elif content == "iso" and classify_name(name) != "iso":
-        raise ValueError("an ISO's name must end in .iso; a disk image has the content import")
+    elif content == "iso" and classify_name(name) != "iso" and not name.endswith(IMG):
+        raise ValueError("an ISO's name must end in .iso, and a disk image's in .img")
     elif content == "import" and classify_name(name) == "iso":
         raise ValueError("a file whose name ends in .iso has the content iso")
 
@@ -105,12 +110,23 @@ def resolve_storage(name: str, node: str = "") -> str:
 
 def format_disk_id(storage: str, name: str, vmid: int | None) -> str:
     """Return the ID of a guest's volume. As clients expect, only a file has a folder."""
+    if independent := re.fullmatch(INDEPENDENT_NAME, name):
+        vmid = int(independent["number"])
     has_folder = name.endswith(DISK_FILE_SUFFIXES) and storage != LVM_ALIAS
     return str(VolumeId(storage, "images", name, vmid if has_folder else None))
 
 
-def to_image_reference(text: str, content: Literal["iso", "import"], node: str = "") -> str:
-    """Return STORAGE:NAME, as operations name an ISO or cloud image. Raises ValueError."""
+def hide_format(storage: str, name: str) -> str:
+    """Return a volume's name as `local-lvm` has it. Clients take the format from its suffix."""
+    return (
+        name.removesuffix(".qcow2") if storage == LVM_ALIAS and not is_independent(name) else name
+    )
+
+
+def to_image_reference(
+    text: str, content: Literal["iso", "import", "snippets"], node: str = ""
+) -> str:
+    """Return STORAGE:NAME, as operations name an image or a snippet. Raises ValueError."""
     volume = _parse_content(text, content)
     return f"{resolve_storage(volume.storage, node)}:{volume.name}"
 
@@ -125,6 +141,7 @@ def to_template_name(text: str) -> str:
 
 def _parse_content(text: str, content: Content) -> VolumeId:
     volume = parse_volume_id(text)
-    if volume.content != content:
+    is_image = content == "import" and volume.content == "iso" and volume.name.endswith(IMG)
+    if volume.content != content and not is_image:
         raise ValueError(f"use a volume ID of the form STORAGE:{content}/NAME")
     return volume

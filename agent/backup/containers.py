@@ -26,6 +26,7 @@ from agent.definitions.guest_model.policy import GuestOperation, group_devices_b
 from agent.definitions.ha_containers import read_owned_container
 from agent.definitions.lxc import config as lxc
 from agent.definitions.lxc import nics, query
+from agent.definitions.lxc.grants import is_grant_line
 from agent.definitions.lxc.model import (
     CONFIG_FILE,
     METADATA_FILE,
@@ -75,9 +76,12 @@ def read_backup_source(name: str) -> BackupSource:
     seen, release = plan_release(read_owned_container(name))
     if not seen.configuration:
         raise SlipwayError("its configuration is missing", where=str(container_dir(name)))
-    for part in group_devices_by_action(
-        ContainerConfig(seen.configuration).parts, GuestOperation.BACKUP
-    ).omitted:
+    config = ContainerConfig(seen.configuration)
+    # A device has no data, and a restore can grant it again.
+    config = config.without_lines(
+        x.number for x in config.lines if x.grant and x.grant.kind == "device"
+    )
+    for part in group_devices_by_action(config.parts, GuestOperation.BACKUP).omitted:
         warn(f"{name}: not in the backup: {part}")
     own = query.choose_storage(node_config.load(), None)
     clone = temporary_clone_name(name)
@@ -229,7 +233,10 @@ def restore_config(text: str, name: str, record: ContainerMetadata) -> tuple[str
         if index in restored:
             config = nics.with_nic(config, replace(restored[index], rate=nic.rate))
     config = ContainerConfig(with_disks(config.text, name, record))
-    known = {*map(str, config.lines), *(str(x) for x in saved.lines if is_disk_line(x))}
+    known = {
+        *map(str, config.lines),
+        *(str(x) for x in saved.lines if is_disk_line(x) or is_grant_line(x)),
+    }
     return config.text, [line for line in left if line not in known]
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from agent.definitions.guest_model import firmware, restore
+from agent.definitions.guest_model.cloud_init import as_new_instance
 from agent.definitions.guest_model.excluded_disks import DISK_KINDS, list_excluded_disks
 from agent.definitions.guest_model.parts import DeviceKind, DeviceOrSetting
 from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
@@ -96,7 +97,7 @@ def make_restored_definition(
     # A backup has neither snapshots nor detached disks.
     new = without_volume_record(restore.restrict_host_access(new)).with_new_generation_id()
     if vm.name != name if is_copy is None else is_copy:
-        new = new.as_clone(name, uuid)
+        new = as_new_instance(new.as_clone(name, uuid))
     # Another VM may have, or may get, the file that is named after the saved VM.
     is_changed = (vm.name == name) != (vm.uuid == new.uuid)
     variables = firmware.get_default_nvram_path(new.uuid) if is_changed else _choose_variables(new)

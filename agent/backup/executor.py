@@ -50,9 +50,11 @@ from agent.definitions.guest_model.identity import with_identity
 from agent.definitions.identity import GuestId, find_guests
 from agent.definitions.keys import check_name, format_guest_key, make_guest_key
 from agent.definitions.lxc import query as containers_query
+from agent.definitions.lxc.grants import with_grants
 from agent.definitions.lxc.model import CONFIG_FILE
 from agent.definitions.lxc.model import check_name as check_container_name
 from agent.definitions.names import check_name_free
+from agent.guests.container.grants import select_restorable_grants
 from agent.guests.networking import provide_tag_networks
 from agent.guests.numbers.holding import reserving_number
 from agent.guests.settings.events import creating
@@ -73,12 +75,14 @@ class RestoreChanges:
         root_bytes: The size of a container's root disk.
         edit: Changes a container's configuration.
         replaces: The guest that has been deleted for it.
+        volume_prefix: The beginning of the names of a VM's volumes.
     """
 
     disk_storages: Mapping[str, str] = field(default_factory=dict)
     root_bytes: int | None = None
     edit: Callable[[ContainerConfig], ContainerConfig] = lambda config: config
     replaces: GuestId | None = None
+    volume_prefix: str | None = None
 
 
 def list_guests_to_back_up() -> dict[str, BackupKind]:
@@ -211,7 +215,11 @@ def restore_guest(
     verify_checksums(backup.path, MAX_TEXT_BYTES)
     if (version := backup.path / schema_version.KEY).exists():
         schema_version.check_schema_version(files.read_text(version), backup.path)
-    planner = partial(vms.plan_restore_to_storages, disk_storages=changes.disk_storages)
+    planner = partial(
+        vms.plan_restore_to_storages,
+        disk_storages=changes.disk_storages,
+        volume_prefix=changes.volume_prefix,
+    )
     return restore_backup(
         backup, name, storage, planner, dry_run=dry_run, number=number, pool=pool, changes=changes
     )
@@ -366,7 +374,9 @@ def _restore_container(
         record.with_disks(disks), backup.path, changes.root_bytes, has_failed=has_failed
     )
     volumes = containers_query.read_volume_backend(record.storage)
-    text, left = containers.restore_config(files.read_text(backup.path / CONFIG_FILE), name, record)
+    saved = ContainerConfig(files.read_text(backup.path / CONFIG_FILE))
+    text, left = containers.restore_config(saved.text, name, record)
+    text = with_grants(ContainerConfig(text), name, select_restorable_grants(saved, name)).text
     if left and not has_failed:
         lines = [f"  {line}" for line in left]
         for line in ("these configuration lines were not restored; review them:", *lines):

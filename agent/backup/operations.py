@@ -40,6 +40,7 @@ from agent.definitions.keys import make_guest_key
 from agent.definitions.lxc.model import MIN_DISK_BYTES
 from agent.definitions.owner import locate_guest
 from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
+from agent.guests.vm.model import NewName
 from agent.runtime.dispatch import router
 
 # A listing spends this long on checking backups. The next one continues the work.
@@ -86,6 +87,7 @@ class RestoreRequest(ChangeRequest):
     Attributes:
         disk_storages: Other storages for single disks of a VM, by their targets.
         size_bytes: The size of a container's root disk.
+        volume_prefix: A VM's volumes are named PREFIX-0 and so on.
     """
 
     guest: Open[str]
@@ -100,6 +102,7 @@ class RestoreRequest(ChangeRequest):
     number: Annotated[GuestNumber | None, OPEN, NEW_NUMBER] = None
     pool: Annotated[PoolName | None, OPEN, NEW_POOL] = None
     disk_storages: Open[dict[str, str]] = {}
+    volume_prefix: Open[NewName | None] = None
     size_bytes: Open[
         Annotated[int, Field(ge=MIN_DISK_BYTES, lt=1 << 60, multiple_of=512)] | None
     ] = None
@@ -318,7 +321,12 @@ def restore_backup(request: RestoreRequest) -> Plan:
 def restore_guest(request: RestoreRequest, replaces: GuestId | None = None) -> Plan:
     """Restore a backup, in the place of a guest that has been deleted for it, if one is given."""
     name = request.name or request.guest
-    changes = executor.RestoreChanges(request.disk_storages, request.size_bytes, replaces=replaces)
+    changes = executor.RestoreChanges(
+        request.disk_storages,
+        request.size_bytes,
+        replaces=replaces,
+        volume_prefix=request.volume_prefix,
+    )
     if access.is_repository(request.target):
         restic = access.open_repository(request.target)
         return transfer.restore_guest(

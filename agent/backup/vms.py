@@ -21,12 +21,15 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
 from agent.definitions.disk_dependencies import resolve_disk_path
 from agent.definitions.guest_model import firmware, restore
+from agent.definitions.guest_model.disks import with_cache_mode
 from agent.definitions.guest_model.excluded_disks import list_excluded_disks
 from agent.definitions.guest_model.parts import DeviceKind
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.identity import read_all_definitions
 from agent.definitions.keys import make_guest_key
 from agent.guests.vm.disks.activation import plan_activate_disks
+from agent.guests.vm.disks.ownership import name_disk
+from agent.guests.vm.model import VolumeNaming
 from agent.node import config, hypervisor
 from agent.node.hypervisor import Pool
 from agent.node.storage import Directory
@@ -126,6 +129,7 @@ def plan_restore_to_storages(
     read_disks: Callable[[Backup, str], Mapping[str, Fill]] = read_folder_disks,
     disk_storages: Mapping[str, str] | None = None,
     edit: Callable[[Vm], Vm] = lambda vm: vm,
+    volume_prefix: str | None = None,
 ) -> tuple[Command, ...]:
     """Plan a restore, and warn about what the restored VM will lack. Raises SlipwayError.
 
@@ -133,18 +137,25 @@ def plan_restore_to_storages(
         dry_run: The plan will be shown, so it must contain no passwords.
         disk_storages: Other storages for single disks, by their targets.
         edit: Changes the definition before libvirt gets it.
+        volume_prefix: See VolumeNaming.
     """
     fills, storages, stem = read_disks(backup, name), _read_storages(), _choose_stem(name)
     storage, volumes = storage or DEFAULT_STORAGE, dict[str, Volume]()
     for target in fills:
-        own, taken = (disk_storages or {}).get(target, storage), [
-            x.source for x in volumes.values()
-        ]
-        volumes[target] = storages.name_volume(own, f"{stem}-{target}", taken=taken)
+        own = (disk_storages or {}).get(target, storage)
+        if volume_prefix:
+            naming = VolumeNaming(volume_prefix=volume_prefix)
+            volumes[target] = name_disk(storages, own, name, target, volumes.values(), naming)
+        else:
+            taken = [each.source for each in volumes.values()]
+            volumes[target] = storages.name_volume(own, f"{stem}-{target}", taken=taken)
     folder = Path(storages.get_active_pool(storage).path or POOL_PATH)
     sources = {target: volume.source for target, volume in volumes.items()}
     restored = prepare_restored_vm(backup, name, sources, folder, dry_run=dry_run)
-    restored = replace(restored, xml=edit(Vm(restored.xml)).xml)
+    vm = Vm(restored.xml)
+    for target in (target for target, volume in volumes.items() if not volume.is_direct):
+        vm = with_cache_mode(vm, target, direct=False)
+    restored = replace(restored, xml=edit(vm).xml)
     return (
         *(step for target, volume in volumes.items() for step in fills[target](volume)),
         *plan.plan_define_vm(name, restored, next(map(str, sources.values()), "")),

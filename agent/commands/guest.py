@@ -31,6 +31,7 @@ from agent.core.operation import Request
 from agent.definitions.keys import GuestKind
 from agent.guests import operations
 from agent.guests.numbers.operations import list_guest_numbers
+from agent.guests.vm import host_devices
 from agent.guests.vm.disks.activation import (
     VmVolumesRequest,
     activate_vm_volumes,
@@ -128,6 +129,30 @@ def add_parser(commands: Subcommands) -> None:
     _add_ownership(actions)
     _add_handover(actions)
     _add_activation(actions)
+    _add_devices(actions)
+
+
+def _add_devices(actions: Subcommands) -> None:
+    for verb, handler in (("claim", claim_devices), ("release", release_devices)):
+        parser = add_command(
+            actions,
+            f"{verb}-devices",
+            INTERNAL,
+            f"{verb.capitalize()} the node's devices and directories that a VM uses. libvirt's "
+            "hook runs this, with the VM's XML on standard input.",
+            f"slipway guest {verb}-devices",
+        )
+        set_handler(parser, handler)
+    parser = add_command(
+        actions,
+        "map-devices",
+        INTERNAL,
+        "Write the definition of an HA-managed VM with this node's PCI addresses. Pacemaker's "
+        "resource agent runs this before each start.",
+        "slipway guest map-devices web",
+    )
+    parser.add_argument("name", metavar="NAME", help="name of the VM")
+    set_handler(parser, map_devices)
 
 
 def _add_activation(actions: Subcommands) -> None:
@@ -373,6 +398,28 @@ def defer_autostart(options: argparse.Namespace) -> int:
 def write_seed(options: argparse.Namespace) -> int:
     """Write the seed of the VM whose XML is on standard input."""
     call_operation(options, operations.write_vm_seed, operations.VmXmlRequest(xml=sys.stdin.read()))
+    return 0
+
+
+def claim_devices(options: argparse.Namespace) -> int:
+    """Prepare the devices of the VM whose XML is on standard input."""
+    request = operations.VmXmlRequest(xml=sys.stdin.read())
+    call_operation(options, host_devices.claim_devices, request)
+    return 0
+
+
+def release_devices(options: argparse.Namespace) -> int:
+    """Release the devices of the VM whose XML is on standard input."""
+    request = operations.VmXmlRequest(xml=sys.stdin.read())
+    call_operation(options, host_devices.release_devices, request)
+    return 0
+
+
+def map_devices(options: argparse.Namespace) -> int:
+    """Write an HA-managed VM's definition for this node."""
+    call_operation(
+        options, host_devices.write_mapped_copy, host_devices.MapRequest(name=options.name)
+    )
     return 0
 
 

@@ -83,6 +83,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway image delete local:installer.iso",
     )
     parser.add_argument("image", metavar="[STORAGE:]NAME", help="the image")
+    add_request_options(parser, operations.DeleteRequest)
     add_node_option(parser)
     add_dry_run_option(parser)
     set_handler(
@@ -127,5 +128,5 @@ def upload_image(options: argparse.Namespace) -> int:
 
 def delete_image(options: argparse.Namespace) -> int:
     """Delete an image."""
-    request = operations.DeleteRequest(image=options.image, dry_run=options.explain)
+    request = read_request(operations.DeleteRequest, options, image=options.image)
     return call_change(options, operations.delete_image, request)

@@ -81,6 +81,11 @@ class MetadataRequest(ChangeRequest):
         Restriction("a start delay"),
         Option("time between its start and that of the guests with the next number", "SECONDS"),
     ] = None
+    shutdown_timeout: Annotated[
+        Annotated[int, Field(ge=0, le=86400)] | None,
+        OPEN,
+        Option("time to shut down with its node, up to the node's limit; 0 for that", "SECONDS"),
+    ] = None
     protected: Annotated[
         bool | None, OPEN, Option("prevent the deletion of the guest and its disks")
     ] = None

@@ -69,16 +69,25 @@ def shut_down_local_guests(
 ) -> None:
     """Shut down all guests, or those in `only`, and leave a marker in `ran` for each.
 
-    Guests that still run after `seconds` are forcibly stopped. Raises TransientError,
-    CommandFailed.
+    Guests that still run after `seconds`, or after their own shorter timeout, are forcibly stopped.
+    Raises TransientError, CommandFailed.
     """
     on = list_running_guests() if only is None else list_running_guests().intersection(only)
     for one in on & definitions.read_local_definitions().keys() - definitions.list_ha_markers():
         write_atomically(ran / one, "")
     log.info("shutting down: %s", ", ".join(map(format_guest_key, sorted(on))) or "no guest runs")
     run_plan(map(plan_shutdown_request, sorted(on)), undo=False)
-    left = wait_for_shutdown(on, seconds)
-    for one in sorted(left):
+    limits = {x: min(read_start_metadata(x).shutdown_timeout or seconds, seconds) for x in on}
+    left, waited = on, 0.0
+    for limit in sorted(set(limits.values())):
+        left, waited = wait_for_shutdown(left, limit - waited), limit
+        late = {one for one in left if limits[one] == limit}
+        _power_off(late, limit)
+        left -= late
+
+
+def _power_off(late: Collection[str], seconds: float) -> None:
+    for one in sorted(late):
         log.warning(
             "%s still runs after %g seconds: forcing it off", format_guest_key(one), seconds
         )

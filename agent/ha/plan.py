@@ -101,6 +101,7 @@ class HaCandidate:
         defined: Whether libvirt has a persistent definition, which is then removed.
         datasets: The ZFS dataset of each local disk of a VM; empty if the disk has none.
         shared: Whether it is a container whose disks are all on shared storage.
+        mappings: The nodes of each mapping that it uses.
     """
 
     key: str
@@ -111,6 +112,7 @@ class HaCandidate:
     defined: bool = True
     datasets: Mapping[str, str] = field(default_factory=dict)
     shared: bool = False
+    mappings: Mapping[str, frozenset[str]] = field(default_factory=dict)
 
 
 def plan_ha_add(
@@ -132,6 +134,13 @@ def plan_ha_add(
     _check_new(candidate, situation)
     _check_failback(failback, group)
     chosen = None if group is None else _group(group, situation)
+    for name, nodes in candidate.mappings.items():
+        if bare := sorted(select_allowed_nodes(chosen, situation) - nodes):
+            raise SlipwayError(
+                f"the mapping {name} has no device on {', '.join(bare)}",
+                hint=f"slipway mapping set {name} {bare[0]}=DEVICE; or use a restricted group",
+                code=ErrorCode.CONFLICT,
+            )
     if candidate.local:
         _check_disks(candidate.key, f": {', '.join(candidate.local)}", chosen, situation)
         for node in sorted(select_allowed_nodes(chosen, situation) - {situation.own}):
@@ -330,7 +339,7 @@ def _build_resource(candidate: HaCandidate, meta: list[str]) -> Element:
         # These options would write to the CIB at every monitor operation.
         *(f"autoset_utilization_{each}=0" for each in ("cpu", "host_memory", "hv_memory")),
     ]
-    meta = [*meta, "allow-migrate=true"]
+    meta = [*meta, f"allow-migrate={'false' if candidate.mappings else 'true'}"]
     return resource_xml.build_primitive(key, "VirtualDomain", options, meta, VM_OPERATIONS)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
@@ -17,11 +17,13 @@ from agent.definitions import query as definitions
 from agent.definitions.disk_locations import list_vm_disks
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.metadata import read_metadata
+from agent.definitions.guest_model.parts import DeviceOrSetting
 from agent.definitions.guest_model.policy import GuestOperation
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.ha_containers import read_owned_container
 from agent.definitions.keys import OwnershipClaim, make_guest_key, parse_claims, parse_guest_key
 from agent.definitions.lxc.volumes import ContainerVolumes
+from agent.definitions.mappings import list_used_mappings
 from agent.definitions.owner import is_member_responding, locate_guest
 from agent.definitions.replication_records import (
     parse_replica_nodes,
@@ -171,6 +173,7 @@ def read_ha_candidate(name: str) -> HaCandidate:
         copied=tuple(dict.fromkeys(disk.target for disk in disks)),
         ties=(*ties, *hypervisor.list_vm_snapshots_and_saved_state(plain), *template),
         datasets={str(disk): disk.dataset for disk in disks},
+        mappings=list_used_mappings(Vm(texts[found]).parts),
     )
 
 
@@ -193,8 +196,38 @@ def _read_container_candidate(key: str, claim: OwnershipClaim, text: str | None)
         place: ContainerVolumes(x.storage)[x.name_for(name)].location for place, x in local.items()
     }
     return HaCandidate(
-        key, claim, tuple(local), ties=ties, datasets=datasets, shared=record.is_shared
+        key,
+        claim,
+        tuple(local),
+        ties=ties,
+        datasets=datasets,
+        shared=record.is_shared,
+        mappings=list_used_mappings(definition.parts),
     )
+
+
+def check_still_fails_over(
+    name: str, before: Sequence[DeviceOrSetting], after: Sequence[DeviceOrSetting]
+) -> None:
+    """Raise SlipwayError if an HA-managed guest would get a part that limits its failover."""
+    storages = read_storage_kinds()
+    old, new = (
+        describe_node_dependencies(parts, GuestOperation.FAILOVER, storages)
+        for parts in (before, after)
+    )
+    if added := [each for each in new if each not in old]:
+        raise SlipwayError(
+            f"the HA-managed guest {name} could no longer fail over: {'; '.join(added)}",
+            hint=f"Put files on shared storage, or run first: slipway ha remove {name}",
+            code=ErrorCode.CONFLICT,
+        )
+    # `ha add` checks the mapping's nodes, and disables live migration.
+    if mappings := list_used_mappings(after).keys() - list_used_mappings(before).keys():
+        raise SlipwayError(
+            f"the guest {name} is HA-managed, so it cannot get the mapping {min(mappings)}",
+            hint=f"Run `slipway ha remove {name}` first, and add it again afterwards.",
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def read_storage_kinds() -> Mapping[str, StorageKind]:

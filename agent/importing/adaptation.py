@@ -8,15 +8,18 @@ from collections.abc import Mapping
 from uuid import uuid4
 
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Request
 from agent.core.process import run
 from agent.definitions import query as definitions
 from agent.definitions.guest_model.capabilities import parse_machine_types
 from agent.definitions.keys import definition_copy_path, format_guest_key
 from agent.definitions.lxc import query as containers
 from agent.guests.networking import DEFAULT_BRIDGE, provide_vlan
+from agent.guests.numbers.operations import list_used_numbers
 from agent.guests.power import VIRSH
 from agent.importing.domain import CPU_MODES
 from agent.importing.model import ForeignGuest, ForeignVm
+from agent.importing.request import ImportRequest
 from agent.node import config
 
 
@@ -26,6 +29,16 @@ def assign_identity(guest: ForeignGuest, *, is_copy: bool) -> None:
         nic.mac = ""
     if isinstance(guest, ForeignVm) and (is_copy or not guest.uuid):
         guest.uuid = str(uuid4())
+
+
+def assign_number(guest: ForeignGuest, request: ImportRequest) -> None:
+    """Give the guest the requested VMID, or else its own if that is free and it is no copy."""
+    named = re.match(r"vzdump-(?:qemu|lxc)-([1-9][0-9]{2,8})-", request.file.name)
+    own = 0 if request.new_identity else int(named[1]) if named else guest.number
+    if own and not request.number and own in list_used_numbers(Request()):
+        guest.warnings.append(f"The VMID {own} is in use, so the guest gets another.")
+        own = 0
+    guest.number = request.number or own
 
 
 def check_identity_unused(guest: ForeignGuest) -> None:

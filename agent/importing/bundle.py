@@ -15,10 +15,11 @@ from tempfile import TemporaryDirectory, TemporaryFile
 
 from agent.core.errors import ErrorCode
 from agent.core.progress import Meter, metering
+from agent.guests.images.compression import CHUNK_BYTES
 from agent.guests.templates.free_space import reserve_space
 from agent.importing.model import SourceError
 from agent.importing.settings import MAX_TEXT_BYTES, decode_text, split_lines
-from agent.importing.streams import CHUNK_BYTES, MissingEndError, open_decompressed, read_members
+from agent.importing.streams import MissingEndError, open_decompressed, read_members
 
 MAX_MEMBERS = 10_000
 MANIFEST_LINE = r"(SHA1|SHA256|SHA512) ?\((.+)\) ?= *([0-9a-f]+)"

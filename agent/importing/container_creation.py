@@ -5,16 +5,22 @@ from __future__ import annotations
 from agent.core.operation import Plan, apply_plan
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.lxc import model, nics, query
-from agent.definitions.lxc.model import ContainerMetadata, ContainerNetwork, ContainerSpec
+from agent.definitions.lxc.model import (
+    ContainerDisk,
+    ContainerMetadata,
+    ContainerNetwork,
+    ContainerSpec,
+)
 from agent.definitions.names import check_name_free
 from agent.guests.container import plan, rootfs
 from agent.guests.container.creation import recheck_name
+from agent.guests.images.compression import find_decompressor
 from agent.guests.metadata import MetadataRequest
+from agent.guests.numbers.holding import reserving_number
 from agent.guests.settings.events import creating
 from agent.importing import adaptation
 from agent.importing.container_source import CONFIG_FOLDER, ContainerSource
 from agent.importing.model import ForeignContainer
-from agent.importing.streams import find_decompressor
 from agent.node import config
 from agent.node.guest_lock import lock_guest
 
@@ -28,13 +34,22 @@ def create_container(source: ContainerSource, storage: str | None, *, dry_run: b
         memory_bytes=foreign.memory_mib << 20,
         cores=foreign.cpu_limit,
         start_at_boot=foreign.start_at_boot,
+        swap_bytes=foreign.swap_mib << 20,
     )
     record = ContainerMetadata(
         storage=query.choose_storage(config.load(), storage),
         disk_bytes=foreign.disk_bytes // 512 * 512,
         template="",
     )
-    with lock_guest(container.name, "guest import", skip=dry_run):
+    for path, size in foreign.volumes.items():
+        disk = ContainerDisk(
+            id=record.make_disk_id(), path=path, storage=record.storage, size_bytes=size
+        )
+        record = record.with_disks((*record.disks, disk))
+    with (
+        lock_guest(container.name, "guest import", skip=dry_run),
+        reserving_number(foreign.number or None, "container", container.name, dry_run=dry_run),
+    ):
         check_name_free("container", container.name)
         adaptation.check_identity_unused(foreign)
         decompressor = find_decompressor(source.path)

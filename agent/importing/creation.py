@@ -12,8 +12,10 @@ from agent.definitions.guest_model.nics import with_ovs_ports
 from agent.definitions.guest_model.volume_record import update_volume_record
 from agent.definitions.names import check_name_free
 from agent.guests.images.store import read_storage_folders
+from agent.guests.numbers.holding import reserving_number
 from agent.guests.power import VIRSH
 from agent.guests.settings.events import creating
+from agent.guests.vm.cloud_init import with_node_name_servers
 from agent.guests.vm.definition import plan_new_definition
 from agent.guests.vm.disks.ownership import name_disk
 from agent.importing import adaptation, domain, firmware
@@ -26,7 +28,6 @@ from agent.importing.request import ImportRequest, ImportResult
 from agent.importing.sources import VmSource, derive_name, open_source
 from agent.node.guest_lock import lock_guests
 from agent.node.ovs import query as ovs
-from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.model import Volume
 from agent.storage.volumes.query import DEFAULT_STORAGE, read_storages
 
@@ -43,6 +44,7 @@ def import_file(request: ImportRequest) -> ImportResult:
         guest = source.container if isinstance(source, ContainerSource) else source.vm
         guest.name = request.name or guest.name or derive_name(request.file)
         adaptation.assign_identity(guest, is_copy=request.new_identity)
+        adaptation.assign_number(guest, request)
         are_bridges = not isinstance(source, ImageSource)
         adaptation.map_networks(guest, request.bridges, are_bridges=are_bridges)
         if isinstance(source, ContainerSource):
@@ -62,16 +64,20 @@ def _create_vm(source: VmSource, storage: str | None, *, dry_run: bool) -> Plan:
     """Create a stopped VM with its disks. Raises SlipwayError or OSError."""
     vm = source.vm
     # Two imports of one source under different names would share the directory of its TPM state.
-    with lock_guests({vm.name, vm.uuid}, "guest import", skip=dry_run):
+    with (
+        lock_guests({vm.name, vm.uuid}, "guest import", skip=dry_run),
+        reserving_number(vm.number or None, "vm", vm.name, dry_run=dry_run),
+    ):
         check_name_free("vm", vm.name)
         adaptation.check_identity_unused(vm)
+        vm.cloud_init = vm.cloud_init and with_node_name_servers(vm.cloud_init)
         has_kvm, storages = adaptation.adapt_to_hypervisor(vm), read_storages()
         disks: list[tuple[Drive, Volume]] = []
         for target, drive in domain.name_targets(vm):
             if not drive.is_cdrom:
                 planned = (volume for _, volume in disks)
                 volume = name_disk(storages, storage or DEFAULT_STORAGE, vm.name, target, planned)
-                if volume.shared or not isinstance(volume, FileVolume):
+                if volume.is_direct:
                     drive.driver.setdefault("cache", "none")
                 disks.append((drive, volume))
         definition = domain.render_definition(vm, [x.source for _, x in disks], has_kvm=has_kvm)

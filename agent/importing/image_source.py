@@ -8,18 +8,20 @@ from itertools import chain
 from urllib.parse import unquote
 
 from agent.core.command_plan import Command
+from agent.guests.images.compression import GZIP_MAGIC
 from agent.guests.images.formats import DiskImage, needs_uefi
 from agent.importing import ovf, vmx
 from agent.importing.bundle import MAX_MEMBERS, Bundle, Member, Scratch
 from agent.importing.hardware import Attachment, attach_drives
 from agent.importing.model import Drive, ForeignVm, Nic, SourceError
-from agent.importing.streams import GZIP_MAGIC
 from agent.importing.vmdk import open_disk
 from agent.storage.volumes.meters import meter_reading
 from agent.storage.volumes.model import Image, Volume
 
 # Images in these formats come from KVM, so their systems have virtio drivers.
 KVM_FORMATS = ("qcow2", "raw")
+# The NIC of a system that has no virtio drivers, by the bus of its disk.
+PLAIN_NICS = {"sata": "e1000e", "ide": "rtl8139"}
 BARE_MEMORY_MIB, BARE_CORES = 2048, 2
 
 
@@ -104,13 +106,13 @@ def open_bare_disk(file: Member, bundle: Bundle, scratch: Scratch, choices: Choi
     image = open_disk(file, bundle, scratch)
     is_from_kvm = image.format in KVM_FORMATS and not image.part
     bus = choices.bus or ("virtio" if is_from_kvm else "sata")
-    vm = ForeignVm(memory_mib=BARE_MEMORY_MIB, cores=BARE_CORES, has_agent=bus != "sata")
+    vm = ForeignVm(memory_mib=BARE_MEMORY_MIB, cores=BARE_CORES, has_agent=bus not in PLAIN_NICS)
     vm.has_uefi = choices.firmware == "uefi" if choices.firmware else needs_uefi(image)
     attach_drives(vm, [Attachment("sata", 0, 0, Drive(bus="sata", content=file.name))], bus)
-    vm.nics = [Nic(name="net0", network="", model="e1000e" if bus == "sata" else "virtio")]
+    vm.nics = [Nic(name="net0", network="", model=PLAIN_NICS.get(bus, "virtio"))]
     vm.warnings.append(
         f"A disk image has no settings, so the VM has {BARE_CORES} cores, {BARE_MEMORY_MIB} MiB of "
-        f"RAM, {'UEFI' if vm.has_uefi else 'a BIOS'} and a {bus} disk."
+        f"RAM, {'UEFI' if vm.has_uefi else 'a BIOS'} and a disk on the {bus} bus."
     )
     return _complete(vm, {file.name: image})
 

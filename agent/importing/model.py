@@ -96,6 +96,7 @@ class ForeignGuest:
     """What guests of both kinds have.
 
     Attributes:
+        number: Its VMID; 0 if the source has none.
         metadata: Values for the fields of `agent.guests.metadata.MetadataRequest`.
         left_out: The source's settings that are not carried over. Values may be secret, so they
             are not quoted.
@@ -103,6 +104,7 @@ class ForeignGuest:
     """
 
     name: str = ""
+    number: int = 0
     memory_mib: int = 512
     nics: list[Nic] = field(default_factory=list)
     start_at_boot: bool = False
@@ -122,6 +124,7 @@ class ForeignVm(ForeignGuest):
         machine_version: Such as (9, 2); None for the newest.
         smbios: The entries of libvirt's <sysinfo><system>, without the UUID.
         tpm: The version of its TPM, if it has one.
+        needs_ide: Its system has no driver for AHCI.
         keeps_pci_slots: The devices get the PCI addresses that they have on Proxmox VE.
     """
 
@@ -133,6 +136,7 @@ class ForeignVm(ForeignGuest):
     chipset: Chipset = "q35"
     machine_version: tuple[int, int] | None = None
     is_windows: bool = False
+    needs_ide: bool = False
     has_hyperv: bool = False
     has_local_clock: bool = False
     has_uefi: bool = False
@@ -160,10 +164,17 @@ class ForeignVm(ForeignGuest):
 
 @dataclass(kw_only=True)
 class ForeignContainer(ForeignGuest):
-    """A container. `cpu_limit` is a CPU time quota in cores; 0 means no limit."""
+    """A container.
+
+    Attributes:
+        cpu_limit: A CPU time quota in cores; 0 means no limit.
+        volumes: The size of each further disk, by its path.
+    """
 
     cpu_limit: float = 0
     disk_bytes: int = 0
+    swap_mib: int = 0
+    volumes: dict[str, int] = field(default_factory=dict)
 
 
 def make_guest_name(text: str) -> str:

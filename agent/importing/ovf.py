@@ -119,6 +119,11 @@ def _get_text(element: Element, path: str) -> str:
 
 def _choose_system(root: Element, wanted: str) -> Element:
     systems = {each.get("id", ""): each for each in root.iter("VirtualSystem")}
+    if not systems and root.find("Content") is not None:
+        raise SourceError(
+            "the file has OVF version 0.9, which is not supported",
+            hint="convert it with VMware's ovftool, or import its disk image",
+        )
     if not systems:
         raise SourceError("the OVF file describes no VM")
     if len(systems) == 1 and not wanted:

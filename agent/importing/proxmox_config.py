@@ -42,6 +42,9 @@ def parse_config(data: bytes, guest: ForeignGuest) -> Settings:
     if not values:
         raise SourceError("the configuration is empty")
     guest.left_out += (f"the section {name}" for name in sections if "special:" not in name)
+    # The configuration has no VMID, but the names of the guest's volumes have.
+    owners = re.findall(r"[:/](?:vm|subvol)-([1-9][0-9]{2,8})-disk-", " ".join(values.values()))
+    guest.number = int(owners[0]) if len(set(owners)) == 1 else 0
     settings = Settings(values)
     settings.ignore(BOOKKEEPING)
     _read_metadata(settings, settings.take("description", "\n".join(comments)), guest)
@@ -65,6 +68,7 @@ def _read_metadata(settings: Settings, description: str, guest: ForeignGuest) ->
         # On Proxmox VE, 0 is first; here it means no order.
         "start_order": max(int(order), 1) if order else 0,
         "start_delay": min(int(startup.take_match("up", "[0-9]{1,4}") or 0), 3600),
+        "shutdown_timeout": min(int(startup.take_match("down", "[0-9]{1,5}") or 0), 86400),
         "protected": settings.take_flag("protection"),
     }
 

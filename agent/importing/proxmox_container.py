@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
+from collections.abc import Container, Mapping
+from contextlib import suppress
 
+from agent.definitions.lxc.model import MAX_VOLUMES, MIN_DISK_BYTES, check_mount_path
 from agent.guests.images.formats import MAX_DISK_BYTES
 from agent.importing.model import (
     MAX_CORES,
@@ -26,8 +30,13 @@ IN_GUEST_FILES = "ostype|nameserver|searchdomain|timezone"
 ADDRESS_OPTIONS = "ip|ip6|gw|gw6|type"
 
 
-def describe_container(config: bytes, data_bytes: int) -> ForeignContainer:
-    """Return the container; `data_bytes` is the space that its files need. Raises SourceError."""
+def describe_container(
+    config: bytes, data_bytes: int, folder_bytes: Mapping[str, int] = {}
+) -> ForeignContainer:
+    """Return the container. Raises SourceError.
+
+    `data_bytes` is the space that its files need, and `folder_bytes` the part for each mount point.
+    """
     container = ForeignContainer()
     settings = parse_config(config, container)
     if settings.take("arch", "amd64") not in ("amd64", "i386"):
@@ -40,7 +49,7 @@ def describe_container(config: bytes, data_bytes: int) -> ForeignContainer:
         settings.take_number("cores", 0, 0, MAX_CORES),
     )
     container.cpu_limit = min((min(x, MAX_CORES) for x in limits if x >= 0.01), default=0)
-    _read_disks(settings, container, data_bytes)
+    _read_disks(settings, container, data_bytes, folder_bytes)
     container.nics = [
         _read_nic(settings, key) for _, key in settings.list_numbered("net", MAX_NICS)
     ]
@@ -49,30 +58,67 @@ def describe_container(config: bytes, data_bytes: int) -> ForeignContainer:
             "The container was privileged, and becomes unprivileged: it cannot create device "
             "nodes or mount network file systems."
         )
-    settings.take_match("swap", "0")
+    container.swap_mib = settings.take_number("swap", 0, 0, MAX_MEMORY_MIB)
     settings.ignore(IN_GUEST_FILES)
     container.left_out += settings.list_left_out()
     return container
 
 
-def _read_disks(settings: Settings, container: ForeignContainer, data_bytes: int) -> None:
+def _read_disks(
+    settings: Settings,
+    container: ForeignContainer,
+    data_bytes: int,
+    folder_bytes: Mapping[str, int],
+) -> None:
     root = settings.take_options("rootfs", "volume")
     root.take("volume")
-    total = take_size(root)
+    total, sizes = take_size(root), dict[str, int]()
     for _, key in settings.list_numbered("mp", MAX_MOUNT_POINTS):
         options = settings.take_options(key, "volume")
+        path, size = _parse_mount_path(options.take("mp")), take_size(options)
         # vzdump never saves directories or devices of the host.
-        if options.take_flag("backup") and not options.take("volume").startswith("/"):
-            total += take_size(options)
-            container.warnings.append(f"The files of {key} become a part of the root disk.")
-        else:
+        if not options.take_flag("backup") or options.take("volume").startswith("/"):
             container.left_out.append(f"{key} (its files are not in the backup)")
+        elif path and path not in sizes and len(sizes) < MAX_VOLUMES:
+            sizes[path] = size
+        else:
+            total += size
+            container.warnings.append(f"The files of {key} become a part of the root disk.")
         options.ignore()
-    # The source may have compressed its files, and a file system has overhead of its own.
+    needs = Counter[str]()
+    for folder, size in folder_bytes.items():
+        needs[find_holder(folder, sizes)] += size
+    container.volumes = {x: _choose_size(size, needs[x]) for x, size in sizes.items()}
+    container.disk_bytes = _choose_size(total, data_bytes - sum(needs[x] for x in sizes))
+
+
+def _choose_size(stated: int, data_bytes: int) -> int:
+    """The source may have compressed its files, and a file system has overhead of its own."""
     needed = -(-data_bytes * 9 // 8 // GIB) * GIB
-    container.disk_bytes = max(total or DEFAULT_DISK_BYTES, needed)
-    if container.disk_bytes > MAX_DISK_BYTES:
+    size = max(stated or DEFAULT_DISK_BYTES, needed, MIN_DISK_BYTES) // 512 * 512
+    if size > MAX_DISK_BYTES:
         raise SourceError(f"the disk is larger than {MAX_DISK_BYTES >> 40} TiB")
+    return size
+
+
+def _parse_mount_path(text: str) -> str:
+    with suppress(ValueError):
+        return check_mount_path(f"/{text.lstrip('/')}")
+    return ""
+
+
+def list_mount_paths(config: bytes) -> set[str]:
+    """Return the paths of the mount points that could become volumes. Raises SourceError."""
+    settings = parse_config(config, ForeignContainer())
+    keys = (key for _, key in settings.list_numbered("mp", MAX_MOUNT_POINTS))
+    return {_parse_mount_path(settings.take_options(x, "volume").take("mp")) for x in keys} - {""}
+
+
+def find_holder(path: str, mount_paths: Container[str]) -> str:
+    """Return the innermost of the mount points that holds an absolute path; "" if none does."""
+    while path and path not in mount_paths:
+        path = path.rpartition("/")[0]
+    return path
 
 
 def _read_nic(settings: Settings, key: str) -> Nic:

@@ -152,6 +152,9 @@ def _read_small_devices(settings: Settings, vm: ForeignVm) -> None:
     vm.has_tablet = settings.take_flag("tablet", True)
     display = settings.take_options("vga", "type")
     vm.video = display.take_choice("type", VIDEO_MODELS | NO_VIDEO, "vga")
+    if vm.video == "none" and any(settings.list_numbered("hostpci", 16)):
+        vm.video = "vga"
+        vm.warnings.append("The VM gets a display, because its PCI devices are left out.")
     vm.has_rng = "rng0" in settings
     settings.take_options("rng0", "source").take_match("source", "/dev/u?random")
     # Any other value is a device of the host.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated, Literal
 
@@ -11,6 +12,7 @@ from agent.core.field_types import check_absolute
 from agent.core.operation import ChangeRequest, Plan
 from agent.core.request_fields import Option
 from agent.guests.model import GuestName
+from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
 
 
 class ImportRequest(ChangeRequest):
@@ -29,10 +31,14 @@ class ImportRequest(ChangeRequest):
     storage: Annotated[
         str | None, Option("storage for the disks; default: as for a new guest", "STORAGE")
     ] = None
+    number: Annotated[
+        GuestNumber | None,
+        replace(NEW_NUMBER, help="its VMID; default: the source's, if that is free"),
+    ] = None
     bridges: dict[str, str] = {}
     system: Annotated[str, Option("the VM, if an OVF has several", "ID")] = ""
     disk_bus: Annotated[
-        Literal["", "virtio", "scsi", "sata"], Option("bus of the disks, except in a backup")
+        Literal["", "virtio", "scsi", "sata", "ide"], Option("bus of the disks, except in a backup")
     ] = ""
     firmware: Annotated[Literal["", "bios", "uefi"], Option("firmware, except in a backup")] = ""
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from agent.guests.images.compression import find_decompressor
 from agent.guests.images.formats import is_iso, is_vmdk_descriptor, require_regular_file
 from agent.importing import image_source, vma
 from agent.importing.bundle import Bundle, Scratch, describe_file, open_ova
@@ -12,7 +13,7 @@ from agent.importing.container_source import ContainerSource, read_container_arc
 from agent.importing.image_source import Choices, ImageSource
 from agent.importing.model import SourceError, make_guest_name
 from agent.importing.settings import decode_text
-from agent.importing.streams import find_decompressor, open_decompressed
+from agent.importing.streams import open_decompressed
 from agent.importing.vma_source import VmaSource
 
 HEAD_BYTES = 1 << 16

@@ -1,30 +1,17 @@
-"""Reads files that may be compressed, and the members of tar archives."""
+"""Reads sources that may be compressed, and the members of tar archives."""
 
 from __future__ import annotations
 
-import os
 import tarfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager
 from io import BufferedIOBase
 from pathlib import Path
 from typing import Any
 
-from agent.core.errors import CommandFailed
-from agent.core.process import stream_output
-from agent.core.progress import Meter, metering
+from agent.guests.images.compression import read_decompressed
 from agent.importing.model import SourceError
 
-GZIP_MAGIC = b"\x1f\x8b\x08"
-DECOMPRESSORS = {
-    b"\x28\xb5\x2f\xfd": "zstd",
-    # pzstd begins with a skippable frame.
-    b"\x50\x2a\x4d\x18": "zstd",
-    GZIP_MAGIC: "gzip",
-    b"\x89LZO\0": "lzop",
-    b"\xfd7zXZ\0": "xz",
-}
-CHUNK_BYTES = 1 << 20
 # The limit for long names and extended attributes, which tarfile reads into memory.
 MAX_TAR_HEADER_BYTES = 1 << 20
 EXTENDED_HEADERS = (
@@ -33,37 +20,9 @@ EXTENDED_HEADERS = (
 )
 
 
-def find_decompressor(path: Path) -> str:
-    """Return the program that decompresses a file, or "" if it is not compressed."""
-    with path.open("rb") as file:
-        head = file.read(8)
-    return next((name for magic, name in DECOMPRESSORS.items() if head.startswith(magic)), "")
-
-
-@contextmanager
-def open_decompressed(path: Path, name: str = "") -> Iterator[BufferedIOBase]:
-    """Yield a file's content, and report the progress. Raises SourceError or OSError.
-
-    The compression's checksum is verified if the block reads to the end.
-    """
-    program, size = find_decompressor(path), path.stat().st_size
-    with path.open("rb") as file:
-        # The decompressor shares the file's position.
-        meter = Meter(
-            f"Reading {name or path.name}", lambda: (os.lseek(number, 0, os.SEEK_CUR), size)
-        )
-        number = file.fileno()
-        with metering(meter):
-            if not program:
-                yield file
-                return
-            try:
-                with stream_output([program, "--decompress", "--stdout"], file) as stream:
-                    yield stream
-            except CommandFailed as error:
-                if error.argv[0] != program:
-                    raise
-                raise SourceError("the file is truncated or damaged", hint=error.output) from None
+def open_decompressed(path: Path, name: str = "") -> AbstractContextManager[BufferedIOBase]:
+    """Open a file's content, and report the progress. Raises SourceError or OSError."""
+    return read_decompressed(path, name, SourceError)
 
 
 class _Member(tarfile.TarInfo):

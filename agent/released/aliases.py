@@ -1257,6 +1257,13 @@ NAMES = {
         "ZVOLS": "agent.storage.zvols.ZVOLS",
         "disks_of": "list_vm_disks",
     },
+    "agent.definitions.guest_model.container": {
+        "COMMON_DEVICES": "agent.definitions.guest_model.grants.COMMON_DEVICES",
+    },
+    "agent.definitions.guest_model.hardware_change": {
+        "PciAddress": "agent.released.constants.PciAddress",
+        "UsbIds": "agent.released.constants.UsbIds",
+    },
     "agent.definitions.guest_model.parts": {
         "DeviceSource": "agent.storage.sources.DeviceSource",
     },
@@ -1583,7 +1590,11 @@ NAMES = {
         "PARTIAL": "PARTIAL_DIR_NAME",
         "Store": "TemplateStore",
     },
+    "agent.guests.vm.capabilities": {
+        "PCI_DEVICES": "agent.released.constants.PCI_DEVICES",
+    },
     "agent.guests.vm.cloud_init": {
+        "AUTOMATIC": "agent.released.constants.AUTOMATIC",
         "USER_DATA_HEADERS": "agent.guests.vm.user_data.HEADERS",
     },
     "agent.guests.vm.definition": {
@@ -1748,6 +1759,12 @@ NAMES = {
     },
     "agent.importing.proxmox_config": {
         "SIZE_UNITS": "agent.released.constants.PROXMOX_CONFIG_SIZE_UNITS",
+    },
+    "agent.importing.streams": {
+        "CHUNK_BYTES": "agent.guests.images.compression.CHUNK_BYTES",
+        "DECOMPRESSORS": "agent.guests.images.compression.DECOMPRESSORS",
+        "GZIP_MAGIC": "agent.guests.images.compression.GZIP_MAGIC",
+        "find_decompressor": "agent.guests.images.compression.find_decompressor",
     },
     "agent.lifecycle.first_boot.banner": {
         "PATH": "BANNER_PATH",

@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 from typing import Annotated, Literal
 
-from pydantic import Field
+from pydantic import AfterValidator, Field
 
 from agent.commands.parsers import Subcommands
 from agent.core import entry_point
@@ -158,3 +158,13 @@ NODE_PORTS = {
     protocol: tuple(x for key, each in RESERVED.items() if key[0] == protocol for x in each)
     for protocol in ("tcp", "udp")
 }
+PciAddress = Annotated[
+    str,
+    Field(pattern=r"^([0-9a-fA-F]{4}:)?[0-9a-fA-F]{2}:[01][0-9a-fA-F]\.[0-7]$"),
+    AfterValidator(lambda text: f"0000:{text}".lower()[-12:]),
+]
+UsbIds = Annotated[
+    str, Field(pattern=r"^[0-9a-fA-F]{4}:[0-9a-fA-F]{4}$"), AfterValidator(str.lower)
+]
+PCI_DEVICES = Path("/sys/bus/pci/devices")
+AUTOMATIC = ("dhcp", "dhcp6", "slaac")

@@ -3,9 +3,18 @@
 from __future__ import annotations
 
 import os
+import re
 from dataclasses import dataclass, field
 
 from agent.node.storage import StorageKind
+
+# The name of a volume that belongs to no guest. Kubernetes' CSI plugin chooses the first two forms.
+INDEPENDENT_NAME = r"vm-(?P<number>[1-9][0-9]{0,8})-(pvc|snapshot|volume)-[A-Za-z0-9._-]{1,60}"
+
+
+def is_independent(name: str) -> bool:
+    """Return whether a volume's name or location is that of one that belongs to no guest."""
+    return re.fullmatch(INDEPENDENT_NAME, name.rpartition("/")[2]) is not None
 
 
 @dataclass(frozen=True)

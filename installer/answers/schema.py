@@ -13,6 +13,7 @@ from agent.api.model import ApiSettings
 from agent.backup.repository.section import SECTION as BACKUP_REPOSITORIES
 from agent.backup.section import SECTION as BACKUP_JOBS
 from agent.bmc.model import NodeBmcs
+from agent.definitions.mappings import Mappings
 from agent.guests.templates.section import SECTION as TEMPLATE_SOURCES
 from agent.ha.transfers.model import TransfersConfig
 from agent.network.firewall.model import FirewallConfig
@@ -105,6 +106,9 @@ class Answer(AnswerTable):
     )
     bmc: Annotated[SectionData, SectionTable(NodeBmcs)] = section_field(
         "The [BMCs](bmc.md#fence-through-the-bmcs) that fence the nodes, by node name"
+    )
+    mappings: Annotated[SectionData, SectionTable(Mappings)] = section_field(
+        "The [mappings](devices.md#mappings) of devices and directories, by name"
     )
     schema_version: Literal[1] = Field(1, description="Version of the answer file format")
 

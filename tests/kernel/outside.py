@@ -95,6 +95,8 @@ def describe_vm(work):
             *(word for drive in drives for word in ("-drive", drive)),
             *("-chardev", f"socket,id=port,path={PORT},abstract=on"),
             *("-device", "virtio-serial", "-device", f"virtserialport,chardev=port,name={PORT}"),
+            # Two USB devices with the same IDs.
+            *("-device", "usb-tablet,bus=usb.0") * 2,
         ),
     )
 

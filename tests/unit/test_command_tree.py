@@ -27,6 +27,7 @@ HARDWARE = ("create", "set", "clone", "console", "disk", "nic")
 ONLY_ONE_KIND = {
     "snapshot": {"--memory", "--state-storage"},
     "rollback": {"--disks-only"},
+    "exec": {"--dry-run", "--explain"},
     # A container is restarted to move it, and a VM's disks keep their storages.
     "migrate": {"--timeout", "--storage", "--delete-snapshots"},
 }
@@ -105,9 +106,9 @@ def list_options(name):
 def test_whatever_can_be_created_has_all_verbs():
     groups = {name.removesuffix(" create") for name in LISTED if name.endswith(" create")}
     lacking = {group: VERBS - list_verbs(group) for group in groups - {"cluster"}}
-    # A token cannot change, and its list shows all but its secret.
+    # A token cannot change, a volume changes through its VM, and their lists show everything.
     assert {x: verbs for x, verbs in lacking.items() if verbs} == dict.fromkeys(
-        ("token", "api token"), {"show", "set"}
+        ("token", "api token", "volume"), {"show", "set"}
     )
 
 
@@ -129,7 +130,7 @@ def test_old_verbs_work_and_are_hidden(capsys):
 
 
 def test_vms_and_containers_have_the_same_commands_and_options():
-    assert list_verbs("vm") ^ list_verbs("container") == {"cdrom", "send-keys", "exec"}
+    assert list_verbs("vm") ^ list_verbs("container") == {"cdrom", "send-keys", "hibernate"}
     assert list_verbs("vm disk") ^ list_verbs("container disk") == {"reassign", "trim"}
     assert list_verbs("vm nic") == list_verbs("container nic")
     for verb in (list_verbs("vm") & list_verbs("container")).difference(HARDWARE):
@@ -157,6 +158,7 @@ def with_examples(monkeypatch):
 def test_a_list_has_a_header_and_json(name, capsys, with_examples, monkeypatch):
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
     words = name.split() + ["web"] * (name.split()[1] in ("disk", "nic"))
+    words += ["nas"] * (name == "volume list")
     words += ["--from", "nas"] * (name == "backup list")
     assert main(words) == 0
     assert re.search(r"(?m)^[A-Z]+  [A-Z ()]+\n.*[a-z]", capsys.readouterr().out)

@@ -186,6 +186,7 @@ def test_operators_can_only_start_stop_and_migrate():
         f"{kind}.{verb}" for kind in ("guest", "vm", "container") for verb in ("start", "stop")
     }
     power |= {f"{x}.{y}" for x in ("vm", "container") for y in ("reboot", "suspend", "resume")}
+    power |= {"vm.hibernate", *(f"node.{x}-guests" for x in ("start", "stop", "hibernate"))}
     assert allowed == {*power, "migrate", "container.migrate", "task.cancel"}
 
 

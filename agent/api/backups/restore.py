@@ -6,6 +6,7 @@ from agent.api.errors import invalid
 from agent.api.guests import GuestRef, find_guest, list_guests, require_free
 from agent.api.inventory import call_as_reader
 from agent.api.labels import make_unique_name, plan_label
+from agent.api.qemu.drives_change import name_volumes
 from agent.api.steps import Step
 from agent.api.storages.catalogue import find_storage
 from agent.api.storages.contents import find_volume
@@ -66,6 +67,8 @@ def restore_steps(
         "storage": resolve_storage(storage, node) if storage else None,
         "pool": pool or None,
     }
+    if kind == "vm":
+        values["volume_prefix"] = name_volumes(vmid)
     if old is None:
         restore = RestoreRequest(guest=saved_name, name=name, number=vmid, **values)
         return name, [(restore_backup, restore), *labelling]

@@ -48,6 +48,12 @@ async def list_members(_params: Parameters) -> list[Row]:
     return rows.format_cluster_status((await CACHE.read()).inventory)
 
 
+@route("GET", "/cluster/options")
+def read_options(_params: Parameters) -> Row:
+    """Report that the cluster has none of the options of a Proxmox VE datacenter."""
+    return {}
+
+
 @route("GET", "/cluster/nextid")
 def find_free_vmid(params: NextIdParameters) -> str:
     """Return the lowest free VMID. It is not reserved."""

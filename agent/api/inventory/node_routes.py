@@ -14,8 +14,11 @@ from agent.api.inventory.view import CACHE
 from agent.api.parameters import Flag, NodeParameters, Parameters, Vmid
 from agent.api.routing import route
 from agent.core.caller import Role, current_caller
+from agent.core.operation import Request
 from agent.guests.numbers.model import NumberedGuest
+from agent.monitoring.inventory.node.settings import list_package_updates, read_node_settings
 from agent.monitoring.inventory.operations import GuestStateRequest, read_guest_state
+from agent.runtime.dispatch.router import call
 
 
 class GuestListParameters(NodeParameters):
@@ -55,6 +58,39 @@ async def read_subscription(params: NodeParameters) -> Row:
     """Report that the node has no subscription, which Slipway does not need."""
     (await CACHE.read()).find_node(params.node)
     return {"status": "notfound"}
+
+
+@route("GET", "/nodes/{node}/dns")
+def read_dns(params: NodeParameters) -> Row:
+    """Return a node's first search domain, and its first three DNS servers."""
+    found = call(read_node_settings, Request(), params.node)
+    servers = {f"dns{number}": each for number, each in enumerate(found.nameservers[:3], 1)}
+    return {**servers, **{"search": each for each in found.search_domains[:1]}}
+
+
+@route("GET", "/nodes/{node}/time")
+def read_time(params: NodeParameters) -> Row:
+    """Return a node's time and time zone."""
+    found = call(read_node_settings, Request(), params.node)
+    return {
+        "time": found.time,
+        "localtime": found.time + found.utc_offset,
+        "timezone": found.timezone,
+    }
+
+
+@route("GET", "/nodes/{node}/apt/update")
+def list_updates(params: NodeParameters) -> list[Row]:
+    """List a node's pending updates. Their description, section and priority are empty."""
+    return [
+        {
+            **dict.fromkeys(("Description", "Section", "Priority"), ""),
+            **dict.fromkeys(("Package", "Title"), each.name),
+            **{"Version": each.new, "OldVersion": each.old},
+            **{"Origin": each.origin, "Arch": each.architecture},
+        }
+        for each in call(list_package_updates, Request(), params.node)
+    ]
 
 
 @route("GET", "/nodes/{node}/{kind:qemu|lxc}")

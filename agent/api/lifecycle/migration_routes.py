@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Literal
 
 from pydantic import Field
@@ -9,16 +10,22 @@ from pydantic import Field
 from agent.api.lifecycle.guest import GuestParameters, Off, read_activity, refuse, start_guest_task
 from agent.api.parameters import Flag
 from agent.api.qemu import options
+from agent.api.qemu.device_keys import plan_trim
 from agent.api.qemu.drives import format_volume
 from agent.api.qemu.query import list_local_disks, read_vm
 from agent.api.routing import route
+from agent.api.steps import Step
 from agent.api.tasks import start_task
 from agent.api.volume_ids import STORAGE_NAME, resolve_storage
 from agent.core.caller import Role
+from agent.core.errors import SlipwayError
 from agent.core.field_types import NodeName
 from agent.guests.container.migration import departure
 from agent.guests.container.migration.operations import migrate_to_node
 from agent.guests.vm.migration import operations as vms
+from agent.guests.vm.model import VmQuery
+from agent.guests.vm.operations import read_vm_configuration
+from agent.runtime.dispatch.router import call
 
 
 class MigrateParameters(GuestParameters):
@@ -92,7 +99,11 @@ def migrate_vm(params: VmParameters) -> str:
     if not params.online and read_activity(guest).is_active:
         raise refuse(guest, "is running, so its migration needs online=1")
     request = vms.MigrateRequest(guest=guest.name, node=params.target)
-    return start_task("qmigrate", guest.vmid, guest.node, [(vms.migrate_vm, request)])
+    steps: list[Step] = [(vms.migrate_vm, request)]
+    # A VM whose settings cannot be read can migrate nevertheless.
+    with suppress(SlipwayError):
+        steps += plan_trim(call(read_vm_configuration, VmQuery(name=guest.name)))
+    return start_task("qmigrate", guest.vmid, guest.node, steps)
 
 
 @route("POST", "/nodes/{node}/lxc/{vmid}/migrate", Role.OPERATOR)

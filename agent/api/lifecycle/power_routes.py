@@ -6,6 +6,7 @@ from typing import Annotated, Literal
 
 from pydantic import AfterValidator, Field
 
+from agent.api.errors import invalid
 from agent.api.guests import GuestRef
 from agent.api.lifecycle.guest import (
     GuestParameters,
@@ -70,9 +71,9 @@ class ResetParameters(PowerParameters):
 
 
 class SuspendParameters(PowerParameters):
-    """A suspension to memory."""
+    """A suspension."""
 
-    todisk: Off = False
+    todisk: Flag = Field(False, description="Save a VM's RAM on its node, and stop it.")
 
 
 class ResumeParameters(PowerParameters):
@@ -144,8 +145,12 @@ def reset_vm(params: ResetParameters) -> str:
 
 @route("POST", f"{STATUS}/suspend", Role.OPERATOR)
 def suspend_guest(params: SuspendParameters) -> str:
-    """Pause a guest. It keeps its memory on the node."""
+    """Pause a guest, or hibernate a VM."""
     guest = _find_active(params)
+    if params.todisk:
+        if guest.kind != "vm":
+            raise invalid("todisk", "only a VM can hibernate")
+        return start_guest_task(guest, "suspend", (vms.hibernate_vm, vm.VmRequest(name=guest.name)))
     if guest.kind == "vm":
         return start_guest_task(guest, "pause", (vms.pause_vm, vm.VmRequest(name=guest.name)))
     request = container.ContainerRequest(name=guest.name)

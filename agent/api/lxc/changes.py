@@ -11,6 +11,7 @@ from agent.api.inventory import call_as_reader
 from agent.api.labels import plan_name_change
 from agent.api.lxc import disks, nics
 from agent.api.lxc.config import format_config
+from agent.api.lxc.grants import format_grants, is_bind, parse_grants
 from agent.api.lxc.options import parse_hostname, parse_settings
 from agent.api.properties import OptionTexts
 from agent.api.steps import Step
@@ -30,7 +31,7 @@ def select_keys(texts: OptionTexts, pattern: str) -> dict[str, str]:
 
 
 def check_firewall(name: str, texts: OptionTexts) -> None:
-    """Raise ApiError if a NIC asks for a firewall that the container does not have."""
+    """Warn if a NIC asks for a firewall that the container does not have."""
     for key, text in select_keys(texts, r"net\d+").items():
         if nics.asks_for_firewall(key, text):
             settings = call_as_reader(read_firewall, Request()).settings
@@ -50,6 +51,11 @@ def plan_changes(details: ContainerDetails, vmid: int, texts: OptionTexts) -> li
     texts = {key: text for key, text in texts.items() if text != str(before.get(key, ""))}
     check_firewall(name, texts)
     fields = parse_settings(texts, before)
+    granted = format_grants(details, details.spellings, disks.index_disks(details))
+    fields |= parse_grants(texts, details, granted)
+    if changed := select_keys(texts, r"(mp|dev)\d+"):
+        # The other grants must keep their numbers.
+        fields["spellings"] |= granted | {key: text or None for key, text in changed.items()}
     disk_steps = list(_plan_disks(details, texts))
     steps = [*_plan_nics(details, texts), *disk_steps]
     devices = select_keys(texts, r"rootfs|(net|mp)\d+")
@@ -92,7 +98,10 @@ def _plan_disks(details: ContainerDetails, texts: OptionTexts) -> Iterator[Step]
     root_storage = existing[disks.ROOT_KEY].storage_name
     for key, text in select_keys(texts, r"rootfs|mp\d+").items():
         disk = existing.get(key)
-        if text:
+        if is_bind(key, text):
+            if disk:
+                raise invalid(key, "it has a volume already; delete the key first")
+        elif text:
             option = disks.parse_disk(key, text, root_storage)
             if disk:
                 yield from _plan_existing_disk(name, key, option, disk)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from agent.api.guest_config import Config, compute_digest
 from agent.api.lxc import disks, nics
+from agent.api.lxc.grants import format_grants
 from agent.api.lxc.options import format_settings
 from agent.guests.container.model import ContainerDetails
 
@@ -13,6 +14,7 @@ def format_config(details: ContainerDetails, vmid: int, *, current: bool = False
     settings, spellings = details.current if current else details, details.spellings
     config = format_settings(details, settings)
     config |= {nic.id: nics.format_nic(nic, spellings.get(nic.id)) for nic in settings.nics}
+    config |= format_grants(settings, spellings, disks.index_disks(details))
     for key, disk in disks.index_disks(details).items():
         if not (current and f"disk {disk.path}" in details.pending):
             config[key] = disks.format_disk(key, disk, vmid, spellings.get(key))

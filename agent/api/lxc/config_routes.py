@@ -86,8 +86,8 @@ def read_pending(params: ContainerParameters) -> list[dict[str, object]]:
 def change_config(params: ChangeParameters) -> None:
     """Change a container's configuration. All parts are checked before the first is applied."""
     for key in params.delete:
-        is_plain = key in ContainerOptions.model_fields.keys() - {"net", "mp"}
-        if not is_plain and not re.fullmatch("(net|mp|unused)[0-9]{1,3}", key):
+        is_plain = key in ContainerOptions.model_fields.keys() - {"net", "mp", "dev"}
+        if not is_plain and not re.fullmatch("(net|mp|dev|unused)[0-9]{1,3}", key):
             raise invalid("delete", f"a container has no option {key[:64]}")
     texts = collect_texts(params, ContainerOptions, params.delete)
     details = read_details(params.find_guest())

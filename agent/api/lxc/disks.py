@@ -13,6 +13,7 @@ from pydantic import TypeAdapter
 
 from agent.api.errors import ApiError, invalid
 from agent.api.guest_config import assign_unused_keys, blaming
+from agent.api.lxc.grants import is_bind
 from agent.api.properties import format_properties, parse_flag_property, parse_properties
 from agent.api.sizes import DECIMAL, format_size, parse_allocation, parse_size
 from agent.api.volume_ids import LVM_ALIAS, STORAGE_NAME, format_disk_id, parse_volume_id
@@ -96,7 +97,8 @@ def index_disks(details: ContainerDetails) -> dict[str, DiskDetails]:
         option = _parse_spelling(key, text) if re.fullmatch("mp[0-9]+", key) else None
         if option and option.path in by_path:
             found[key] = by_path.pop(option.path)
-    free = (f"mp{n}" for n in count() if f"mp{n}" not in found)
+    binds = [key for key, text in details.spellings.items() if is_bind(key, text)]
+    free = (f"mp{n}" for n in count() if f"mp{n}" not in (*found, *binds))
     found |= dict(zip(free, by_path.values(), strict=False))
     detached = {disk.id: disk for disk in details.disks if not disk.path}
     return found | assign_unused_keys(detached, details.spellings)

@@ -47,8 +47,8 @@ NEUTRAL_VALUES = {
 NUMERIC_KEYS = ("console", "tty")
 # The normal weight of cgroup v1, which the bpg provider sends by default.
 OLD_DEFAULT_WEIGHT = "1024"
-# Whether each feature is on. The kernel's keyring is available, which clients need not ask for.
-FEATURES = {"nesting": True, "keyctl": None, "fuse": False, "mknod": False, "force_rw_sys": False}
+# Whether each feature is on; None accepts both. The keyring always exists, and fuse is a grant.
+FEATURES = {"nesting": True, "keyctl": None, "fuse": None, "mknod": False, "force_rw_sys": False}
 CPU_KEYS = ("cores", "cpulimit")
 DNS_FIELDS = {"nameserver": "nameservers", "searchdomain": "search_domains"}
 
@@ -67,12 +67,15 @@ class ContainerOptions(MetadataOptions):
     searchdomain: str | None = Field(None, description="DNS search domains.")
     rootfs: str | None = Field(None, description="The root disk: STORAGE:GIBIBYTES.")
     mp: Annotated[dict[int, str], Numbered(MAX_MOUNT_POINTS)] = Field(
-        {}, description="A volume: STORAGE:GIBIBYTES,mp=PATH."
+        {}, description="A volume as STORAGE:GIBIBYTES, or a directory of the node; and mp=PATH."
+    )
+    dev: Annotated[dict[int, str], Numbered(32)] = Field(
+        {}, description="A device of the node: path, uid, gid and mode."
     )
     net: Annotated[dict[int, str], Numbered(MAX_NICS)] = Field(
         {}, description="A NIC: name, bridge, ip, gw, ip6, gw6, hwaddr, tag, rate and mtu."
     )
-    features: str | None = Field(None, description="nesting and keyctl are always on.")
+    features: str | None = Field(None, description="fuse; nesting and keyctl are always on.")
     ostype: str | None = Field(None, description="A label; all distributions are set up alike.")
     unprivileged: Flag | None = Field(None, description="Only 1.")
     arch: str | None = Field(None, description="Only amd64.")

@@ -18,6 +18,7 @@ from agent.api.lifecycle.guest import Off, read_activity, start_guest_task
 from agent.api.lxc import disks, nics
 from agent.api.lxc.changes import check_firewall, select_keys
 from agent.api.lxc.config_routes import CONTAINER, ContainerParameters, read_details
+from agent.api.lxc.grants import is_bind, parse_grants
 from agent.api.lxc.options import ContainerOptions, parse_hostname, parse_settings
 from agent.api.parameters import Flag, NodeParameters, Vmid
 from agent.api.properties import OptionTexts
@@ -115,8 +116,10 @@ def _start_creation(params: CreateParameters, kind: str, name: str, steps: list[
 def _plan_restore(params: CreateParameters, texts: OptionTexts) -> tuple[str, list[Step]]:
     """Return the container's name and the steps. The given settings replace the saved ones."""
     login = {"password": params.password, "ssh-public-keys": params.ssh_public_keys}
-    if keys := [*select_keys(texts, r"rootfs|(net|mp)\d+"), *(x for x in login if login[x])]:
-        raise invalid(keys[0], "a restored container has the disks, NICs and logins of its backup")
+    if keys := [*select_keys(texts, r"rootfs|(net|mp|dev)\d+"), *(x for x in login if login[x])]:
+        raise invalid(
+            keys[0], "a restored container has the disks, devices, NICs and logins of its backup"
+        )
     fields = parse_settings(texts, {})
     name, steps = restore_steps(
         "container",
@@ -143,10 +146,13 @@ def _plan_creation(params: CreateParameters, name: str, texts: OptionTexts) -> S
     fields = {"cores": "all"} | parse_settings(texts, {})
     networks = select_keys(texts, r"net\d+")
     disk_fields, disk_spellings = _parse_new_disks(params, texts)
-    spellings = fields.pop("spellings") | networks | disk_spellings
+    spellings = (
+        fields.pop("spellings") | networks | select_keys(texts, r"(mp|dev)\d+") | disk_spellings
+    )
     request = model.CreateRequest(
         **fields,
         **disk_fields,
+        **parse_grants(texts),
         name=name,
         number=params.vmid,
         template=template,
@@ -170,6 +176,8 @@ def _parse_new_disks(
     """Return the request's fields for the disks, and their spellings."""
     volumes, spellings = [], {}
     for key, text in ({"rootfs": DEFAULT_DISK_GIB} | select_keys(texts, r"rootfs|mp\d+")).items():
+        if is_bind(key, text):
+            continue
         option = disks.parse_disk(key, text, params.storage or LOCAL_STORAGE)
         if option.volume:
             raise invalid(key, "a new container gets new disks; use STORAGE:GIBIBYTES")

@@ -10,6 +10,8 @@ from agent.api.parameters import split_words
 from agent.api.properties import format_properties, parse_properties
 from agent.api.qemu.keys import Facts, Fields, Key, make_flag, make_neutral
 from agent.api.qemu.options import MAX_NICS
+from agent.api.volume_ids import to_image_reference
+from agent.definitions.guest_model.cloud_init import OWN_FILES
 from agent.guests.vm.cloud_init import PASSWORD_HASH
 
 MASKED_PASSWORD = "**********"
@@ -67,7 +69,20 @@ def _make_ip_config(number: int) -> Key:
     return Key(parse, show)
 
 
+def _parse_snippets(text: str) -> Fields:
+    values = parse_properties("cicustom", text, allowed=OWN_FILES)
+    return {
+        "cloud_init.snippets": {x: to_image_reference(y, "snippets") for x, y in values.items()}
+    }
+
+
+def _show_snippets(facts: Facts) -> str:
+    snippets = facts["cloud_init.snippets"].items()
+    return format_properties({part: name.replace(":", ":snippets/") for part, name in snippets})
+
+
 KEYS = {
+    "cicustom": Key(_parse_snippets, _show_snippets),
     "ciuser": Key(lambda text: {"cloud_init.user": text}, lambda facts: facts["cloud_init.user"]),
     "sshkeys": Key(_parse_ssh_keys, _show_ssh_keys),
     "nameserver": Key(

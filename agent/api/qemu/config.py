@@ -11,6 +11,7 @@ from agent.api.qemu.boot import format_boot
 from agent.api.qemu.drives import format_drive, format_volume, list_unused
 from agent.api.qemu.keys import HIDDEN, Facts, Key, read_facts
 from agent.api.qemu.nics import format_nic
+from agent.api.qemu.passthrough_keys import format_passthrough
 from agent.definitions.guest_model.spellings import get_label
 from agent.guests.vm.configuration import VmConfiguration, VmSettings
 
@@ -36,7 +37,7 @@ def _format_settings(vm: VmConfiguration, settings: VmSettings, vmid: int) -> Co
                 text = hardware_keys.format_nominal_volume(name, text, vmid)
             config[name] = _parse_number(text) if key.is_number else text
     if "uuid=" not in str(config.get("smbios1", "")):
-        config["smbios1"] = f"uuid={vm.uuid},{config.get('smbios1', '')}".removesuffix(",")
+        config["smbios1"] = f"uuid={facts['vm.uuid']},{config.get('smbios1', '')}".removesuffix(",")
     if settings.cloud_init and settings.cloud_init.password_hash:
         config["cipassword"] = cloud_init_keys.MASKED_PASSWORD
     for slot, drive in settings.drives.items():
@@ -46,8 +47,10 @@ def _format_settings(vm: VmConfiguration, settings: VmSettings, vmid: int) -> Co
     for name, nic in settings.nics.items():
         config[name] = format_nic(nic, spellings.get(name), is_filtered=vm.filtered)
     config |= {key: format_volume(volume, vmid) for key, volume in list_unused(vm).items()}
-    config |= {f"hostpci{number}": x for number, x in enumerate(settings.hardware.pci)}
-    config |= {f"usb{number}": f"host={x}" for number, x in enumerate(settings.hardware.usb)}
+    config |= format_passthrough(settings.hardware, spellings)
+    if settings.cloud_init:
+        # Clients read an absent key as 1.
+        config.setdefault("ciupgrade", 0)
     return {**config, **format_boot(settings, spellings)}
 
 

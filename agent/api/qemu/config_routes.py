@@ -19,8 +19,8 @@ from agent.api.routing import route
 from agent.api.steps import Step
 from agent.api.tasks import start_task
 from agent.api.unreadable import format_partial_config, read_or_substitute
-from agent.core.caller import Role
-from agent.guests.vm.model import SetRequest
+from agent.core.caller import Role, current_caller
+from agent.guests.vm.model import CloudInitChange, SetRequest
 from agent.guests.vm.operations import change_vm_settings
 from agent.runtime.dispatch.router import call
 
@@ -80,7 +80,7 @@ def _translate(params: ChangeParameters) -> list[Step]:
     check_digest(params.digest, str(config["digest"]))
     for name, keys in {"delete": params.delete, "revert": params.revert}.items():
         for key in keys:
-            if not is_known_key(key) or (key.startswith(("hostpci", "usb")) and key in config):
+            if not is_known_key(key):
                 raise invalid(name, f"Slipway does not support the option {key[:40]}")
     current = format_config(vm, params.vmid, current=True) if params.revert else {}
     for key in params.revert:
@@ -102,6 +102,11 @@ def read_pending_cloud_init(params: VmParameters) -> list[dict[str, object]]:
 
 @route("PUT", f"{VM_PATH}/cloudinit", Role.ADMINISTRATOR)
 def renew_cloud_init(params: VmParameters) -> None:
-    """Confirm that the next start writes the seed from the current settings, as each start does."""
-    guest = find_guest(params.vmid, "vm", params.node)
-    call(change_vm_settings, SetRequest(name=guest.name, dry_run=True))
+    """Copy the VM's snippets again. Each start writes the seed from the current settings."""
+    vm = read_vm(params)
+    snippets = vm.next.cloud_init.snippets if vm.next.cloud_init else {}
+    is_permitted = current_caller().role >= Role.ADMINISTRATOR
+    change = CloudInitChange(snippets=snippets if snippets and is_permitted else None)
+    call(
+        change_vm_settings, SetRequest(name=vm.name, cloud_init=change, dry_run=not change.snippets)
+    )

@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
+from agent.api.errors import ApiError
 from agent.api.guest_config import parse_integer
 from agent.api.parameters import parse_flag, split_words
 from agent.api.properties import format_properties, parse_properties
 from agent.api.qemu.keys import Facts, Fields, Key, choose, make_flag, name_choice
+from agent.api.steps import Step
 from agent.definitions.guest_model.devices import DEFAULT_VIDEO_MIB
+from agent.guests.vm.configuration import VmConfiguration
+from agent.guests.vm.model import VmQuery
+from agent.guests.vm.operations import trim_vm_disks
 from agent.importing.proxmox_vm import NO_VIDEO, VIDEO_MODELS
 
 VIDEO = {**VIDEO_MODELS, "qxl": "qxl", **NO_VIDEO}
@@ -20,13 +27,26 @@ SCSI_CONTROLLERS = {
 
 
 def _parse_agent(text: str) -> Fields:
-    neutral = {"fstrim_cloned_disks": False, "freeze-fs-on-backup": True}
-    values = parse_properties("agent", text, implied="enabled", allowed=(*neutral, "type"))
+    values = _split_agent(text)
     choose(values.get("type", "virtio"), {"virtio": None})
-    for name, value in neutral.items():
-        if parse_flag(values.get(name, value)) != value:
-            raise ValueError(f"Slipway supports only {name}={value:d}")
+    if not parse_flag(values.get("freeze-fs-on-backup", "1")):
+        raise ValueError("Slipway supports only freeze-fs-on-backup=1")
+    parse_flag(values.get("fstrim_cloned_disks", "0"))
     return {"devices.agent": parse_flag(values.get("enabled", "0"))}
+
+
+def _split_agent(text: str) -> dict[str, str]:
+    allowed = ("fstrim_cloned_disks", "freeze-fs-on-backup", "type")
+    return parse_properties("agent", text, implied="enabled", allowed=allowed)
+
+
+def plan_trim(vm: VmConfiguration) -> list[Step]:
+    """Return the step that follows a live copy of the VM's disks, if a client has asked for it."""
+    with suppress(ApiError, ValueError):
+        values = _split_agent(vm.spellings.get("agent", ""))
+        if vm.running and parse_flag(values.get("fstrim_cloned_disks", "0")):
+            return [(trim_vm_disks, VmQuery(name=vm.name))]
+    return []
 
 
 def _parse_video(text: str) -> Fields:

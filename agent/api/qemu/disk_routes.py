@@ -13,6 +13,7 @@ from agent.api.guest_config import blaming, check_digest
 from agent.api.parameters import Flag, Words
 from agent.api.qemu.changes import translate_change
 from agent.api.qemu.config import format_config
+from agent.api.qemu.device_keys import plan_trim
 from agent.api.qemu.drives import parse_drive
 from agent.api.qemu.drives_change import name_volumes
 from agent.api.qemu.hardware_keys import NOMINAL_VOLUMES
@@ -22,7 +23,7 @@ from agent.api.routing import route
 from agent.api.sizes import parse_new_size
 from agent.api.steps import Step
 from agent.api.tasks import start_task
-from agent.api.volume_ids import resolve_storage
+from agent.api.volume_ids import LVM_ALIAS, resolve_storage
 from agent.core.caller import Role
 from agent.definitions.guest_model.drives import SLOT
 from agent.guests.vm.configuration import VmConfiguration
@@ -88,7 +89,14 @@ def move_disk(params: MoveParameters) -> str:
         return start_task("qmmove", params.vmid, params.node, [_rename_nominal_volume(vm, params)])
     target, storage = _find_target(vm, params), resolve_storage(params.storage, params.node)
     old = parse_drive(params.disk, str(format_config(vm, params.vmid)[params.disk]))
-    spelling = replace(old, volume=params.storage).spelling
+    options = {key: x for key, x in old.options.items() if key != "format"}
+    options |= {"format": params.format} if params.format else {}
+    spelling = replace(old, volume=params.storage, options=options).spelling
+    record = SetRequest(name=vm.name, spellings={params.disk: spelling})
+    is_there = vm.next.volumes[params.disk].storage == storage
+    if is_there and params.storage == LVM_ALIAS != old.storage and params.format != "qcow2":
+        # Only the storage's name changes, and with it the format that clients see.
+        return start_task("qmmove", params.vmid, params.node, [(change_vm_settings, record)])
     with blaming("storage"):
         move = MoveRequest(
             name=vm.name,
@@ -98,8 +106,7 @@ def move_disk(params: MoveParameters) -> str:
             volume_prefix=name_volumes(params.vmid),
             keep_source=not params.delete,
         )
-    record = SetRequest(name=vm.name, spellings={params.disk: spelling})
-    steps: list[Step] = [(move_vm_disk, move), (change_vm_settings, record)]
+    steps: list[Step] = [(move_vm_disk, move), (change_vm_settings, record), *plan_trim(vm)]
     return start_task("qmmove", params.vmid, params.node, steps)
 
 

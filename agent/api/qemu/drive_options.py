@@ -26,8 +26,7 @@ LIMITS = {
     for end in ends
 }
 ERROR_POLICIES = {"enospc": "enospace", **{name: name for name in ("ignore", "report", "stop", "")}}
-# QEMU chooses how it submits requests, unless a client asks for a method other than its default.
-IO_METHODS = {"": "", "io_uring": "", "native": "native", "threads": "threads"}
+IO_METHODS = {"": "", "io_uring": "io_uring", "native": "native", "threads": "threads"}
 NEUTRAL_FLAGS = dict.fromkeys(("shared", "snapshot", "scsiblock", "detect_zeroes"), False)
 NAMES = (
     *("aio", "cache", "discard", "iothread", "queues", "replicate", "rerror", "ro", "serial"),
@@ -49,6 +48,8 @@ def parse_options(
         raise ValueError("ssd: a disk on the virtio bus does not have this option")
     io = choose(values.get("aio", ""), IO_METHODS)
     now = before or DriveOptions()
+    # Clients repeat their default for each disk, which must not make a running VM's disks pending.
+    io = "" if before and (io, now.io) == ("io_uring", "") else io
     # The storage decides whether a disk without this option is cached.
     cache = "" if now.cache == "" and io != "native" else "none"
     return DriveOptions.model_validate(

@@ -15,7 +15,7 @@ from agent.api.properties import format_properties, parse_properties
 from agent.api.qemu import drive_options
 from agent.api.qemu.keys import choose
 from agent.api.sizes import format_size, parse_allocation, parse_size
-from agent.api.volume_ids import LVM_ALIAS, STORAGE_NAME, VolumeId, format_disk_id
+from agent.api.volume_ids import LVM_ALIAS, STORAGE_NAME, VolumeId, format_disk_id, hide_format
 from agent.definitions.guest_model.drives import Drive, DriveKind
 from agent.guests.vm.configuration import VmConfiguration, VolumeSummary
 from agent.storage.volumes.query import DEFAULT_STORAGE
@@ -99,8 +99,13 @@ def format_drive(drive: Drive, volume: VolumeSummary | None, spelled: str, vmid:
                 and drive_options.parse_options(drive.slot, values, drive.options) == drive.options
             ):
                 options = dict(values)
+        shown = _name_storage(volume.storage, storage)
+        is_hidden = (
+            values.get("format") != "qcow2" and hide_format(shown, volume.name) != volume.name
+        )
+        name = name.removesuffix(".qcow2") if is_hidden else name
         if "format" in options:
-            options["format"] = volume.format or "raw"
+            options["format"] = "raw" if is_hidden else volume.format or "raw"
     size = format_size(volume.size_bytes or 0) if volume else None
     return format_properties({"file": name, **options, "size": size}, implied="file")
 

@@ -12,11 +12,12 @@ from agent.api.qemu.drive_options import parse_options
 from agent.api.qemu.drives import DriveText, format_volume, list_unused, parse_drive
 from agent.api.sizes import parse_allocation
 from agent.api.steps import Step
-from agent.api.volume_ids import parse_volume_id, resolve_storage, to_image_reference
+from agent.api.volume_ids import hide_format, parse_volume_id, resolve_storage, to_image_reference
 from agent.definitions.guest_model.drives import SLOT, split_slot
 from agent.guests.vm.configuration import VmConfiguration, VolumeSummary
 from agent.guests.vm.disks import model, operations
 from agent.guests.vm.model import DriveChange, NewDisk
+from agent.storage.sources import is_independent
 
 
 def name_volumes(vmid: int) -> str:
@@ -63,6 +64,8 @@ class DrivesChange:
             self.vacated |= {x: y for x, y in self.changes.items() if y and y.seed}
         deleted = [unused[key] for key in texts if key in unused]
         self._erased = [slot for slot in self.detached if force and not texts[slot]]
+        # An independent volume is not the VM's to erase.
+        self._erased = [x for x in self._erased if not is_independent(self._volumes[x].name)]
         deleted += [self._volumes[slot] for slot in self._erased]
         self._deleted = [str(each) for each in deleted]
         if {each.volume for each in self._attached} & set(self._deleted):
@@ -120,10 +123,14 @@ class DrivesChange:
         return text.volume == format_volume(volume, self._vmid)
 
     def _resolve(self, text: str) -> str:
+        if text.startswith("/dev/disk/"):
+            return text
         volume = parse_volume_id(text)
         if volume.content != "images":
             raise ValueError("to copy an image into a disk, use STORAGE:0,import-from=VOLUME")
-        return f"{resolve_storage(volume.storage, self._node)}/{volume.name}"
+        name = f"{resolve_storage(volume.storage, self._node)}/{volume.name}"
+        own = map(str, (*self._volumes.values(), *(self._vm.detached if self._vm else ())))
+        return next((each for each in own if hide_format(volume.storage, each) == name), name)
 
     def _set_medium(self, slot: str, text: DriveText, volume: VolumeSummary | None) -> None:
         if text.volume == "cdrom":

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import re
+from uuid import UUID
 
 from agent.api.guest_config import parse_integer
 from agent.api.parameters import parse_flag, split_words
@@ -127,7 +128,7 @@ def _parse_smbios(text: str) -> Fields:
     entries = {name: values[name] for name in SMBIOS_ENTRIES if values.get(name)}
     if parse_flag(values.get("base64", "0")):
         entries = {name: base64.b64decode(x, validate=True).decode() for name, x in entries.items()}
-    identity = {"vm.uuid": values["uuid"].lower()} if "uuid" in values else {}
+    identity = {"vm.uuid": str(UUID(values["uuid"]))} if "uuid" in values else {}
     return {"devices.smbios": entries, **identity}
 
 
@@ -188,6 +189,10 @@ KEYS = {
         _parse_tpm, lambda x: x["devices.tpm"] and f"local:1,version=v{x['devices.tpm']}"
     ),
     "smbios1": Key(_parse_smbios, _show_smbios),
+    # Slipway never shows the ID, because it changes at a restore, a clone and a rollback.
+    "vmgenid": Key(
+        lambda text: {"devices.generation_id": choose(text, {"1": True, "0": False})}, unset="0"
+    ),
     "ostype": Key(_parse_system, _show_system),
     "arch": make_neutral("x86_64"),
     "shares": make_neutral("1000", "0"),

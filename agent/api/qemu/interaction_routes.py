@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http import HTTPStatus
-from typing import Literal, get_args
+from typing import Annotated, Literal, get_args
 
-from pydantic import Field, JsonValue, SecretStr
+from pydantic import BeforeValidator, Field, JsonValue, SecretStr
 
 from agent.api.errors import ApiError, invalid
 from agent.api.guests import find_guest
@@ -17,8 +17,13 @@ from agent.api.routing import route
 from agent.core.caller import Role
 from agent.core.errors import SlipwayError
 from agent.guests.vm.interaction import KEYS
-from agent.guests.vm.model import AgentQuery, AgentQueryName, KeysRequest
-from agent.guests.vm.operations import query_vm_agent, send_vm_keys
+from agent.guests.vm.model import AgentQuery, AgentQueryName, ExecRequest, KeysRequest, ProgramQuery
+from agent.guests.vm.operations import (
+    query_vm_agent,
+    read_program_in_vm,
+    send_vm_keys,
+    start_program_in_vm,
+)
 from agent.runtime.dispatch.router import call
 
 POSTED_QUERIES = ("ping", "fsfreeze-status")
@@ -29,6 +34,23 @@ class AgentParameters(VmParameters):
     """A query of the guest agent."""
 
     command: AgentQueryName
+
+
+class ExecParameters(VmParameters):
+    """A program to run in the guest."""
+
+    command: Annotated[
+        tuple[SecretStr, ...], BeforeValidator(lambda x: [x] if isinstance(x, str) else x)
+    ] = Field(min_length=1, max_length=256, description="The program; repeat it for each argument.")
+    input_data: SecretStr | None = Field(
+        None, alias="input-data", max_length=1 << 16, description="Its standard input."
+    )
+
+
+class ProgramParameters(VmParameters):
+    """A program that the guest agent has started."""
+
+    pid: int = Field(ge=0, lt=1 << 32, description="The result of agent/exec.")
 
 
 class KeyParameters(VmParameters):
@@ -60,6 +82,32 @@ def query_agent(params: AgentParameters) -> dict[str, JsonValue]:
     guest = find_guest(params.vmid, "vm", params.node)
     with _using_client_words(params.vmid):
         return {"result": call(query_vm_agent, AgentQuery(name=guest.name, query=params.command))}
+
+
+@route("POST", f"{VM_PATH}/agent/exec", Role.ADMINISTRATOR)
+def start_program(params: ExecParameters) -> dict[str, int]:
+    """Have the guest agent start a program."""
+    guest = find_guest(params.vmid, "vm", params.node)
+    request = ExecRequest(name=guest.name, words=params.command, input=params.input_data)
+    with _using_client_words(params.vmid):
+        return {"pid": call(start_program_in_vm, request)}
+
+
+@route("GET", f"{VM_PATH}/agent/exec-status", Role.ADMINISTRATOR)
+def read_program(params: ProgramParameters) -> dict[str, object]:
+    """Return whether such a program has exited, and then its status and output."""
+    guest = find_guest(params.vmid, "vm", params.node)
+    with _using_client_words(params.vmid):
+        state = call(read_program_in_vm, ProgramQuery(name=guest.name, pid=params.pid))
+    values = {
+        "exited": int(state.exited),
+        "exitcode": state.status,
+        "signal": state.signal,
+        "out-data": state.output or None,
+        "err-data": state.errors or None,
+        "out-truncated": int(state.truncated) or None,
+    }
+    return {key: value for key, value in values.items() if value is not None}
 
 
 @route("PUT", f"{VM_PATH}/sendkey", Role.ADMINISTRATOR)

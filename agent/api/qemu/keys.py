@@ -91,7 +91,7 @@ def name_choice(value: object, choices: Mapping[str, object]) -> str:
 def list_cloud_init_facts(settings: CloudInit | None) -> Fields:
     """Return the values of cloud-init's fields. A VM without it has the defaults."""
     config = settings or CloudInit()
-    names = ("user", "ssh_keys", "nameservers", "search_domains", "upgrade")
+    names = ("user", "ssh_keys", "nameservers", "search_domains", "upgrade", "snippets")
     networks = {
         f"networks.{name}": (frozenset(each.addresses), frozenset(each.gateways))
         for name, each in config.networks.items()
@@ -115,7 +115,7 @@ def read_facts(vm: VmConfiguration, settings: VmSettings) -> Facts:
         # It is True for a balloon that takes nothing from the guest.
         "vm.balloon": is_full or hardware.balloon_bytes >> 20,
         "vm.start_at_boot": vm.start_at_boot,
-        "vm.uuid": vm.uuid,
+        "vm.uuid": devices.smbios_uuid or vm.uuid,
         "vm.system_id": vm.system_id,
     }
     synonyms: list[tuple[str, object]] = [("topology.online", hardware.cores)]

@@ -64,7 +64,7 @@ def parse_nic(key: str, text: str, before: Nic | None, *, is_filtered: bool) -> 
 
 
 def format_nic(nic: Nic, spelled: str | None, *, is_filtered: bool) -> str:
-    """Return a NIC's text, which claims a firewall only while that is in force."""
+    """Return a NIC's text, as the client has written it while that describes the NIC."""
     mac = nic.mac.upper()
     options: dict[str, Any] = {
         "bridge": nic.bridge or None,
@@ -79,6 +79,5 @@ def format_nic(nic: Nic, spelled: str | None, *, is_filtered: bool) -> str:
         _, spelled_mac, values = _split(nic.name, spelled or "")
         mac = spelled_mac if spelled_mac.lower() == nic.mac else mac
         if _parse_options(values).items() <= dict(nic).items():
-            is_false_claim = parse_flag(values.get("firewall", "0")) and not is_filtered
-            options = values | ({"firewall": None} if is_false_claim else {})
+            options = values
     return format_properties({nic.model or "rtl8139": mac, **options})

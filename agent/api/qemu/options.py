@@ -15,8 +15,8 @@ MAX_NICS = 32
 Texts = dict[int, str]
 # Clients delete these keys when they do not use them. No VM has them.
 _ABSENT_KEYS = re.compile(
-    r"args|hookscript|cicustom|hugepages|ivshmem|amd-sev|spice_enhancements|vmgenid|startdate|lock"
-    r"|vmstatestorage|(hostpci|usb|virtiofs|numa|parallel|audio)[0-9]{1,2}"
+    r"args|hookscript|hugepages|ivshmem|amd-sev|spice_enhancements|startdate|lock"
+    r"|vmstatestorage|(numa|parallel|audio)[0-9]{1,2}"
 )
 
 
@@ -67,6 +67,11 @@ class VmOptions(MetadataOptions):
     virtio: Annotated[Texts, Numbered(16)] = Field({}, description="A disk.")
     net: Annotated[Texts, Numbered(MAX_NICS)] = Field({}, description="A NIC.")
     serial: Annotated[Texts, Numbered(4)] = Field({}, description="A serial port: socket.")
+    hostpci: Annotated[Texts, Numbered(16)] = Field({}, description="A PCI device or mapping.")
+    usb: Annotated[Texts, Numbered(15)] = Field({}, description="A USB device or mapping.")
+    virtiofs: Annotated[Texts, Numbered(10)] = Field({}, description="A directory's mapping.")
+    vmgenid: str | None = Field(None, description="1 for a generation ID, and 0 for none.")
+    cicustom: str | None = Field(None, description="Snippets, such as user=local:snippets/NAME.")
     ipconfig: Annotated[Texts, Numbered(MAX_NICS)] = Field({}, description="A NIC's addresses.")
     ciuser: str | None = Field(None, description="The user that cloud-init creates.")
     cipassword: SecretStr | None = Field(None, description="That user's password, or its hash.")

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from http import HTTPStatus
 from typing import Literal
@@ -16,6 +18,8 @@ from agent.api.guests import find_guest, require_free
 from agent.api.labels import plan_label, start_creation
 from agent.api.parameters import Flag, NodeName, Vmid
 from agent.api.qemu.changes import choose_name, translate_creation
+from agent.api.qemu.config import format_config
+from agent.api.qemu.drives import parse_drive
 from agent.api.qemu.drives_change import name_volumes
 from agent.api.qemu.options import VM_PATH, VmOptions, VmParameters
 from agent.api.qemu.query import list_local_disks, read_vm
@@ -29,8 +33,8 @@ from agent.definitions.guest_model.drives import SLOT
 from agent.guests.vm.clones.operations import CloneRequest, TemplateRequest, clone_vm, set_template
 from agent.guests.vm.configuration import VmConfiguration
 from agent.guests.vm.migration.operations import MigrateRequest, migrate_vm
-from agent.guests.vm.model import VmRequest
-from agent.guests.vm.operations import boot_vm, delete_stopped_vm
+from agent.guests.vm.model import SetRequest, VmRequest
+from agent.guests.vm.operations import boot_vm, change_vm_settings, delete_stopped_vm
 from agent.storage.volumes.query import DEFAULT_STORAGE
 
 
@@ -141,11 +145,26 @@ def _start_clone(params: CloneParameters, vm: VmConfiguration, label: str, name:
         name=vm.name, new_name=name, linked=linked, number=params.newid, **values, **naming
     )
     steps: list[Step] = [(clone_vm, request), *plan_label("vm", name, label)]
+    if params.storage:
+        steps.append(
+            (change_vm_settings, SetRequest(name=name, spellings=_spell_disks(vm, params)))
+        )
     if params.target and params.target != params.node:
         if linked and list_local_disks(vm, params.node, params.target):
             raise invalid("target", "a linked clone of local disks cannot move; set full=1")
         steps.append((migrate_vm, MigrateRequest(guest=name, node=params.target)))
     return start_task("qmclone", params.vmid, params.node, steps)
+
+
+def _spell_disks(vm: VmConfiguration, params: CloneParameters) -> dict[str, str | None]:
+    """The clone's disks have their storage's name as the client has written it."""
+    config, spellings = format_config(vm, params.vmid), dict[str, str | None]()
+    for slot in (slot for slot, drive in vm.next.drives.items() if drive.kind == "disk"):
+        with suppress(ApiError, ValueError):
+            old = parse_drive(slot, str(config[slot]))
+            options = old.options | ({"format": params.format} if params.format else {})
+            spellings[slot] = replace(old, volume=params.storage or "", options=options).spelling
+    return spellings
 
 
 @route("POST", f"{VM_PATH}/template", Role.ADMINISTRATOR)

@@ -13,6 +13,7 @@ from agent.api.qemu.cloud_init_keys import parse_password
 from agent.api.qemu.config import KEYS
 from agent.api.qemu.keys import HIDDEN, Facts, Fields, list_cloud_init_facts, read_facts
 from agent.api.qemu.nics import parse_nic
+from agent.api.qemu.passthrough_keys import translate_passthrough
 from agent.definitions.guest_model.device_change import DeviceChange
 from agent.definitions.guest_model.drives import SLOT
 from agent.definitions.guest_model.hardware import HOST_CPU_MODES
@@ -52,8 +53,6 @@ class SettingsChange:
             changes = self._facts.select_changes(values)
             for part, model in MODELS.items():
                 model(**_select(changes, part))
-            if "vm.uuid" in changes:
-                raise ValueError("uuid: Slipway chooses a VM's UUID")
             self._spellings[name] = (HIDDEN + text if hidden else text) if text else None
             MetadataRequest(spellings={name: self._spellings[name]})
         self._wanted |= values
@@ -69,6 +68,9 @@ class SettingsChange:
         if texts.get("cipassword") or ("cipassword" in texts and self._has_seed):
             changes |= parse_password(texts["cipassword"])
         metadata = parse_metadata(texts)
+        hardware, spelled = (self._vm.next.hardware, self._vm.spellings) if self._vm else (None, {})
+        devices, written = translate_passthrough(texts, hardware, spelled)
+        changes |= {f"hardware.{name}": value for name, value in devices.items()}
         fields = {
             "hardware": self._make_hardware(changes),
             "devices": self._make_devices(changes),
@@ -77,7 +79,7 @@ class SettingsChange:
             "boot_order": self._make_boot_order(texts),
             "start_at_boot": changes.get("vm.start_at_boot"),
         }
-        spellings = self._spellings | metadata.pop("spellings")
+        spellings = self._spellings | written | metadata.pop("spellings")
         if self._vm:
             metadata = {x: y for x, y in metadata.items() if y != getattr(self._vm.metadata, x)}
         return {**fields, **metadata, "spellings": spellings}
@@ -120,6 +122,8 @@ class SettingsChange:
         if "hardware.cpu" in changes:
             # A new model replaces the flags.
             values["cpu_flags"] = now["devices.cpu_flags"]
+        if uuid := changes.get("vm.uuid"):
+            values["smbios_uuid"] = "" if self._vm and uuid == self._vm.uuid else uuid
         if _select(changes, "serial"):
             values["serial_ports"] = [int(x) for x, has in _select(now, "serial").items() if has]
         return DeviceChange(**values)

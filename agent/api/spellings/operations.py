@@ -22,8 +22,8 @@ STORE = LocalRecordStore(Path("/var/lib/slipway/api-spellings"))
 MAX_TEXT_CHARACTERS = 1024
 
 Text = Annotated[str, Field(max_length=MAX_TEXT_CHARACTERS)]
-Texts = Annotated[dict[str, Text], Field(max_length=8)]
-Named = Literal["storage", "backup-job", "ha-group", "interface"]
+Texts = Annotated[dict[str, Text], Field(max_length=32)]
+Named = Literal["storage", "backup-job", "ha-group", "interface", "mapping"]
 Subject = Literal[Named, "ha-guest"]
 RECORDS = API_SPELLINGS.with_codec(TypeAdapter(dict[str, str]).validate_json, json.dumps)
 

@@ -28,7 +28,7 @@ from agent.storage.volumes.query import DEFAULT_STORAGE
 # Clients see a backup repository as a storage of this type.
 REPOSITORY_TYPE = "restic"
 DISKS = ("images", "rootdir")
-FILES = ("backup", "images", "import", "iso", "rootdir")
+FILES = ("backup", "images", "import", "iso", "rootdir", "snippets")
 # The type and the contents of each of Slipway's storage types.
 TYPES: dict[str, tuple[str, tuple[str, ...]]] = {
     "directory": ("dir", FILES),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from datetime import datetime
@@ -10,12 +11,13 @@ from http import HTTPStatus
 from agent.api.errors import ApiError
 from agent.api.guests import GUEST_TYPES, list_guests
 from agent.api.storages.catalogue import ListedStorage
-from agent.api.volume_ids import VolumeId, format_disk_id
+from agent.api.volume_ids import IMG, VolumeId, format_disk_id, hide_format
 from agent.backup.model import TIME_FORMAT
 from agent.definitions.keys import parse_guest_key
 from agent.monitoring.inventory.contents.model import ItemKind, StoredItem
 from agent.monitoring.inventory.contents.operations import ContentsRequest, list_contents
 from agent.runtime.dispatch.router import call
+from agent.storage.sources import INDEPENDENT_NAME
 
 CONTENTS: dict[ItemKind, str] = {
     "vm-disk": "images",
@@ -24,6 +26,8 @@ CONTENTS: dict[ItemKind, str] = {
     "cloud": "import",
     "template": "vztmpl",
     "backup": "backup",
+    "snippet": "snippets",
+    "volume": "images",
 }
 
 
@@ -41,11 +45,20 @@ def list_volumes(
 ) -> list[ListedVolume]:
     """Return what the caller may see of these contents, or only the items of one VMID."""
     kinds = tuple(kind for kind, content in CONTENTS.items() if content in contents)
+    kinds += ("cloud",) if "iso" in contents and "cloud" not in kinds else ()
     has_guests = {"images", "rootdir", "backup"} & set(contents)
     numbers = {guest.key: guest.vmid for guest in list_guests()} if has_guests else {}
     key = next((key for key, number in numbers.items() if number == vmid), "")
     request = ContentsRequest(storage=storage.name, kinds=kinds, guest=key)
-    volumes = (_identify(storage.id, x, numbers) for x in call(list_contents, request, node))
+    items = call(list_contents, request, node)
+    images = [
+        x.model_copy(update={"kind": "iso"})
+        for x in items
+        if x.kind == "cloud" and x.name.endswith(IMG)
+    ]
+    volumes = (
+        _identify(storage.id, x, numbers) for x in (*items, *images) if CONTENTS[x.kind] in contents
+    )
     return [each for each in volumes if vmid in (None, each.vmid)]
 
 
@@ -55,8 +68,7 @@ def find_volume(storage: ListedStorage, node: str, volume: VolumeId) -> ListedVo
     found = [
         each
         for each in list_volumes(storage, node, contents)
-        if (each.volid.partition("/")[2] if volume.content == "backup" else each.item.name)
-        == volume.name
+        if volume.name in (re.split("[:/]", each.volid)[-1], each.item.name)
     ]
     if len(found) != 1:
         problem = "is ambiguous" if found else "does not exist"
@@ -66,8 +78,12 @@ def find_volume(storage: ListedStorage, node: str, volume: VolumeId) -> ListedVo
 
 def _identify(storage: str, item: StoredItem, numbers: Mapping[str, int]) -> ListedVolume:
     vmid = item.label.number or numbers.get(item.guest)
-    if item.kind in ("vm-disk", "container-disk"):
-        return ListedVolume(format_disk_id(storage, item.name, vmid), vmid, item)
+    if independent := re.fullmatch(INDEPENDENT_NAME, item.name) if item.kind == "volume" else None:
+        vmid = int(independent["number"])
+    if item.kind in ("vm-disk", "container-disk", "volume"):
+        name = hide_format(storage, item.name)
+        item = item if name == item.name else item.model_copy(update={"format": "raw"})
+        return ListedVolume(format_disk_id(storage, name, vmid), vmid, item)
     name = item.name
     if item.kind == "backup":
         kind, guest = parse_guest_key(item.guest)

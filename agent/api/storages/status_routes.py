@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from http import HTTPStatus
+
 from pydantic import Field
 
+from agent.api.errors import ApiError
 from agent.api.inventory import call_as_reader
 from agent.api.parameters import Flag, NodeName, NodeParameters, Words
 from agent.api.routing import route
@@ -45,7 +48,12 @@ def list_node_storages(params: ListParameters) -> list[dict[str, object]]:
 @route("GET", "/nodes/{node}/storage/{storage}/status")
 def read_storage_status(params: StorageParameters) -> dict[str, object]:
     """Return a storage's state and space."""
-    storage = find_storage(params.storage, params.node)
+    try:
+        storage = find_storage(params.storage, params.node)
+    except ApiError:
+        # Kubernetes' CSI plugin matches these words.
+        errors = {"storage": "No such storage."}
+        raise ApiError(HTTPStatus.BAD_REQUEST, "Parameter verification failed.", errors) from None
     return _describe(storage, _read_usage(params.node).get(storage.name))
 
 

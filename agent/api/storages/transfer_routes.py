@@ -1,4 +1,4 @@
-"""Adds ISOs, disk images and container templates to a storage, by upload or download."""
+"""Adds ISOs, disk images, container templates and snippets to a storage, by upload or download."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def _require_verification(verify: bool) -> bool:
 class FileParameters(StorageParameters):
     """A new file. An upload has these values in its form, in which `filename` is the file."""
 
-    content: Literal["iso", "vztmpl", "import"] | None = None
+    content: Literal["iso", "vztmpl", "import", "snippets"] | None = None
     filename: str | None = None
     checksum: str | None = None
     algorithm: Algorithm | None = Field(None, alias="checksum-algorithm")
@@ -57,6 +57,10 @@ class UrlParameters(NodeParameters):
 
 class DownloadParameters(FileParameters, UrlParameters):
     """A file to download."""
+
+    compression: Literal["gz", "lzo", "zst", "bz2", "xz"] | None = Field(
+        None, description="Decompress the file, after its checksum has been verified."
+    )
 
 
 @route("POST", STORAGE + "/upload", Role.ADMINISTRATOR)
@@ -94,7 +98,10 @@ def download_file(params: DownloadParameters) -> str:
     authorize(uploads.download_file, current_caller())
     destination = _choose_destination(params)
     request = uploads.DownloadRequest(
-        destination=destination, url=params.url, checksum=_parse_checksum(params)
+        destination=destination,
+        url=params.url,
+        checksum=_parse_checksum(params),
+        decompress=params.compression is not None,
     )
     step = (uploads.download_file, request)
     try:
@@ -137,7 +144,7 @@ def _choose_destination(params: FileParameters) -> Destination:
         raise invalid("filename", "to import an appliance, run: slipway guest import")
     storage = find_storage(params.storage, params.node)
     storage.require_content(content, "content")
-    kind = "template" if content == "vztmpl" else "image"
+    kind = {"vztmpl": "template", "snippets": "snippet"}.get(content, "image")
     return Destination.model_validate({"storage": storage.name, "kind": kind, "name": name})
 
 

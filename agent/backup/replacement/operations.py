@@ -34,7 +34,7 @@ from agent.guests.changes import delete_guest
 from agent.guests.numbers.operations import list_guest_numbers
 from agent.guests.settings import attachment
 from agent.guests.vm.disks.operations import list_vm_disks
-from agent.guests.vm.model import VmQuery
+from agent.guests.vm.model import NewName, VmQuery
 from agent.node.guest_lock import lock_guests
 from agent.runtime.dispatch import router
 
@@ -63,6 +63,7 @@ class ReplaceRequest(ChangeRequest):
         str | None, OPEN, Option("the guest's name afterwards", "NAME", "as", dest="name")
     ] = None
     pool: Annotated[PoolName | None, OPEN, Option("the guest's pool afterwards", "POOL")] = None
+    volume_prefix: Open[NewName | None] = None
 
 
 def _find_backup(request: ReplaceRequest) -> tuple[NamedBackup, BackupLabel]:
@@ -119,6 +120,7 @@ def replace_guest(request: ReplaceRequest) -> Plan:
         time=backup.time,
         name=request.name or old.name,
         number=old.number,
+        volume_prefix=request.volume_prefix,
         pool=request.pool or pool_of(key) or None,
     )
     # The role on the guest ends with its deletion, so each step is admitted before that.

@@ -60,7 +60,9 @@ def restore_guest(
     changes: executor.RestoreChanges = executor.RestoreChanges(),
 ) -> Plan:
     """Restore a backup as `name`; see `agent.backup.executor.restore_guest`."""
-    planner = partial(plan_vm_restore, disk_storages=changes.disk_storages)
+    planner = partial(
+        plan_vm_restore, disk_storages=changes.disk_storages, volume_prefix=changes.volume_prefix
+    )
     with mount_backup(restic, backup) as mounted:
         return executor.restore_backup(
             mounted,

@@ -22,6 +22,7 @@ def plan_vm_restore(
     dry_run: bool,
     edit: Callable[[Vm], Vm] = lambda vm: vm,
     disk_storages: Mapping[str, str] | None = None,
+    volume_prefix: str | None = None,
 ) -> tuple[Command, ...]:
     """Plan a restore; see `agent.backup.vms.plan_restore_to_storages`."""
     return vms.plan_restore_to_storages(
@@ -32,6 +33,7 @@ def plan_vm_restore(
         read_disks=_read_disks,
         disk_storages=disk_storages,
         edit=edit,
+        volume_prefix=volume_prefix,
     )
 
 

@@ -83,9 +83,6 @@ def _add_hooks(actions: Subcommands) -> None:
         "Mount the disks of a container that is about to start.",
         "slipway container mount web --from /var/lib/lxc/web/config",
     )
-    mount.add_argument(
-        "--from", dest="source", required=True, type=Path, metavar="FILE", help="its configuration"
-    )
     release = add_command(
         actions,
         "release",
@@ -93,10 +90,40 @@ def _add_hooks(actions: Subcommands) -> None:
         "Unmount the disks of a container that has stopped.",
         "slipway container release web",
     )
-    for parser, handler in ((mount, mount_disks), (release, release_disks)):
+    stage = add_command(
+        actions,
+        "stage",
+        INTERNAL,
+        "Provide the node's directories and devices to a container that is about to start.",
+        "slipway container stage web --from /var/lib/lxc/web/config",
+    )
+    unstage = add_command(
+        actions,
+        "unstage",
+        INTERNAL,
+        "Unmount them on the node, once the container has its own mounts.",
+        "slipway container unstage web",
+    )
+    for parser in (mount, stage):
+        parser.add_argument(
+            "--from",
+            dest="source",
+            required=True,
+            type=Path,
+            metavar="FILE",
+            help="its configuration",
+        )
+    handlers = {
+        mount: mount_disks,
+        release: release_disks,
+        stage: stage_grants,
+        unstage: unstage_grants,
+    }
+    for parser, handler in handlers.items():
         parser.add_argument("name", metavar="NAME", help="name of the container")
-        parser.add_argument("--monitor", type=int, default=0, metavar="PID", help="LXC's process")
         set_handler(parser, handler)
+    for parser in (mount, release):
+        parser.add_argument("--monitor", type=int, default=0, metavar="PID", help="LXC's process")
 
 
 def start_container(options: argparse.Namespace) -> int:
@@ -146,4 +173,17 @@ def release_disks(options: argparse.Namespace) -> int:
     """Unmount a container's disks."""
     request = hooks.ReleaseRequest(name=options.name, monitor=options.monitor)
     call_operation(options, hooks.release_mounted_disks, request)
+    return 0
+
+
+def stage_grants(options: argparse.Namespace) -> int:
+    """Provide a container's grants."""
+    request = hooks.MountRequest(name=options.name, source=options.source)
+    call_operation(options, hooks.stage_grants, request)
+    return 0
+
+
+def unstage_grants(options: argparse.Namespace) -> int:
+    """Unmount a container's grants on the node."""
+    call_operation(options, hooks.unstage_grants, hooks.ReleaseRequest(name=options.name))
     return 0

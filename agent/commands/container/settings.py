@@ -109,6 +109,8 @@ def show_container(options: argparse.Namespace) -> int:
         **describe_metadata(found.metadata),
         **{f"Disk {disk.id}": _format_disk(disk) for disk in found.disks},
         **{f"NIC {nic.id}": _format_nic(nic) for nic in found.nics},
+        "Directories": "\n".join(found.binds),
+        "Devices": "\n".join(found.devices),
         "DNS": ", ".join((*found.dns.nameservers, *found.dns.search_domains)),
         "Snapshots": ", ".join(found.snapshots),
         "After a restart": ", ".join(found.pending),

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import argparse
+import math
 import os
+import sys
+from functools import partial
 
 from agent.cluster.names import local_node_name
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
@@ -17,6 +20,7 @@ from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.foreground import run_in_foreground
+from agent.core.wait import poll_until
 from agent.guests.power import VIRSH
 from agent.guests.vm import model, operations
 
@@ -64,6 +68,16 @@ def add_parsers(actions: Subcommands) -> None:
     set_handler(parser, suspend_vm, report="Suspended VM {name}.")
 
     parser = add_power_command(
+        actions,
+        "vm",
+        "hibernate",
+        "save a VM's RAM, and stop it",
+        "Save a VM's RAM on its node's system disk, and stop it. `slipway vm start` continues it.",
+    )
+    add_no_wait_option(parser)
+    set_handler(parser, hibernate_vm, report="Hibernated VM {name}.")
+
+    parser = add_power_command(
         actions, "vm", "resume", "continue a paused VM", "Let a suspended VM continue."
     )
     set_handler(parser, resume_vm, report="Resumed VM {name}.")
@@ -89,6 +103,19 @@ def add_parsers(actions: Subcommands) -> None:
     parser.set_defaults(takes_secret=True)
     set_handler(parser, send_keys)
 
+    parser = add_command(
+        actions,
+        "exec",
+        "run a command in a VM",
+        "Have a VM's guest agent run a command, and print up to 256 KiB of its output when it has "
+        "exited. The exit status is the command's.",
+        "slipway vm exec web -- cloud-init status",
+    )
+    parser.add_argument("name", metavar="NAME", help="name of the VM")
+    parser.add_argument("command", nargs="+", metavar="COMMAND", help="a program and its arguments")
+    parser.set_defaults(takes_secret=True)
+    set_handler(parser, run_program)
+
 
 def start_vm(options: argparse.Namespace) -> int:
     """Start a VM."""
@@ -110,6 +137,25 @@ def reboot_vm(options: argparse.Namespace) -> int:
 def suspend_vm(options: argparse.Namespace) -> int:
     """Pause a VM."""
     return call_change(options, operations.pause_vm, model.VmRequest(**select_vm(options)))
+
+
+def hibernate_vm(options: argparse.Namespace) -> int:
+    """Save a VM's RAM."""
+    return call_change(options, operations.hibernate_vm, model.VmRequest(**select_vm(options)))
+
+
+def run_program(options: argparse.Namespace) -> int:
+    """Run a command through the guest agent, and return its exit status."""
+    request = model.ExecRequest(name=options.name, words=options.command)
+    pid = call_operation(options, operations.start_program_in_vm, request)
+    query = model.ProgramQuery(name=options.name, pid=pid)
+    read = partial(call_operation, options, operations.read_program_in_vm, query)
+    state = poll_until(lambda each: each.exited, read, math.inf, eager=True)
+    print(state.output, end="")
+    print(state.errors, end="", file=sys.stderr)
+    if state.truncated:
+        print("Warning: the output is incomplete.", file=sys.stderr)
+    return 128 + state.signal % 128 if state.signal else min(abs(state.status or 0), 255)
 
 
 def resume_vm(options: argparse.Namespace) -> int:

@@ -111,6 +111,7 @@ def _list_hardware(hardware: Hardware) -> Iterator[tuple[str, str]]:
     yield "ISOs", "\n".join(hardware.isos)
     yield "PCI devices", _join(*hardware.pci)
     yield "USB devices", _join(*hardware.usb)
+    yield "Directories", "\n".join(hardware.shares)
 
 
 def _describe_nic(nic: Nic) -> str:
@@ -130,13 +131,14 @@ def _describe_cloud_init(config: CloudInit) -> str:
             f"user {config.user}" if config.user else "default user",
             f"SSH keys: {len(config.ssh_keys)}",
             config.password_hash and "password",
-            config.user_data and "own user-data",
+            config.user_data and "user" not in config.snippets and "own user-data",
+            *(f"{part} snippet {name}" for part, name in config.snippets.items()),
         )
     ]
     for name, network in config.networks.items():
         gateways = (f"gateway {each}" for each in network.gateways)
         lines.append(f"{name}: {_join(*network.addresses, *gateways)}")
-    if dns := _join(*config.nameservers, *config.search_domains):
+    if dns := _join(*config.nameservers, *config.node_nameservers, *config.search_domains):
         lines.append(f"DNS: {dns}")
     return "\n".join(lines)
 

@@ -9,7 +9,7 @@ import hashlib
 import json
 import re
 from ipaddress import ip_address, ip_interface
-from typing import Any
+from typing import Any, Literal
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
@@ -34,6 +34,27 @@ ensure() {
 ensure sshd openssh-server sshd || true
 ensure qemu-ga qemu-guest-agent qemu-guest-agent || true
 """
+# systemd derives a missing machine ID from the VM's UUID, so a clean image has this one already.
+# The two services have used the previous ID for the journal's directory and for DHCP.
+_RENEW_MACHINE_ID = """\
+test -e {marker} || {{
+  touch {marker}
+  if test -s /etc/machine-id && ! grep -qx {id} /etc/machine-id; then
+    echo {id} >/etc/machine-id
+    test ! -f /var/lib/dbus/machine-id || ln -sf /etc/machine-id /var/lib/dbus/machine-id
+    systemctl --no-block try-restart systemd-journald systemd-networkd || true
+  fi
+}}
+"""
+AUTOMATIC = {"dhcp": "dhcp4", "dhcp6": "dhcp6", "slaac": "ipv6_slaac"}
+SeedPart = Literal["user", "vendor", "network", "meta"]
+# The field of CloudInit that has the user's own file for each part of the seed.
+OWN_FILES: dict[SeedPart, str] = {
+    "user": "user_data",
+    "vendor": "vendor_data",
+    "network": "network_config",
+    "meta": "meta_data",
+}
 
 
 class NicAddresses(LenientModel):
@@ -49,8 +70,13 @@ class CloudInit(LenientModel):
     Attributes:
         user: Replaces the name of the image's default user.
         networks: The configured NICs, by name.
-        user_data: The user's own file. It has priority over the other settings.
+        node_nameservers: The node's servers at the last change, if the VM gets no others.
+        user_data, vendor_data, network_config, meta_data: The user's own files. They have priority
+            over the other settings.
+        snippets: The snippets of which those files are copies, as STORAGE:NAME.
         upgrade: Upgrade the guest's packages at its first boot.
+        renews_machine_id: The guest gets a machine ID of its own, and uses its MAC address for
+            DHCP. A VM from 0.3.0 or from an import must keep its ID and its lease.
     """
 
     # This field keeps the record from being empty, which would delete it.
@@ -61,8 +87,24 @@ class CloudInit(LenientModel):
     networks: dict[str, NicAddresses] = {}
     nameservers: tuple[str, ...] = ()
     search_domains: tuple[str, ...] = ()
+    node_nameservers: tuple[str, ...] = ()
     user_data: str = ""
+    vendor_data: str = ""
+    network_config: str = ""
+    meta_data: str = ""
+    snippets: dict[SeedPart, str] = {}
     upgrade: bool = False
+    renews_machine_id: bool = False
+
+    @property
+    def addresses(self) -> set[str]:
+        """The addresses of all NICs."""
+        return {address for each in self.networks.values() for address in each.addresses}
+
+    @property
+    def is_static(self) -> bool:
+        """Whether a NIC has a static address."""
+        return bool(self.addresses - AUTOMATIC.keys())
 
 
 def read_cloud_init(vm: Vm) -> CloudInit | None:
@@ -86,16 +128,31 @@ def with_cloud_init(vm: Vm, settings: CloudInit | None) -> Vm:
     return with_seed_drive(with_record(vm, RECORD, record), present=True)
 
 
+def as_new_instance(copy: Vm) -> Vm:
+    """Have cloud-init give the copy of a VM a machine ID of its own."""
+    if settings := read_cloud_init(copy):
+        return with_record(copy, RECORD, settings.model_copy(update={"renews_machine_id": True}))
+    return copy
+
+
 def render_seed(vm: Vm, settings: CloudInit) -> dict[str, str]:
     """Return the seed's files by name. JSON is valid YAML."""
     config = f"#cloud-config\n{_dump(_make_config(vm, settings))}"
-    files = {"user-data": settings.user_data or config, "network-config": _network(vm, settings)}
-    if settings.user_data:
-        files["vendor-data"] = config
-    # cloud-init applies most settings only to a new instance, so a change makes it one.
+    network = settings.network_config or _render_network_v1(vm, settings)
+    files = {"user-data": settings.user_data or config, "network-config": network}
+    if settings.user_data or settings.vendor_data:
+        files["vendor-data"] = settings.vendor_data or config
+    # cloud-init applies most settings only to a new instance, so a change makes it one. An upgrade
+    # of Slipway must not, so the same settings must always give this digest.
     digest = hashlib.sha256(json.dumps([vm.uuid, files]).encode()).hexdigest()
+    # Version 2 cannot express SLAAC for other renderers than netplan.
+    has_dns = bool(settings.nameservers or settings.search_domains)
+    is_dhcp = not settings.is_static and (has_dns or "slaac" not in settings.addresses)
+    if settings.networks and is_dhcp and not settings.network_config:
+        files["network-config"] = _render_network_v2(vm, settings)
     hostname = re.sub(r"[^A-Za-z0-9.-]+", "-", read_label(vm, vm.name)).strip(".-")[:63] or "vm"
-    return files | {"meta-data": _dump({"instance-id": digest[:32], "local-hostname": hostname})}
+    meta = _dump({"instance-id": digest[:32], "local-hostname": hostname})
+    return files | {"meta-data": settings.meta_data or meta}
 
 
 def _dump(values: dict[str, Any]) -> str:
@@ -120,11 +177,14 @@ def _make_config(vm: Vm, settings: CloudInit) -> dict[str, Any]:
         marker = f"/var/lib/cloud/host-keys-of-{vm.uuid}"
         renew = f"test -e {marker} || {{ rm -f /etc/ssh/ssh_host_*key*; touch {marker}; }}"
         config |= {"ssh_deletekeys": False, "bootcmd": [renew], "runcmd": [_INSTALL_SERVICES]}
+    if settings.renews_machine_id:
+        marker, new = f"/var/lib/cloud/machine-id-of-{vm.uuid}", vm.uuid.replace("-", "")
+        config.setdefault("bootcmd", []).append(_RENEW_MACHINE_ID.format(marker=marker, id=new))
     return config
 
 
-def _network(vm: Vm, settings: CloudInit) -> str:
-    """Version 1 is the format that all distributions and Cloudbase-Init understand."""
+def _render_network_v1(vm: Vm, settings: CloudInit) -> str:
+    """Only with version 1 does every renderer reach a gateway outside the subnet."""
     config: list[dict[str, Any]] = [
         {
             "type": "physical",
@@ -135,14 +195,30 @@ def _network(vm: Vm, settings: CloudInit) -> str:
         for nic in list_nics(vm)
         if (network := settings.networks.get(nic.name))
     ]
-    if settings.nameservers or settings.search_domains:
-        dns = {"address": settings.nameservers, "search": settings.search_domains}
+    if (servers := settings.nameservers or settings.node_nameservers) or settings.search_domains:
+        dns = {"address": servers, "search": settings.search_domains}
         config.append({"type": "nameserver", **dns})
     return _dump({"version": 1, "config": config})
 
 
+def _render_network_v2(vm: Vm, settings: CloudInit) -> str:
+    """Only with version 2 does netplan give DNS settings or a client ID to a NIC with DHCP."""
+    dns = {"addresses": settings.nameservers, "search": settings.search_domains}
+    common: dict[str, Any] = {"dhcp-identifier": "mac"} if settings.renews_machine_id else {}
+    if given := {key: values for key, values in dns.items() if values}:
+        common["nameservers"] = given
+    ethernets = {}
+    for nic in list_nics(vm):
+        if network := settings.networks.get(nic.name):
+            name, kinds = nic.name.replace("net", "eth"), set(network.addresses)
+            methods = {"dhcp4": "dhcp" in kinds, "dhcp6": bool(kinds - {"dhcp"})}
+            match = {"match": {"macaddress": nic.mac}, "set-name": name}
+            ethernets[name] = match | methods | common
+    return _dump({"version": 2, "ethernets": ethernets})
+
+
 def _subnet(address: str, network: NicAddresses) -> dict[str, str]:
-    if kind := {"dhcp": "dhcp4", "dhcp6": "dhcp6", "slaac": "ipv6_slaac"}.get(address):
+    if kind := AUTOMATIC.get(address):
         return {"type": kind}
     version = ip_interface(address).version
     gateways = {"gateway": x for x in network.gateways if ip_address(x).version == version}

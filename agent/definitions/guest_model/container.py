@@ -12,6 +12,7 @@ from functools import cached_property
 from itertools import takewhile
 from pathlib import PurePosixPath
 
+from agent.definitions.guest_model.grants import COMMON_DEVICES, Grant, parse_entry_type
 from agent.definitions.guest_model.parts import DeviceKind, DeviceOrSetting
 from agent.storage.sources import DeviceSource
 
@@ -28,8 +29,6 @@ OUTPUT_KEYS = re.compile(r"lxc\.(log\.file|console\.(logfile|path))")
 FILE_KEYS = re.compile(r"lxc\.(include|hook\.(?!version).+|seccomp\.profile|net\.\d+\.script.+)")
 # Files of packages that every node has.
 PACKAGE_FOLDERS = ("/usr/share/lxc", "/usr/share/lxcfs", "/usr/lib/slipway")
-# Devices that every node has, and that hold no state.
-COMMON_DEVICES = ("/dev/net/tun", "/dev/net", "/dev/fuse", "/dev/kvm", "/dev/kmsg", "/dev/null")
 VIRTUAL_FILESYSTEMS = ("tmpfs", "proc", "sysfs", "devpts", "mqueue", "cgroup", "cgroup2")
 # The file system type in the mount entries of a container's own volumes. A bind mount ignores it.
 VOLUME_TYPE = "slipway"
@@ -45,6 +44,12 @@ class ConfigLine:
 
     def __str__(self) -> str:
         return f"{self.key} = {self.value}"
+
+    @property
+    def grant(self) -> Grant | None:
+        """The grant that the line mounts, if it does."""
+        words = self.value.split() if self.key == "lxc.mount.entry" else []
+        return parse_entry_type(_unescaped(words[2])) if len(words) > 2 else None
 
 
 @dataclass(frozen=True)
@@ -173,7 +178,9 @@ def _mount(entry: str) -> Iterator[DeviceOrSetting]:
     bound = bool({"bind", "rbind"} & set(options.split(",")))
     if (kind in VIRTUAL_FILESYSTEMS and not bound) or source in COMMON_DEVICES:
         return
-    if kind == VOLUME_TYPE:
+    if grant := parse_entry_type(kind):
+        yield grant.part
+    elif kind == VOLUME_TYPE:
         # Like the root file system, a volume belongs to the container and goes wherever it goes.
         yield DeviceOrSetting(DeviceKind.ROOT_FILESYSTEM, f"/{target}", DeviceSource(source))
     elif bound and source.startswith("/dev/"):

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from typing import Annotated, ClassVar, Literal
+from uuid import UUID
 from xml.etree.ElementTree import Element, SubElement
 
-from pydantic import Field
+from pydantic import AfterValidator, Field
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import Model
@@ -26,6 +27,7 @@ from agent.definitions.guest_model.document import (
     remove_children,
     serialize,
 )
+from agent.definitions.guest_model.domain import QEMU_NAMESPACE, parse_smbios_uuid
 from agent.definitions.guest_model.hardware import VIRTUALIZATION_FLAGS
 from agent.definitions.guest_model.new_vm import set_chipset, with_firmware
 from agent.definitions.guest_model.vm import Vm
@@ -137,6 +139,14 @@ class DeviceChange(Model):
         dict[SmbiosEntry, SmbiosText] | None,
         OPEN,
         Option("entry of the SMBIOS table, such as serial=A1", "KEY=TEXT", empty=NONE),
+    ] = None
+    smbios_uuid: Annotated[
+        Annotated[str, AfterValidator(lambda text: text and str(UUID(text)))] | None,
+        OPEN,
+        Option("UUID that the guest sees instead of the VM's own", "UUID", empty=NONE),
+    ] = None
+    generation_id: Annotated[
+        bool | None, OPEN, Option("tell the guest when it has been restored, cloned or rolled back")
     ] = None
 
 
@@ -295,6 +305,24 @@ def _set_smbios(root: Element, new: Devices) -> None:
         SubElement(system, "entry", name=name).text = text
 
 
+def _set_smbios_uuid(root: Element, new: Devices) -> None:
+    root[:] = [each for each in root if not parse_smbios_uuid(each)]
+    if not new.smbios_uuid:
+        return
+    if any(str(each.tag).endswith(":commandline") for each in root):
+        message = "a VM with its own arguments for QEMU cannot get another SMBIOS UUID"
+        raise SlipwayError(message, code=ErrorCode.CONFLICT)
+    root.set("xmlns:qemu", QEMU_NAMESPACE)
+    line = SubElement(root, "qemu:commandline")
+    for value in ("-smbios", f"type=1,uuid={new.smbios_uuid}"):
+        SubElement(line, "qemu:arg", value=value)
+
+
+def _set_generation_id(root: Element, new: Devices) -> None:
+    remove_children(root, ".", "genid")
+    root.extend([Element("genid")] if new.generation_id else [])
+
+
 _EDITS = {
     ("kvm",): _set_kvm,
     ("acpi",): _set_acpi,
@@ -311,4 +339,6 @@ _EDITS = {
     ("watchdog", "watchdog_action"): _set_watchdog,
     ("scsi_controller",): _set_scsi_controller,
     ("smbios",): _set_smbios,
+    ("smbios_uuid",): _set_smbios_uuid,
+    ("generation_id",): _set_generation_id,
 }

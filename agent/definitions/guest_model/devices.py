@@ -7,6 +7,7 @@ from xml.etree.ElementTree import Element
 
 from agent.core.model import LenientModel
 from agent.definitions.guest_model.document import get_attribute, get_text
+from agent.definitions.guest_model.domain import parse_smbios_uuid
 from agent.definitions.guest_model.hardware import VIRTUALIZATION_FLAGS, read_hardware
 from agent.definitions.guest_model.vm import Vm
 
@@ -33,6 +34,7 @@ class Devices(LenientModel):
         rng_bytes: What the guest may read from that device in `rng_period` milliseconds.
         scsi_controller: The model of the first SCSI controller.
         smbios: The entries of the SMBIOS table "system".
+        smbios_uuid: The UUID that the guest sees, if that is not the VM's own.
     """
 
     chipset: str
@@ -59,6 +61,8 @@ class Devices(LenientModel):
     watchdog_action: str
     scsi_controller: str
     smbios: dict[str, str]
+    smbios_uuid: str = ""
+    generation_id: bool = False
 
 
 def read_devices(vm: Vm) -> Devices:
@@ -103,6 +107,8 @@ def read_devices(vm: Vm) -> Devices:
         watchdog_action=watchdog.get("action", "reset"),
         scsi_controller=get_attribute(root, "devices/controller[@type='scsi']", "model"),
         smbios={name: entries[name] for name in SMBIOS_ENTRIES if name in entries},
+        smbios_uuid=next(filter(None, map(parse_smbios_uuid, root)), ""),
+        generation_id=root.find("genid") is not None,
     )
 
 

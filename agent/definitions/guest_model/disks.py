@@ -14,7 +14,7 @@ from agent.definitions.guest_model.document import get_attribute, parse, seriali
 from agent.definitions.guest_model.domain import parse_source
 from agent.definitions.guest_model.excluded_disks import list_excluded_disks, with_exclusion
 from agent.definitions.guest_model.vm import Vm
-from agent.storage.sources import DeviceSource
+from agent.storage.sources import DeviceSource, is_independent
 
 Bus = Literal["virtio", "scsi", "sata", "ide"]
 TARGET_PREFIXES: dict[Bus, str] = {"virtio": "vd", "scsi": "sd", "sata": "sd", "ide": "hd"}
@@ -47,8 +47,8 @@ class Disk:
 
     @property
     def is_own(self) -> bool:
-        """Whether the volume belongs to the VM. A read-only or shareable one is only used by it."""
-        return not self.read_only and not self.shareable
+        """Whether the volume belongs to the VM. It only uses some, such as read-only ones."""
+        return not (self.read_only or self.shareable or is_independent(str(self.source)))
 
 
 def list_disks(vm: Vm) -> tuple[Disk, ...]:
@@ -136,6 +136,17 @@ def with_new_disk(
             driver.set("cache", "none")
         SubElement(disk, "target", dev=target, bus=bus)
     return with_exclusion(Vm(serialize(root)).with_source(target, source), target, excluded=False)
+
+
+def with_cache_mode(vm: Vm, target: str, *, direct: bool) -> Vm:
+    """Have a disk bypass the node's page cache, or use it. A special cache mode is kept."""
+    root = vm.copy_root()
+    for driver in (x for disk in _find(root, target) for x in disk.findall("driver")):
+        if direct:
+            driver.attrib.setdefault("cache", "none")
+        elif driver.get("cache") == "none" and driver.get("io") != "native":
+            del driver.attrib["cache"]
+    return Vm(serialize(root))
 
 
 def with_moved_disk(vm: Vm, target: str, source: DeviceSource) -> Vm:

@@ -6,12 +6,15 @@ here by name, so that anything else is a part of the kind UNKNOWN.
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import PurePosixPath
 from xml.etree.ElementTree import Element
 
+from agent.definitions.guest_model.device_names import get_pci_device, is_mapping, split_share
 from agent.definitions.guest_model.document import (
     get_attribute,
     get_text,
@@ -53,18 +56,70 @@ FIRMWARE_FOLDERS = tuple(
 # Where libvirt itself puts the sockets of a VM.
 SOCKET_FOLDERS = ("/run/libvirt/qemu", "/var/lib/libvirt/qemu/channel")
 VNC_SOCKET = re.compile(r"/var/lib/libvirt/qemu/domain-[^/]+/(vnc|spice)\.sock")
+PCI_KEYS = ("domain", "bus", "slot", "function")
+# See agent.definitions.guest_model.host_devices.
+HOST_DEVICES_RECORD, GENERATED_ALIAS = "host-devices", "ua-slipway-"
+QEMU_NAMESPACE = "http://libvirt.org/schemas/domain/qemu/1.0"
+SMBIOS_UUID = re.compile(r"type=1,uuid=([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})")
 
 
 def list_devices_and_settings(domain: Element) -> Iterator[DeviceOrSetting]:
     """Yield the parts in the order of the definition."""
+    has_record = any(map(is_host_devices_record, domain.findall("metadata/*")))
     for index, element in list_children(domain):
         if element.tag == "devices":
             for inner, device in list_children(element):
-                yield from _placed(_foreign(device) or list(_device(device)), index, inner)
+                if not (has_record and is_generated(device)):
+                    yield from _placed(_foreign(device) or list(_device(device)), index, inner)
         elif element.tag == "metadata":
-            continue
+            for inner, record in list_children(element):
+                if is_host_devices_record(record):
+                    yield from _placed(_recorded_devices(record), index, inner)
+        elif parse_smbios_uuid(element):
+            yield DeviceOrSetting(DeviceKind.SMBIOS, "UUID", position=(index,))
         else:
             yield from _placed(_foreign(element) or list(_setting(element)), index)
+
+
+def is_host_devices_record(element: Element) -> bool:
+    """Return whether a child of <metadata> is the record of host devices."""
+    return f"urn:slipway:{HOST_DEVICES_RECORD}" in element.attrib.values()
+
+
+def is_generated(device: Element) -> bool:
+    """Return whether a device's element follows from that record, which then stands for it."""
+    return get_attribute(device, "alias", "name").startswith(GENERATED_ALIAS)
+
+
+def _recorded_devices(record: Element) -> list[DeviceOrSetting]:
+    """Every record has a part, so that its generated elements are never overlooked."""
+    parts = []
+    with suppress(ValueError, RecursionError, AttributeError, TypeError):
+        values = json.loads(get_text(record))
+        for kind in ("pci", "usb"):
+            for name in values.get(kind, ()):
+                device = DeviceOrSetting(DeviceKind.HOST_DEVICE, f"{kind.upper()} {name}")
+                parts.append(_unless_mapping(get_pci_device(name), device))
+        for tag, source, *_ in map(split_share, values.get("shares", ())):
+            share = DeviceOrSetting(DeviceKind.SHARED_DIRECTORY, tag, DeviceSource(source))
+            parts.append(_unless_mapping(source, share))
+    return parts or [_unknown(record)]
+
+
+def _unless_mapping(name: str, part: DeviceOrSetting) -> DeviceOrSetting:
+    return DeviceOrSetting(DeviceKind.MAPPING, name) if is_mapping(name) else part
+
+
+def parse_smbios_uuid(element: Element) -> str:
+    """Return the UUID if the element gives QEMU nothing but one for SMBIOS; otherwise "".
+
+    libvirt 11.3 cannot show a guest another UUID than the domain's, which is the VM's identity.
+    """
+    arguments = [each.get("value", "") for each in element if each.tag == "qemu:arg"]
+    if element.tag != "qemu:commandline" or len(element) != 2 or arguments[:1] != ["-smbios"]:
+        return ""
+    found = all(len(x.attrib) == 1 for x in element) and SMBIOS_UUID.fullmatch(arguments[-1])
+    return found[1] if found else ""
 
 
 def parse_source(element: Element) -> DeviceSource | None:
@@ -315,17 +370,14 @@ def describe_host_address(device: Element, kind: str) -> str:
     address = {} if found is None else found.attrib
     if kind == "pci":
         try:
-            numbers = [int(address.get(key, "0"), 0) for key in _PCI_KEYS]
+            numbers = [int(address.get(key, "0"), 0) for key in PCI_KEYS]
         except ValueError:
-            return "PCI " + ":".join(address.get(key, "0") for key in _PCI_KEYS)
+            return "PCI " + ":".join(address.get(key, "0") for key in PCI_KEYS)
         return "PCI {:04x}:{:02x}:{:02x}.{:x}".format(*numbers)
     ids = [get_attribute(device, f"source/{each}", "id") for each in ("vendor", "product")]
     if all(ids):
         return "USB " + ":".join(each.removeprefix("0x") for each in ids)
     return " ".join((kind.upper(), *(f"{key} {value}" for key, value in address.items())))
-
-
-_PCI_KEYS = ("domain", "bus", "slot", "function")
 
 
 def _tpm(tpm: Element) -> Iterator[DeviceOrSetting]:

@@ -261,6 +261,14 @@ def with_drive_options(vm: Vm, target: str, options: DriveOptions) -> Vm:
     return Vm(serialize(root))
 
 
+def with_io_thread(vm: Vm, target: str) -> Vm:
+    """Serve a drive in the VM's I/O thread, if its bus allows that."""
+    root = vm.copy_root()
+    if _find_thread_holder(root, drive := _find_drive(root, target)) is not None:
+        _set_io_thread(root, drive, enabled=True)
+    return Vm(serialize(root))
+
+
 def _set_io_thread(root: Element, drive: Element, *, enabled: bool) -> None:
     holder = _find_thread_holder(root, drive)
     if not enabled:

@@ -7,7 +7,8 @@ from xml.etree.ElementTree import Element
 
 from agent.core.model import LenientModel
 from agent.definitions.guest_model.document import get_attribute, get_text
-from agent.definitions.guest_model.domain import describe_host_address
+from agent.definitions.guest_model.domain import describe_host_address, is_generated
+from agent.definitions.guest_model.host_devices import read_host_devices
 from agent.definitions.guest_model.parts import DeviceKind
 from agent.definitions.guest_model.vm import Vm
 
@@ -51,11 +52,12 @@ class Hardware(LenientModel):
     isos: tuple[str, ...]
     pci: tuple[str, ...]
     usb: tuple[str, ...]
+    shares: tuple[str, ...] = ()
 
 
 def read_hardware(vm: Vm) -> Hardware:
     """Return the hardware that a definition names."""
-    root = vm.root
+    root, recorded = vm.root, read_host_devices(vm)
     memory, most = read_bytes(root.find("memory")), int(get_text(root.find("vcpu")) or 1)
     has_balloon = get_attribute(root, "devices/memballoon", "model") != "none"
     has_variables = vm.parts_of(DeviceKind.UEFI_VARIABLES) or root.find("os/loader") is not None
@@ -79,8 +81,9 @@ def read_hardware(vm: Vm) -> Hardware:
         display=get_attribute(root, "devices/graphics", "type", "none"),
         boot=tuple(names.get(x.get("dev", ""), "floppy") for x in root.findall("os/boot")),
         isos=tuple(str(part.source) for part in vm.parts_of(DeviceKind.MEDIA)),
-        pci=tuple(sorted(list_host_devices(root, "pci"))),
-        usb=tuple(sorted(list_host_devices(root, "usb"))),
+        pci=tuple(sorted((*list_host_devices(root, "pci"), *recorded.pci))),
+        usb=tuple(sorted((*list_host_devices(root, "usb"), *recorded.usb))),
+        shares=recorded.shares,
     )
 
 
@@ -111,8 +114,8 @@ def read_bytes(element: Element | None) -> int:
 
 
 def list_host_devices(root: Element, kind: str) -> dict[str, Element]:
-    """Return the passed-through devices of a kind, "pci" or "usb", by address or by IDs."""
-    found = root.findall(f"devices/hostdev[@type='{kind}']")
+    """Return the passed-through devices of a kind, "pci" or "usb", except recorded ones."""
+    found = (x for x in root.findall(f"devices/hostdev[@type='{kind}']") if not is_generated(x))
     return {describe_host_address(each, kind).partition(" ")[2]: each for each in found}
 
 

@@ -2,16 +2,25 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from copy import deepcopy
 from typing import Annotated, ClassVar, Literal
 from xml.etree.ElementTree import Element, SubElement
 
-from pydantic import AfterValidator, Field
+from pydantic import Field
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import Model
 from agent.core.request_fields import NONE, OPEN, Option, Restriction
+from agent.definitions.guest_model.device_names import (
+    PCI_ADDRESS,
+    USB_IDS,
+    PciName,
+    ShareName,
+    UsbName,
+    split_share,
+)
 from agent.definitions.guest_model.document import ensure_child, parse, remove_children, serialize
 from agent.definitions.guest_model.hardware import (
     BOOT_DEVICES,
@@ -23,6 +32,12 @@ from agent.definitions.guest_model.hardware import (
     read_bytes,
     read_hardware,
 )
+from agent.definitions.guest_model.host_devices import (
+    make_pci_device,
+    read_host_devices,
+    with_host_devices,
+)
+from agent.definitions.guest_model.new_vm import BALLOON
 from agent.definitions.guest_model.vm import Vm
 
 # More vCPUs need an IOMMU with interrupt remapping in the VM.
@@ -37,14 +52,7 @@ _SPICE_DEVICES = ("*[@type='spicevmc']", "*[@type='spiceport']", "audio[@type='s
 Cores = Annotated[int, Field(ge=1, le=MAX_CORES)]
 _RANGE = "[0-9]{1,4}(-[0-9]{1,4})?"
 NumberSet = Annotated[str, Field(max_length=1024, pattern=f"^({_RANGE}(,{_RANGE})*)?$")]
-PciAddress = Annotated[
-    str,
-    Field(pattern=r"^([0-9a-fA-F]{4}:)?[0-9a-fA-F]{2}:[01][0-9a-fA-F]\.[0-7]$"),
-    AfterValidator(lambda text: f"0000:{text}".lower()[-12:]),
-]
-UsbIds = Annotated[
-    str, Field(pattern=r"^[0-9a-fA-F]{4}:[0-9a-fA-F]{4}$"), AfterValidator(lambda x: x.lower())
-]
+_PLAIN_NAMES = {"pci": rf"{PCI_ADDRESS}(?<=\.[0-7])", "usb": USB_IDS}
 
 
 class HardwareChange(Model):
@@ -102,14 +110,33 @@ class HardwareChange(Model):
         Option("boot order", "KIND,...", empty=("",)),
     ] = None
     pci: Annotated[
-        Annotated[tuple[PciAddress, ...], Field(max_length=16)] | None,
+        Annotated[tuple[PciName, ...], Field(max_length=16)] | None,
         Restriction("passing through a PCI device"),
-        Option("PCI device to pass through, such as 3b:00.0", "ADDRESS", empty=NONE),
+        Option(
+            "PCI device to pass through: an address such as 3b:00.0, or a mapping; "
+            "with /TYPE, a mediated device of it",
+            "DEVICE",
+            empty=NONE,
+        ),
     ] = None
     usb: Annotated[
-        Annotated[tuple[UsbIds, ...], Field(max_length=15)] | None,
+        Annotated[tuple[UsbName, ...], Field(max_length=15)] | None,
         Restriction("passing through a USB device"),
-        Option("USB device to pass through, such as 046d:c52b", "VENDOR:PRODUCT", empty=NONE),
+        Option(
+            "USB device to pass through: IDs such as 046d:c52b, a port such as 1-1.2, or a mapping",
+            "DEVICE",
+            empty=NONE,
+        ),
+    ] = None
+    shares: Annotated[
+        Annotated[tuple[ShareName, ...], Field(max_length=10)] | None,
+        Restriction("sharing a directory of the node"),
+        Option(
+            "directory of the node, or its mapping, to share with virtiofs",
+            "[TAG=]SOURCE[:ro]",
+            name="share",
+            empty=NONE,
+        ),
     ] = None
 
 
@@ -138,10 +165,7 @@ def with_hardware(vm: Vm, change: HardwareChange, cpu: str = "", flag: str = "vm
         remove_children(root, "os", "boot")
         for each in dict.fromkeys(change.boot):
             SubElement(ensure_child(root, "os"), "boot", dev=BOOT_DEVICES[each])
-    for kind, wanted in (("pci", change.pci), ("usb", change.usb)):
-        if wanted is not None:
-            _set_host_devices(root, kind, wanted)
-    changed = Vm(serialize(root))
+    changed = _with_passthrough(Vm(serialize(root)), change)
     return vm if changed.xml == serialize(vm.root) else changed
 
 
@@ -178,7 +202,7 @@ def _set_memory(root: Element, before: Hardware, change: HardwareChange) -> None
     ):
         balloon = ensure_child(root, "devices/memballoon")
         balloon.clear()
-        balloon.set("model", "virtio" if change.balloon_bytes else "none")
+        balloon.attrib.update(BALLOON if change.balloon_bytes else {"model": "none"})
 
 
 def _set_cores(root: Element, before: Hardware, change: HardwareChange) -> None:
@@ -307,19 +331,36 @@ def _set_display(devices: Element, kind: str) -> None:
         SubElement(channel, "target", type="virtio", name="com.redhat.spice.0")
 
 
+def _with_passthrough(vm: Vm, change: HardwareChange) -> Vm:
+    """libvirt's XML has the devices that it can name. The others go to Slipway's record."""
+    root, recorded = vm.copy_root(), dict[str, tuple[str, ...]]()
+    for kind, wanted in (("pci", change.pci), ("usb", change.usb)):
+        if wanted is not None:
+            present = list_host_devices(root, kind)
+            plain = [x for x in wanted if x in present or re.fullmatch(_PLAIN_NAMES[kind], x)]
+            # libvirt cannot tell two USB devices with the same IDs apart.
+            plain = [x for x in plain if kind == "pci" or wanted.count(x) == 1]
+            _set_host_devices(root, kind, plain)
+            recorded[kind] = tuple(sorted(x for x in wanted if x not in plain))
+    if change.shares is not None:
+        recorded["shares"] = tuple(sorted(set(change.shares)))
+        if len({split_share(x).tag for x in recorded["shares"]}) < len(recorded["shares"]):
+            raise _invalid("two shared directories have the same tag")
+    return with_host_devices(Vm(serialize(root)), read_host_devices(vm).model_copy(update=recorded))
+
+
 def _set_host_devices(root: Element, kind: str, wanted: Sequence[str]) -> None:
     devices, present = ensure_child(root, "devices"), list_host_devices(root, kind)
     for name in present.keys() - set(wanted):
         devices.remove(present[name])
     for name in (each for each in dict.fromkeys(wanted) if each not in present):
-        device = SubElement(devices, "hostdev", mode="subsystem", type=kind, managed="yes")
-        source = SubElement(device, "source")
-        numbers = [f"0x{each}" for each in name.replace(".", ":").split(":")]
-        if kind == "pci":
-            keys = ("domain", "bus", "slot", "function")
-            SubElement(source, "address", dict(zip(keys, numbers, strict=True)))
-        else:
-            # The VM also starts while the device is unplugged.
-            source.set("startupPolicy", "optional")
-            SubElement(source, "vendor", id=numbers[0])
-            SubElement(source, "product", id=numbers[1])
+        devices.append(make_pci_device(name) if kind == "pci" else _make_usb_device(name))
+
+
+def _make_usb_device(ids: str) -> Element:
+    device = Element("hostdev", mode="subsystem", type="usb", managed="yes")
+    # The VM also starts while the device is unplugged.
+    source = SubElement(device, "source", startupPolicy="optional")
+    for tag, number in zip(("vendor", "product"), ids.split(":"), strict=True):
+        SubElement(source, tag, id=f"0x{number}")
+    return device

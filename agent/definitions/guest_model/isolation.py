@@ -26,6 +26,8 @@ def isolate(vm: Vm) -> Vm:
 
 
 def isolate_container(config: ContainerConfig) -> ContainerConfig:
-    """Remove the container's NICs, and what would keep it from starting or from being deleted."""
-    bare = config.without_lines(x.number for x in config.lines if x.key.startswith("lxc.net."))
+    """Remove the container's NICs and grants, and what would prevent its start or deletion."""
+    bare = config.without_lines(
+        x.number for x in config.lines if x.key.startswith("lxc.net.") or x.grant
+    )
     return with_metadata(bare, GuestMetadata(description=DESCRIPTION))

@@ -36,6 +36,7 @@ class GuestMetadata(LenientModel):
     Attributes:
         start_order: Guests with a lower number start earlier. 0 means after all of those.
         start_delay: The seconds between this guest's start and that of the next number.
+        shutdown_timeout: The seconds that it has to shut down with its node; 0 for the node's.
         protected: The guest and its disks cannot be deleted.
         template: The guest is only a source of clones, and cannot start.
     """
@@ -44,6 +45,7 @@ class GuestMetadata(LenientModel):
     description: str = ""
     start_order: int = 0
     start_delay: int = 0
+    shutdown_timeout: int = 0
     protected: bool = False
     template: bool = False
 

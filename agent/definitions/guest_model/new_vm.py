@@ -17,6 +17,7 @@ from agent.definitions.guest_model.vm import Vm
 
 # Each hot-plugged device needs one. virt-install adds as many.
 ROOT_PORTS = 14
+BALLOON = {"model": "virtio", "freePageReporting": "on"}
 HYPERV_FEATURES = ("relaxed", "vapic", "vpindex", "runtime", "synic", "stimer")
 
 
@@ -53,7 +54,17 @@ def make_diskless_vm(
     if tpm:
         device = SubElement(ensure_child(root, "devices"), "tpm", model="tpm-crb")
         SubElement(device, "backend", type="emulator", version="2.0")
-    return with_firmware(Vm(serialize(root)), uefi=uefi, secure_boot=secure_boot)
+    return with_firmware(
+        with_new_vm_defaults(Vm(serialize(root))), uefi=uefi, secure_boot=secure_boot
+    )
+
+
+def with_new_vm_defaults(vm: Vm) -> Vm:
+    """Add a generation ID, and let the balloon return the guest's free RAM to the node."""
+    root = vm.copy_root()
+    ensure_child(root, "genid")
+    ensure_child(root, "devices/memballoon").attrib.update(BALLOON)
+    return Vm(serialize(root))
 
 
 def with_firmware(vm: Vm, *, uefi: bool, secure_boot: bool) -> Vm:
@@ -93,9 +104,8 @@ def make_bare_vm(name: str, uuid: str, kind: str, *, windows: bool) -> Vm:
     SubElement(devices, "controller", type="usb", model="qemu-xhci")
     SubElement(devices, "graphics", type="vnc", autoport="yes")
     ensure_child(devices, "video/model").set("type", "vga")
-    SubElement(devices, "memballoon", model="virtio")
     set_chipset(root, "q35", "")
-    return Vm(serialize(root))
+    return with_new_vm_defaults(Vm(serialize(root)))
 
 
 def set_chipset(root: Element, chipset: str, version: str) -> None:

@@ -20,6 +20,8 @@ class DeviceKind(StrEnum):
     TPM_STATE = "TPM state"
     NIC = "network interface"
     HOST_DEVICE = "host device"
+    MAPPING = "mapping"
+    COMMON_DEVICE = "device"
     SHARED_DIRECTORY = "shared directory"
     HOST_FILE = "host file"
     HOST_OUTPUT = "host log or socket"

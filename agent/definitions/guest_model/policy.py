@@ -42,7 +42,8 @@ CARRY, RECREATE, OMIT, REFUSE, SHARED = DeviceAction
 # under another name is a restore and then a clone. A LUN's data is restored as an ordinary disk.
 # Backups have media only up to a size limit, and of host files only those that the VM boots from.
 # Three callers accept some refused parts, as 0.2.0 did: a container's clone, a replication job, and
-# a live migration that a user requests.
+# a live migration that a user requests. A guest with a mapping moves only while it is stopped, and
+# only to the mapping's nodes. agent.guests.container.grants says which grants a restore gives back.
 _Row = tuple[DeviceAction, DeviceAction, DeviceAction, DeviceAction, DeviceAction, DeviceAction]
 # fmt: off
 POLICY_TABLE: dict[DeviceKind, _Row] = {
@@ -56,6 +57,8 @@ POLICY_TABLE: dict[DeviceKind, _Row] = {
     DeviceKind.TPM_STATE:         (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
     DeviceKind.NIC:               (CARRY,  CARRY,    RECREATE, CARRY,    CARRY,      CARRY),
     DeviceKind.HOST_DEVICE:       (OMIT,   OMIT,     OMIT,     REFUSE,   OMIT,       REFUSE),
+    DeviceKind.MAPPING:           (OMIT,   OMIT,     OMIT,     CARRY,    CARRY,      CARRY),
+    DeviceKind.COMMON_DEVICE:     (CARRY,  OMIT,     CARRY,    CARRY,    CARRY,      CARRY),
     DeviceKind.SHARED_DIRECTORY:  (OMIT,   OMIT,     OMIT,     REFUSE,   SHARED,     SHARED),
     DeviceKind.HOST_FILE:         (OMIT,   OMIT,     CARRY,    SHARED,   OMIT,       SHARED),
     DeviceKind.HOST_OUTPUT:       (CARRY,  OMIT,     OMIT,     RECREATE, RECREATE,   RECREATE),

@@ -7,6 +7,9 @@ from collections.abc import Iterable
 from agent.definitions.guest_model import firmware
 from agent.definitions.guest_model.disks import Disk, list_disks
 from agent.definitions.guest_model.document import remove_children, serialize
+from agent.definitions.guest_model.domain import HOST_DEVICES_RECORD
+from agent.definitions.guest_model.host_devices import read_host_devices
+from agent.definitions.guest_model.metadata import with_record
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.guest_model.volume_record import with_detached
 
@@ -23,7 +26,7 @@ def make_rolled_back_definition(current: Vm, saved: Vm, attached: Iterable[Disk]
     for tag in reversed(KEPT_ELEMENTS):
         remove_children(root, ".", tag)
         root[:0] = now.findall(tag)
-    new = Vm(serialize(root))
+    new = with_record(Vm(serialize(root)), HOST_DEVICES_RECORD, read_host_devices(saved))
     # If the VM was renamed, its old file may now be another VM's.
     if saved.name != current.name:
         path = firmware.state_files(current).get(firmware.VARIABLES)

@@ -19,7 +19,12 @@ from agent.definitions.guest_model.document import (
     remove_children,
     serialize,
 )
-from agent.definitions.guest_model.domain import list_devices_and_settings
+from agent.definitions.guest_model.domain import (
+    is_generated,
+    is_host_devices_record,
+    list_devices_and_settings,
+    parse_smbios_uuid,
+)
 from agent.definitions.guest_model.parts import DeviceKind, DeviceOrSetting
 from agent.storage.sources import DeviceSource
 
@@ -115,6 +120,9 @@ class Vm:
                 _set_source(parent[position[-1]], None)
             else:
                 del parent[position[-1]]
+        if _count_records(root) < _count_records(self.root):
+            for devices in root.findall("devices"):
+                devices[:] = [each for each in devices if not is_generated(each)]
         return Vm(serialize(root))
 
     def with_source(self, target: str, source: DeviceSource | None) -> Vm:
@@ -164,6 +172,7 @@ class Vm:
             ("devices/interface", "target"),
         ):
             remove_children(root, parent, child)
+        root[:] = [each for each in root if not parse_smbios_uuid(each)]
         for index, (tag, text) in enumerate((("name", name), ("uuid", uuid))):
             root.insert(index, Element(tag))
             root[index].text = text
@@ -185,6 +194,10 @@ class Vm:
         for backend in root.findall(path):
             backend.set("persistent_state", "yes")
         return Vm(serialize(root))
+
+
+def _count_records(root: Element) -> int:
+    return sum(map(is_host_devices_record, root.findall("metadata/*")))
 
 
 def _set_source(disk: Element, source: DeviceSource | None) -> None:

@@ -19,6 +19,7 @@ from pydantic import (
 
 from agent.core.errors import ContainerError
 from agent.core.field_types import NODE_NAME
+from agent.core.gateways import can_reach_gateway, is_on_subnet
 from agent.core.model import Model
 from agent.node.storage import Directory, LvmThin, Zfs
 from agent.storage.volumes.file_systems import CLONE_SNAPSHOT_PREFIX
@@ -66,6 +67,11 @@ class ContainerNetwork:
     rate: int = 0
     mtu: int = 0
     search_domains: tuple[str, ...] = ()
+
+    @property
+    def distant_gateways(self) -> tuple[str, ...]:
+        """The gateways outside its subnets."""
+        return tuple(x for x in self.gateways if not is_on_subnet(ip_address(x), self.addresses))
 
 
 # Takes the place of net0 in a new container that has none.
@@ -317,20 +323,15 @@ def parse_addresses(texts: Sequence[str]) -> tuple[IPv4Interface | IPv6Interface
 def parse_gateways(
     texts: Sequence[str], addresses: Sequence[IPv4Interface | IPv6Interface]
 ) -> tuple[str, ...]:
-    """Return the gateways. Raises ContainerError unless each is on-link for an address."""
+    """Return the gateways. Raises ContainerError unless the addresses can reach each."""
     for text in texts:
         try:
             gateway = ip_address(_check_no_zone(text))
         except ValueError as error:
             raise ContainerError(f"invalid IP address: {error}") from error
-        near = any(
-            gateway.version == own.version and gateway in own.network and gateway != own.ip
-            for own in addresses
-        )
-        if not near and not gateway.is_link_local:
-            raise ContainerError(
-                f"the gateway {text} is not in the container's subnet", field="gateways"
-            )
+        if not can_reach_gateway(gateway, addresses) and not gateway.is_link_local:
+            reason = f"the gateway {text} needs another static IPv{gateway.version} address"
+            raise ContainerError(reason, field="gateways")
     return tuple(texts)
 
 

@@ -14,6 +14,7 @@ from agent.core.errors import ContainerError, ErrorCode
 from agent.core.model import LenientModel
 from agent.definitions.guest_model.container import VOLUME_TYPE, ConfigLine, ContainerConfig
 from agent.definitions.guest_model.metadata import read_record, with_record
+from agent.definitions.lxc.grants import list_grants, with_grants
 from agent.definitions.lxc.model import ContainerMetadata
 from agent.definitions.lxc.volumes import ContainerVolumes
 
@@ -46,7 +47,8 @@ def with_disks(text: str, name: str, record: ContainerMetadata) -> str:
         f"{VOLUME_TYPE} bind,create=dir 0 0"
         for disk in record.attached[1:]
     ]
-    config = ContainerConfig(text)
+    # The places of the grants are named after the container too.
+    config = with_grants(ContainerConfig(text), name, list_grants(ContainerConfig(text)))
     # The volumes come first, because the user's mounts may lie inside them.
     own = (x.number for x in config.lines if is_disk_line(x))
     config = config.without_lines(own).with_values({"lxc.rootfs.path": (root,)})

@@ -18,6 +18,7 @@ from agent.core.process import run
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.lxc import config as lxc
 from agent.definitions.lxc import nics
+from agent.definitions.lxc.grants import list_grants
 from agent.definitions.lxc.model import RUNTIME_DIR
 from agent.definitions.lxc.record import parse_metadata
 from agent.definitions.lxc.state import ContainerState
@@ -83,6 +84,7 @@ def _summarize(config: ContainerConfig) -> dict[str, object]:
         "CPU weight": settings.cpu_weight,
         **{f"net{index}": nic for index, nic in nics.parse_nics(config).items()},
         **{f"disk {x}": x.id for x in (record.volumes if record else ()) if x.path},
+        **{f"{x.kind} {x.source}": x for x in list_grants(config)},
     }
 
 

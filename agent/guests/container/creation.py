@@ -14,6 +14,7 @@ from agent.core.process import run
 from agent.core.progress import warn
 from agent.core.sizes import parse_size
 from agent.definitions import owner
+from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.parts import DeviceKind
 from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.definitions.lxc import model, nics, query
@@ -28,6 +29,7 @@ from agent.definitions.names import check_name_free
 from agent.guests.container import attachment, networks, plan, rootfs
 from agent.guests.container.definition import Container, read_container
 from agent.guests.container.dns import DnsSettings, read_dns, with_dns
+from agent.guests.container.grants import apply_grants
 from agent.guests.container.model import CloneRequest, CreateRequest, VolumeSettings
 from agent.guests.metadata import MetadataRequest
 from agent.guests.networking import DEFAULT_BRIDGE
@@ -50,6 +52,8 @@ def choose_node_for(request: CreateRequest) -> str:
     0.1.0 and 0.2.0 create a container on the calling node, and scripts then use it there. They know
     no shared storage, so a container on that is placed automatically.
     """
+    if request.binds or request.devices:
+        return ""
     if not request.any_node and not isinstance(
         registry.load().get(request.storage or ""), RemoteStorage
     ):
@@ -89,6 +93,11 @@ def create_container(request: CreateRequest) -> Plan:
     )
     for volume in request.volumes:
         record = record.with_disks((*record.disks, make_volume(record, volume)))
+
+    def edit(new: ContainerConfig) -> ContainerConfig:
+        new = with_dns(request.apply_weight(request.apply_metadata(new)), dns)
+        return apply_grants(request, new, container.name, record)
+
     with (
         lock_guest(container.name, "container create", skip=request.dry_run),
         reserving_number(request.number, "container", container.name, dry_run=request.dry_run),
@@ -106,7 +115,7 @@ def create_container(request: CreateRequest) -> Plan:
             volumes,
             archive,
             customize=customize,
-            edit=lambda made: with_dns(request.apply_weight(request.apply_metadata(made)), dns),
+            edit=edit,
         )
         with creating("container", container.name, request.pool, dry_run=request.dry_run):
             return apply_plan(

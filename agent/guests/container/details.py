@@ -9,6 +9,7 @@ from agent.definitions.guest_model.spellings import read_spellings
 from agent.definitions.guest_model.vlan_tags import split_tag
 from agent.definitions.lxc import config as lxc
 from agent.definitions.lxc import nics, query, running
+from agent.definitions.lxc.grants import list_grants
 from agent.definitions.lxc.model import ContainerNetwork
 from agent.definitions.lxc.state import DiskState
 from agent.guests.container.definition import Container
@@ -50,6 +51,8 @@ def _describe_settings(config: ContainerConfig) -> RunningSettings:
         cores=settings.cores,
         cpu_weight=settings.cpu_weight,
         nics=tuple(map(_describe_nic, nics.parse_nics(config).values())),
+        binds=tuple(str(each) for each in list_grants(config) if each.kind == "bind"),
+        devices=tuple(str(each) for each in list_grants(config) if each.kind == "device"),
     )
 
 

@@ -1,4 +1,4 @@
-"""The operations of the hook that mounts a container's disks."""
+"""The operations of the hooks that mount a container's disks and grants."""
 
 from __future__ import annotations
 
@@ -6,8 +6,11 @@ from pathlib import Path
 
 from agent.core.caller import Role
 from agent.core.operation import Request, operation
+from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.lxc import query
-from agent.guests.container import attachment
+from agent.definitions.lxc.grants import STAGING
+from agent.guests.container import attachment, grants
+from agent.guests.devices.directories import release_folder
 
 
 class ReleaseRequest(Request):
@@ -34,3 +37,15 @@ def mount_disks(request: MountRequest) -> None:
 def release_mounted_disks(request: ReleaseRequest) -> None:
     """Unmount the disks of a container that has stopped."""
     attachment.release_disks(request.name, monitor=request.monitor)
+
+
+@operation("container.stage", role=Role.ROOT, changes=True)
+def stage_grants(request: MountRequest) -> None:
+    """Provide the directories and devices of a container that is about to start."""
+    grants.stage_grants(request.name, ContainerConfig(request.source.read_text()))
+
+
+@operation("container.unstage", role=Role.ROOT, changes=True)
+def unstage_grants(request: ReleaseRequest) -> None:
+    """Unmount them on the node, once the container has its own mounts."""
+    release_folder(STAGING / request.name)

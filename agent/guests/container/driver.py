@@ -6,12 +6,15 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 
 from agent.cluster import local_daemons
 from agent.core.command_plan import Command, plan_call, plan_described_call, run_plan
 from agent.core.errors import CommandFailed, ContainerError, ErrorCode
+from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.keys import definition_copy_path, make_guest_key
 from agent.definitions.lxc import config, query
+from agent.definitions.lxc.grants import list_grants
 from agent.definitions.lxc.model import CONFIG_FILE, container_dir
 from agent.definitions.lxc.state import FROZEN, RUNNING
 from agent.definitions.start_guard import authorize_start
@@ -22,6 +25,7 @@ from agent.guests.container.definition import (
     prepare_offline_change,
     read_container,
 )
+from agent.guests.container.grants import check_grant
 from agent.guests.container.power import HA_SECONDS, check_state
 from agent.guests.driver import Driver, Shutdown
 from agent.guests.metadata import check_unprotected
@@ -55,10 +59,10 @@ class _ContainerDriver(Driver):
         return plan.plan_undo_interrupted_rollback(container.seen, container.volumes)
 
     def plan_start(self, name: str) -> Sequence[Command]:
-        # The check of the start hook runs first, because LXC would not show its error message.
+        # The checks of the start hooks run first, because LXC would not show their error messages.
         source = container_dir(name) / CONFIG_FILE
         words = ("guest", "may-start", "container", name, "--from", str(source))
-        check = plan_call(partial(authorize_start, "container", name, source), *words)
+        check = plan_call(partial(_check_start, name, source), *words)
         return check, config.plan_lxc_start(name)
 
     def plan_power_off(self, name: str) -> Command:
@@ -108,6 +112,12 @@ def _plan_outside_ha(
     if dry_run or not container.resource:
         return commands
     return (plan_described_call(lambda: run_plan(planner(read_container(name))), f"change {name}"),)
+
+
+def _check_start(name: str, source: Path) -> None:
+    authorize_start("container", name, source)
+    for grant in list_grants(ContainerConfig(source.read_text())):
+        check_grant(grant)
 
 
 def _explain_timeout(name: str, seconds: int, stop: Callable[[], object]) -> None:

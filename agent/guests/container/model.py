@@ -4,18 +4,19 @@ from __future__ import annotations
 
 from typing import Annotated, ClassVar, Literal
 
-from pydantic import Field, SecretStr
+from pydantic import AfterValidator, Field, SecretStr
 
 from agent.access.model import NEW_POOL, PoolName
 from agent.core.model import LenientModel, Model
 from agent.core.operation import ChangeRequest, Request, Secret
-from agent.core.request_fields import OPEN, Open, Option
+from agent.core.request_fields import NONE, OPEN, Open, Option, Restriction
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.device_change import USUAL_CPU_WEIGHT
+from agent.definitions.guest_model.grants import parse_grant
 from agent.definitions.guest_model.metadata import GuestMetadata
 from agent.definitions.guest_model.nics import MAC_OPTION, MTU_OPTION, RATE_OPTION, VLAN_OPTION
 from agent.definitions.lxc import config as lxc
-from agent.definitions.lxc.model import MAX_NICS, MAX_VOLUMES, MountPath
+from agent.definitions.lxc.model import MAX_NICS, MAX_VOLUMES, MountPath, check_mount_path
 from agent.guests.container.dns import DnsSettings, NameServers, SearchDomains
 from agent.guests.container.interfaces import Interface
 from agent.guests.metadata import Description, MetadataRequest
@@ -177,6 +178,47 @@ class WeightRequest(Model):
         return config.with_values({lxc.WEIGHT_KEY: (str(self.cpu_weight),)})
 
 
+def _parse_bind(text: str) -> str:
+    grant = parse_grant("bind", text)
+    check_mount_path(grant.path)
+    return str(grant)
+
+
+def _parse_device(text: str) -> str:
+    return str(parse_grant("device", text))
+
+
+class GrantsRequest(Model):
+    """New directories and devices of the node. Each list replaces the previous one."""
+
+    OPTION_GROUP: ClassVar[str] = "directories and devices of the node"
+
+    binds: Annotated[
+        Annotated[tuple[Annotated[str, AfterValidator(_parse_bind)], ...], Field(max_length=32)]
+        | None,
+        Restriction("binding a directory of the node"),
+        Option(
+            "directory or mapping to mount at PATH; append :ro, or :user=ID and :group=ID to "
+            "choose who in the container is its owner",
+            "SOURCE:PATH",
+            name="bind",
+            empty=NONE,
+        ),
+    ] = None
+    devices: Annotated[
+        Annotated[tuple[Annotated[str, AfterValidator(_parse_device)], ...], Field(max_length=32)]
+        | None,
+        Restriction("granting a device of the node"),
+        Option(
+            "device or directory in /dev, USB IDs, USB port or mapping; append :PATH to rename it, "
+            "or :mode=0660, :user=ID and :group=ID",
+            "DEVICE",
+            name="device",
+            empty=NONE,
+        ),
+    ] = None
+
+
 class VolumeSettings(Model):
     """A new volume. By default, it is on the storage of the root disk."""
 
@@ -185,7 +227,7 @@ class VolumeSettings(Model):
     storage: Annotated[str | None, OPEN, Option("default: that of the root disk", "STORAGE")] = None
 
 
-class CreateRequest(MetadataRequest, DnsRequest, WeightRequest, NicSettings):
+class CreateRequest(MetadataRequest, DnsRequest, WeightRequest, NicSettings, GrantsRequest):
     """A new container. Sizes are written as 512M or 4G.
 
     Attributes:
@@ -245,7 +287,7 @@ class CloneRequest(ChangeRequest, NicSettings):
     pool: Annotated[PoolName | None, OPEN, NEW_POOL] = None
 
 
-class SetRequest(ContainerRequest, MetadataRequest, DnsRequest, WeightRequest):
+class SetRequest(ContainerRequest, MetadataRequest, DnsRequest, WeightRequest, GrantsRequest):
     """New settings. None leaves a setting unchanged.
 
     With `revision`, from ContainerDetails, the change is refused if another has been made since.
@@ -311,6 +353,8 @@ class RunningSettings(LenientModel):
     cores: int | float
     cpu_weight: int = lxc.DEFAULT_WEIGHT
     nics: tuple[NicDetails, ...]
+    binds: tuple[str, ...] = ()
+    devices: tuple[str, ...] = ()
 
 
 class ContainerDetails(RunningSettings):

@@ -33,6 +33,7 @@ from agent.guests.container.definition import (
 )
 from agent.guests.container.details import describe_container
 from agent.guests.container.dns import read_dns, with_dns
+from agent.guests.container.grants import apply_grants
 from agent.guests.container.migration import leftovers
 from agent.guests.container.model import (
     CloneRequest,
@@ -54,7 +55,7 @@ from agent.guests.container.model import (
 from agent.guests.container.networks import plan_change_with_network_files
 from agent.guests.driver import Shutdown, load_driver
 from agent.guests.power import choose_power_node, plan_stop, start, stop, suspend
-from agent.ha.query import require_quorate_cluster
+from agent.ha.query import check_still_fails_over, require_quorate_cluster
 from agent.node.guest_lock import lock_guest
 
 
@@ -127,7 +128,7 @@ def create_clone(request: CloneRequest) -> Plan:
     "container.set", role=Role.ADMINISTRATOR, changes=True, locate=locate_container, scope=CONTAINER
 )
 def change_settings(request: SetRequest) -> Plan:
-    """Change a container's limits, DNS settings and metadata. Limits apply at once."""
+    """Change a container's limits, DNS settings, grants and metadata. Limits apply at once."""
     values = {}
     if request.memory is not None:
         values[running.MEMORY_KEY] = str(parse_size(request.memory, model.MIN_MEMORY_BYTES))
@@ -147,6 +148,9 @@ def change_settings(request: SetRequest) -> Plan:
             )
         config = container.config.with_values({key: (value,) for key, value in values.items()})
         config = request.apply_weight(config)
+        config = apply_grants(request, config, container.name, container.seen.record)
+        if container.resource:
+            check_still_fails_over(container.name, container.config.parts, config.parts)
         config = with_dns(request.apply_metadata(config), request.apply_dns(read_dns(config)))
         if read_dns(config) == read_dns(container.config):
             return _apply(request, plan_change(container, config))

@@ -8,6 +8,7 @@ from pathlib import Path
 from agent.core.lock import file_lock
 from agent.core.process import run
 from agent.guests.images import store, transfer
+from agent.guests.images.compression import SUFFIXES, remove_suffix
 from agent.guests.images.formats import (
     DiskImage,
     ImageError,
@@ -36,6 +37,8 @@ def obtain_cloud_image(reference: str, checksum: str = "", *, dry_run: bool = Fa
         path = _download_once(reference, checksum, dry_run)
         if dry_run and not path.exists():
             return DiskImage(path, "qcow2", 0)
+        # The download has been verified, and may have been decompressed since.
+        digests = () if reference.endswith(SUFFIXES) else digests
     transfer.verify_checksums(path, transfer.Origin(str(path), digests))
     if is_iso(path):
         raise ImageError(
@@ -69,7 +72,7 @@ def _download_once(reference: str, checksum: str, dry_run: bool) -> Path:
     if "://" in reference:
         name, origin = transfer.describe_url(reference, checksum)
         # Servers publish new versions under the same name.
-        name = f"{origin.digests[0][1][:12]}-{name}"
+        name = f"{origin.digests[0][1][:12]}-{remove_suffix(name)}"
     else:
         name = transfer.name_source_image(reference)
     path = store.locate_image(store.DEFAULT_STORAGE, name)

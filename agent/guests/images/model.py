@@ -18,7 +18,7 @@ class Destination(Model):
     """The place of a new file. A template belongs to the node, and its name has a suffix."""
 
     storage: str
-    kind: Literal["image", "template"]
+    kind: Literal["image", "template", "snippet"]
     name: str
 
 

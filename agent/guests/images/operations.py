@@ -1,7 +1,8 @@
-"""The operations on the ISOs and cloud images in a node's storages."""
+"""The operations on the ISOs, cloud images and snippets in a node's storages."""
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
@@ -10,19 +11,26 @@ from pydantic import AfterValidator, Field
 
 from agent.access.scopes import SHARED
 from agent.core.caller import Role
-from agent.core.command_plan import destructive_command, plan_call
+from agent.core.command_plan import Command, destructive_command, plan_call, plan_described_call
 from agent.core.errors import SlipwayError
 from agent.core.field_types import check_absolute
+from agent.core.files import write_atomically
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.preconditions import require_output
 from agent.core.progress import report_output
 from agent.core.request_fields import Open, Option
 from agent.core.urls import mask_secrets
-from agent.definitions.disk_dependencies import list_dependent_guests
-from agent.guests.images import store, transfer
+from agent.definitions.disk_dependencies import list_dependent_guests, read_vms
+from agent.definitions.guest_model.volume_record import read_volume_record
+from agent.definitions.keys import format_guest_key
+from agent.guests.images import snippets, store, transfer
+from agent.guests.images.compression import remove_suffix
 from agent.guests.images.formats import require_regular_file
 from agent.guests.templates.operations import AvailableList, AvailableTemplate
+from agent.guests.vm.model import DriveChange, SetRequest, VmQuery
+from agent.guests.vm.operations import change_vm_settings, read_vm_configuration
+from agent.runtime.dispatch.router import call
 
 
 class ImageList(LenientModel):
@@ -63,6 +71,19 @@ class DeleteRequest(ChangeRequest):
     """Names an image as NAME or STORAGE:NAME."""
 
     image: str
+    eject: Annotated[bool, Option("first remove an ISO from the drives of stopped VMs")] = False
+
+
+class SnippetRequest(ChangeRequest):
+    """Names a snippet as STORAGE:NAME."""
+
+    snippet: str
+
+
+class WriteSnippetRequest(SnippetRequest):
+    """A snippet's new content."""
+
+    text: Secret
 
 
 @operation("image.list", role=Role.VIEWER, changes=False, scope=SHARED)
@@ -112,24 +133,69 @@ def upload_image(request: UploadRequest) -> Plan:
 def delete_image(request: DeleteRequest) -> Plan:
     """Delete an ISO or cloud image that no guest uses."""
     image = store.find_image(request.image)
-    if users := list_dependent_guests(image.path):
+    users = list_dependent_guests(image.path)
+    ejections = _plan_ejections(image.path, users) if request.eject else []
+    if len(ejections) < len(users):
         raise SlipwayError(
             f"it is in use by these guests: {', '.join(users)}",
             where=str(image.path),
             hint="Eject it with `slipway vm set NAME --iso none`, and delete the snapshots that "
             "were taken while it was inserted.",
         )
-    inode = f"inode {image.path.stat().st_ino}."
-    same = require_output("stat", "--format=inode %i.", image.path, says=inode)
-    commands = (
-        destructive_command("rm", image.path, proofs=[same]),
-        store.plan_refresh(image.storage),
-    )
+    for each in ejections:
+        call(change_vm_settings, each.model_copy(update={"dry_run": request.dry_run}))
+    commands = (_plan_deletion(image.path), store.plan_refresh(image.storage))
     return apply_plan(commands, dry_run=request.dry_run)
 
 
+def _plan_ejections(path: Path, users: Collection[str]) -> list[SetRequest]:
+    """Return a change for each stopped VM that has a file only as the medium of its drives."""
+    # A snapshot could not be restored as it was.
+    pinned = {
+        key
+        for key, vm in read_vms(str(path))
+        if any(x.path == str(path) for y in read_volume_record(vm).snapshots for x in y.media)
+    }
+    changes = []
+    for key, name in {key: vm.name for key, vm in read_vms(str(path))}.items():
+        if format_guest_key(key) in users and key not in pinned:
+            vm = call(read_vm_configuration, VmQuery(name=name))
+            drives = [x for x in vm.next.drives.values() if x.source and x.source.path == str(path)]
+            if not vm.running and {each.kind for each in drives} == {"cdrom"}:
+                empty = {each.slot: DriveChange(iso="") for each in drives}
+                changes.append(SetRequest(name=name, drives=empty))
+    return changes
+
+
+@operation("snippet.list", role=Role.VIEWER, changes=False)
+def list_snippets(request: ListRequest) -> tuple[snippets.Snippet, ...]:
+    """List the snippets in this node's storages."""
+    return snippets.list_snippets(request.storage)
+
+
+@operation("snippet.write", role=Role.ADMINISTRATOR, changes=True)
+def write_snippet(request: WriteSnippetRequest) -> Plan:
+    """Create or replace a snippet. VMs keep their copies of its previous content."""
+    path, text = snippets.locate_snippet(request.snippet), request.text.get_secret_value()
+    snippets.check_size(len(text.encode()), request.snippet)
+    write = plan_described_call(lambda: write_atomically(path, text, mode=0o600), f"write {path}")
+    return apply_plan([write], dry_run=request.dry_run)
+
+
+@operation("snippet.delete", role=Role.ADMINISTRATOR, changes=True)
+def delete_snippet(request: SnippetRequest) -> Plan:
+    """Delete a snippet. VMs keep their copies of it."""
+    path = snippets.find_snippet(request.snippet)
+    return apply_plan([_plan_deletion(path)], dry_run=request.dry_run)
+
+
+def _plan_deletion(path: Path) -> Command:
+    same = require_output("stat", "--format=inode %i.", path, says=f"inode {path.lstat().st_ino}.")
+    return destructive_command("rm", path, proofs=[same])
+
+
 def _add_image(request: AddRequest, name: str, origin: transfer.Origin, *words: str) -> Plan:
-    path = store.locate_image(request.storage, request.name or name)
+    path = store.locate_image(request.storage, request.name or remove_suffix(name))
     store.require_unused_name(path)
     options = ("--storage", request.storage, "--name", path.name)
     add = plan_call(lambda: transfer.transfer_image(origin, path), "image", *words, *options)

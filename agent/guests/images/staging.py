@@ -1,10 +1,11 @@
-"""Receives an image or template in a hidden file, which gets its name once it has been verified.
+"""Receives an image, template or snippet in a hidden file, which is verified and then renamed.
 
 The hidden file is on the destination's file system, so the data is written only once.
 """
 
 from __future__ import annotations
 
+import filecmp
 import os
 from pathlib import Path
 
@@ -12,13 +13,15 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path
 from agent.core.process import run
 from agent.definitions.disk_dependencies import check_unused_by_guests
-from agent.guests.images import store, transfer
+from agent.guests.images import snippets, store, transfer
 from agent.guests.images.formats import ImageError
 from agent.guests.images.model import Checksum, Destination
 from agent.guests.templates.catalogue import check_name, find_archive_suffix
 from agent.guests.templates.free_space import reserve_space
 from agent.guests.templates.store import PARTIAL_DIR_NAME, TemplateStore
 
+# What the size of an upload may include besides the file.
+MAX_FORM_BYTES = 4096
 # The magic number of each kind of archive, and its offset.
 ARCHIVE_MAGIC_NUMBERS = {
     ".tar.xz": (0, b"\xfd7zXZ\x00"),
@@ -28,19 +31,31 @@ ARCHIVE_MAGIC_NUMBERS = {
 }
 
 
-def check_destination(destination: Destination, *, replace: bool) -> Path:
+def check_destination(
+    destination: Destination, *, replace: bool, like: Path | int | None = None
+) -> Path:
     """Return the path of the new file. Raises SlipwayError if it cannot be stored there.
 
-    With `replace`, a file of that name may exist, unless a guest uses it.
+    With `replace`, a file of that name may exist, unless a guest uses it. Packer repeats
+    its uploads, so a guest may use it if it is `like` the new file, or has about that size.
     """
     if destination.kind == "template":
         return _check_template(destination, replace)
-    path = store.locate_image(destination.storage, destination.name)
+    if destination.kind == "snippet":
+        path = snippets.locate_snippet(f"{destination.storage}:{destination.name}")
+    else:
+        path = store.locate_image(destination.storage, destination.name)
     if not replace:
         store.require_unused_name(path)
-    elif path.exists():
+    elif path.exists() and not _is_like(path, like):
         check_unused_by_guests(path)
     return path
+
+
+def _is_like(path: Path, new: Path | int | None) -> bool:
+    if isinstance(new, Path):
+        return filecmp.cmp(path, new, shallow=False)
+    return new is not None and 0 <= new - path.stat().st_size < MAX_FORM_BYTES
 
 
 def _check_template(destination: Destination, replace: bool) -> Path:
@@ -95,6 +110,9 @@ def verify_format(destination: Destination, partial: Path) -> None:
     if destination.kind == "image":
         store.verify_new_image(partial, destination.name, destination.name)
         return
+    if destination.kind == "snippet":
+        snippets.read_snippet_file(partial, destination.name)
+        return
     suffix = find_archive_suffix(destination.name)
     offset, magic = ARCHIVE_MAGIC_NUMBERS[suffix]
     with partial.open("rb") as file:
@@ -102,19 +120,27 @@ def verify_format(destination: Destination, partial: Path) -> None:
             raise ImageError(f"the file is not a {suffix} archive", where=destination.name)
 
 
+def verify_checksum(destination: Destination, partial: Path, checksum: Checksum | None) -> None:
+    """Raise ImageError unless the file has the checksum, if one is given."""
+    digests = ((checksum.algorithm, checksum.digest),) if checksum else ()
+    transfer.verify_checksums(partial, transfer.Origin(destination.name, digests))
+
+
 def keep_file(
     destination: Destination, partial: Path, checksum: Checksum | None, *, replace: bool
 ) -> None:
     """Verify a complete file, and give it its name. Raises SlipwayError or OSError."""
-    digests = ((checksum.algorithm, checksum.digest),) if checksum else ()
-    transfer.verify_checksums(partial, transfer.Origin(destination.name, digests))
+    verify_checksum(destination, partial, checksum)
     verify_format(destination, partial)
     with partial.open("rb") as file:
-        os.fchmod(file.fileno(), 0o644)
+        os.fchmod(file.fileno(), 0o600 if destination.kind == "snippet" else 0o644)
         os.fsync(file.fileno())
-    path = check_destination(destination, replace=replace)
+    path = check_destination(destination, replace=replace, like=partial)
     if destination.kind == "template":
         TemplateStore().keep(*_split_template_name(destination.name), partial)
+        return
+    if replace and path.exists() and _is_like(path, partial):
+        # A running VM may have the old file open.
         return
     update = "--update=all" if replace else "--update=none-fail"
     run(["mv", update, "--no-target-directory", partial, path])

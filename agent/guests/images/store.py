@@ -74,7 +74,7 @@ def list_images(storage: str = "") -> tuple[StoredImage, ...]:
     """Return the images in one storage, or in all. Raises SlipwayError."""
     return tuple(
         StoredImage(name, path.name, classify_name(path.name), path, path.stat().st_size)
-        for name, folder in _select_folders(storage).items()
+        for name, folder in select_folders(storage).items()
         for path in sorted((*folder.glob("*"), *folder.glob(f"{CLOUD_FOLDER}/*")))
         if path == _place(folder, path.name) and not path.name.startswith(".") and path.is_file()
     )
@@ -110,7 +110,7 @@ def locate_image(storage: str, name: str) -> Path:
         raise ImageError(
             f"invalid image name: {name!r}", hint="use letters, digits and the characters ._+~-"
         )
-    return _place(_select_folders(storage)[storage], name)
+    return _place(select_folders(storage)[storage], name)
 
 
 def add_image(path: Path, write: Callable[[Path], None], origin: str) -> None:
@@ -165,7 +165,8 @@ def require_unused_name(path: Path) -> None:
         )
 
 
-def _select_folders(storage: str) -> dict[str, Path]:
+def select_folders(storage: str) -> dict[str, Path]:
+    """Return the directory of one storage, or of all that have one. Raises SlipwayError."""
     folders = read_storage_folders()
     if storage and storage not in folders:
         raise SlipwayError(

@@ -8,6 +8,7 @@ from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.guests.images.compression import decompress_in_place
 from agent.guests.images.formats import ImageError
 from agent.guests.images.store import add_image, make_file_name
 from agent.guests.templates.applied_sources import select_sources
@@ -116,10 +117,13 @@ def write_verified_copy(origin: Origin, name: str, partial: Path) -> None:
 
 
 def transfer_image(origin: Origin, path: Path) -> None:
-    """Download or copy an image to its path in a storage. Raises SlipwayError or OSError."""
-    add_image(
-        path, lambda partial: write_verified_copy(origin, path.name, partial), origin.location
-    )
+    """Download or copy an image to its path, and decompress it. Raises SlipwayError or OSError."""
+
+    def write(partial: Path) -> None:
+        write_verified_copy(origin, path.name, partial)
+        decompress_in_place(partial, path.name)
+
+    add_image(path, write, origin.location)
 
 
 def verify_checksums(path: Path, origin: Origin) -> None:

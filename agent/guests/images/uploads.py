@@ -18,6 +18,7 @@ from agent.core.operation import ChangeRequest, Request, Secret, operation
 from agent.core.progress import report_output
 from agent.core.request_fields import Option
 from agent.guests.images import staging, transfer
+from agent.guests.images.compression import decompress_in_place
 from agent.guests.images.formats import require_regular_file
 from agent.guests.images.model import Checksum, Destination, PartialFile, RemoteFile
 from agent.guests.images.store import DEFAULT_STORAGE
@@ -82,11 +83,12 @@ class UrlRequest(Request):
 
 
 class DownloadRequest(ChangeRequest):
-    """A file to download. Its name must be unused."""
+    """A file to download. Its name must be unused. `checksum` is that of the server's file."""
 
     destination: Destination
     url: Url
     checksum: Checksum | None = None
+    decompress: bool = False
 
 
 class TemplateRequest(Request):
@@ -102,7 +104,7 @@ class TemplateRequest(Request):
 @operation("storage.upload.begin", role=ADMINISTRATOR, changes=True)
 def begin_upload(request: BeginRequest) -> Path:
     """Check the destination, and return the hidden file that receives the upload."""
-    path = staging.check_destination(request.destination, replace=True)
+    path = staging.check_destination(request.destination, replace=True, like=request.size_bytes)
     return staging.create_partial_file(request.destination, path, request.size_bytes)
 
 
@@ -128,7 +130,7 @@ def finish_upload(request: FinishRequest) -> None:
     """Verify an upload, and give it its name. A dry run verifies all but the checksum."""
     destination = request.destination
     try:
-        staging.check_destination(destination, replace=True)
+        staging.check_destination(destination, replace=True, like=request.partial)
         if request.dry_run:
             staging.verify_format(destination, request.partial)
             return
@@ -154,7 +156,12 @@ def download_file(request: DownloadRequest) -> None:
             None,
             lambda done, size: reporter.show(destination.name, done, size),
         )
-        staging.keep_file(destination, partial, request.checksum, replace=False)
+        checksum = request.checksum
+        if request.decompress:
+            staging.verify_checksum(destination, partial, checksum)
+            checksum = None
+            decompress_in_place(partial, destination.name)
+        staging.keep_file(destination, partial, checksum, replace=False)
     finally:
         partial.unlink(missing_ok=True)
     report_output(f"Stored {destination.name} in {destination.storage}.")

@@ -19,7 +19,6 @@ from agent.guests.power import VIRSH
 from agent.guests.vm.migration import cpu_model
 
 CLUSTER_CPU = "cluster"
-PCI_DEVICES = Path("/sys/bus/pci/devices")
 CPU_FEATURES = Path("/usr/share/libvirt/cpu_map/x86_features.xml")
 NESTING = {
     "vmx": Path("/sys/module/kvm_intel/parameters/nested"),
@@ -66,19 +65,6 @@ def check_hardware(change: HardwareChange, kind: str) -> None:
             raise SlipwayError(
                 "SPICE is not installed on this node",
                 hint="On every node that may run the VM: apt install qemu-system-modules-spice",
-                code=ErrorCode.UNAVAILABLE,
-            )
-    for address in change.pci or ():
-        if not (PCI_DEVICES / address).exists():
-            raise SlipwayError(
-                f"this node has no PCI device {address}",
-                hint="To list its devices, run: virsh nodedev-list --cap pci",
-                code=ErrorCode.NOT_FOUND,
-            )
-        if not (PCI_DEVICES / address / "iommu_group").exists():
-            raise SlipwayError(
-                f"the PCI device {address} cannot be passed through, because the IOMMU is off",
-                hint="Enable VT-d or AMD-Vi in the firmware, and check with: virt-host-validate",
                 code=ErrorCode.UNAVAILABLE,
             )
 

@@ -7,8 +7,11 @@ from ipaddress import ip_address, ip_interface
 from typing import Any
 
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.gateways import can_reach_gateway, is_on_subnet
 from agent.core.process import run
 from agent.definitions.guest_model.cloud_init import (
+    AUTOMATIC,
+    OWN_FILES,
     CloudInit,
     NicAddresses,
     read_cloud_init,
@@ -16,10 +19,11 @@ from agent.definitions.guest_model.cloud_init import (
 )
 from agent.definitions.guest_model.nics import list_nics
 from agent.definitions.guest_model.vm import Vm
+from agent.definitions.lxc.query import list_name_servers
+from agent.guests.images.snippets import read_snippet
 from agent.guests.vm.model import AddressChange, CloudInitChange
-from agent.guests.vm.user_data import check_user_data
+from agent.guests.vm.user_data import check_user_data, check_yaml
 
-AUTOMATIC = ("dhcp", "dhcp6", "slaac")
 DHCP = NicAddresses(addresses=("dhcp",))
 # OpenSSL silently cuts longer passwords.
 MAX_PASSWORD_BYTES = 256
@@ -28,7 +32,7 @@ PASSWORD_HASH = r"\$(1|2[aby]|5|6|y)(\$[./=A-Za-z0-9]{1,128}){2,4}"
 
 def prepare_values(change: CloudInitChange, before: CloudInit | None = None) -> dict[str, Any]:
     """Return the changed fields of CloudInit, except for `networks`. Raises SlipwayError."""
-    others = {"password", "password_hash", "user_data", "networks"}
+    others = {"password", "password_hash", "user_data", "networks", "snippets"}
     values = change.model_dump(exclude_none=True, exclude=others)
     if change.networks:
         values.setdefault("enabled", True)
@@ -39,15 +43,32 @@ def prepare_values(change: CloudInitChange, before: CloudInit | None = None) -> 
         values["password_hash"] = change.password_hash.get_secret_value().strip()
         if not re.fullmatch(PASSWORD_HASH, values["password_hash"]):
             raise _invalid("the password's hash does not have the form of /etc/shadow")
-    if change.user_data is not None:
-        text = values["user_data"] = change.user_data.get_secret_value()
-        if text:
-            check_user_data(text)
-        if text.lstrip().startswith("#!"):
-            values["user_data"] = text.lstrip()
+    values |= _read_own_files(change, before or CloudInit())
     if change.enabled is False and len(values) > 1:
         raise _invalid("cloud-init cannot be both removed and configured")
     return values
+
+
+def _read_own_files(change: CloudInitChange, before: CloudInit) -> dict[str, Any]:
+    """A snippet is copied, so that the VM starts on nodes that lack its storage."""
+    snippets, texts = dict(before.snippets), {}
+    if change.snippets is not None:
+        texts = dict.fromkeys(snippets, "")
+        texts |= {part: read_snippet(name) for part, name in change.snippets.items()}
+        snippets = dict(change.snippets)
+    if change.user_data is not None:
+        if "user" in (change.snippets or {}):
+            raise _invalid("the user-data is either a file or a snippet", "user_data")
+        texts["user"] = change.user_data.get_secret_value()
+        snippets.pop("user", None)
+    for part, text in texts.items():
+        if text and part in ("user", "vendor"):
+            check_user_data(text, f"the {part}-data")
+            texts[part] = text.lstrip() if text.lstrip().startswith("#!") else text
+        elif text:
+            check_yaml(text, f"the snippet {snippets[part]}")
+    files: dict[str, Any] = {OWN_FILES[part]: text for part, text in texts.items()}
+    return files | {"snippets": snippets} if files else {}
 
 
 def with_values(vm: Vm, values: dict[str, Any]) -> Vm:
@@ -56,8 +77,22 @@ def with_values(vm: Vm, values: dict[str, Any]) -> Vm:
         return vm
     if values.get("enabled") is False:
         return with_cloud_init(vm, None)
-    new = CloudInit(networks={nic.name: DHCP for nic in list_nics(vm)[:1]})
-    return with_cloud_init(vm, (read_cloud_init(vm) or new).model_copy(update=values))
+    first = {nic.name: DHCP for nic in list_nics(vm)[:1]}
+    before = read_cloud_init(vm) or CloudInit(networks=first, renews_machine_id=True)
+    return _store(vm, before, values)
+
+
+def with_node_name_servers(settings: CloudInit) -> CloudInit:
+    """Give this node's DNS servers to a guest that would have none."""
+    needs = settings.is_static and not settings.nameservers and "dhcp" not in settings.addresses
+    servers = tuple(each for each in list_name_servers() if "%" not in each) if needs else ()
+    return settings.model_copy(update={"node_nameservers": servers})
+
+
+def _store(vm: Vm, before: CloudInit, values: dict[str, Any]) -> Vm:
+    """Any difference makes cloud-init run again, so only a real change renews the servers."""
+    after = before.model_copy(update=values)
+    return with_cloud_init(vm, after if after == before else with_node_name_servers(after))
 
 
 def with_addresses(vm: Vm, nic: str, settings: AddressChange | None) -> Vm:
@@ -77,11 +112,11 @@ def with_addresses(vm: Vm, nic: str, settings: AddressChange | None) -> Vm:
     before = networks.pop(nic, NicAddresses())
     if settings and (after := _merge_addresses(before, settings)).addresses:
         networks[nic] = after
-    return with_cloud_init(vm, config.model_copy(update={"networks": networks}))
+    return _store(vm, config, {"networks": networks})
 
 
 def _merge_addresses(before: NicAddresses, settings: AddressChange) -> NicAddresses:
-    """A previous gateway stays for as long as an address reaches it."""
+    """A previous gateway stays, unless the addresses have left its subnet."""
     addresses = before.addresses if settings.addresses is None else settings.addresses
     try:
         static = [ip_interface(each) for each in addresses if each not in AUTOMATIC]
@@ -90,21 +125,16 @@ def _merge_addresses(before: NicAddresses, settings: AddressChange) -> NicAddres
         raise _invalid(f"invalid IP address: {error}") from None
     if any(("/" not in each or "%" in each) and each not in AUTOMATIC for each in addresses):
         raise _invalid("write an IP address with its prefix length, such as 192.0.2.10/24")
-    gateways = asked if settings.gateways is not None else list(map(ip_address, before.gateways))
-    reached = [
-        gateway
-        for gateway in gateways
-        if any(
-            own.version == gateway.version
-            and gateway != own.ip
-            and (gateway in own.network or gateway.is_link_local)
-            for own in static
-        )
-    ]
-    for gateway in set(asked) - set(reached):
-        raise _invalid(
-            f"the gateway {gateway} is not in the subnet of a static address", "gateways"
-        )
+    for gateway in (each for each in asked if not can_reach_gateway(each, static)):
+        reason = f"the gateway {gateway} needs another static IPv{gateway.version} address"
+        raise _invalid(reason, "gateways")
+    reached = asked
+    if settings.gateways is None:
+        old = [ip_interface(each) for each in before.addresses if each not in AUTOMATIC]
+        previous = (x for x in map(ip_address, before.gateways) if can_reach_gateway(x, static))
+        reached = [
+            each for each in previous if is_on_subnet(each, static) or not is_on_subnet(each, old)
+        ]
     if len({each.version for each in reached}) < len(reached):
         raise _invalid("give at most one gateway each for IPv4 and IPv6", "gateways")
     automatic = [each for each in addresses if each in AUTOMATIC]

@@ -15,8 +15,8 @@ from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import warn
 from agent.definitions.guest_model.device_change import with_devices
-from agent.definitions.guest_model.disks import Bus, find_free_target, with_new_disk
-from agent.definitions.guest_model.drives import choose_place, split_slot
+from agent.definitions.guest_model.disks import Bus, find_free_target
+from agent.definitions.guest_model.drives import choose_place, split_slot, with_io_thread
 from agent.definitions.guest_model.hardware import read_hardware
 from agent.definitions.guest_model.new_vm import (
     get_recommended_bus,
@@ -57,7 +57,9 @@ def choose_vm_node(request: CreateRequest) -> str:
     """Return the member for a new VM. A request that names this node's files or devices stays."""
     hardware = request.hardware
     names = [*(request.isos or ()), *([request.image.get_secret_value()] if request.image else [])]
-    is_tied = hardware.pci or hardware.usb or hardware.pinning or hardware.numa_nodes
+    is_tied = (
+        hardware.pci or hardware.usb or hardware.shares or hardware.pinning or hardware.numa_nodes
+    )
     if is_tied or hardware.hugepages not in (None, "none") or any(x[:1] == "/" for x in names):
         return ""
     files: list[Path] = []
@@ -135,7 +137,7 @@ def _plan_recommended_vm(request: CreateRequest, kind: str) -> list[Command]:
         else:
             commands += volume.plan_allocate(size)
         volumes.append(volume)
-        vm = with_new_disk(vm, volume.source, bus, target, shared=volume.shared)
+        vm = with_io_thread(NewDrive(bus, target).add_to(vm, volume), target)
     return [*commands, *plan_new_definition(edit(vm))]
 
 

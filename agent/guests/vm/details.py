@@ -10,7 +10,7 @@ from agent.cluster.names import local_node_name
 from agent.core.errors import CommandTimeout
 from agent.core.model import LenientModel
 from agent.core.process import run
-from agent.definitions.guest_model.cloud_init import CloudInit, read_cloud_init
+from agent.definitions.guest_model.cloud_init import OWN_FILES, CloudInit, read_cloud_init
 from agent.definitions.guest_model.devices import Devices, read_devices
 from agent.definitions.guest_model.disks import has_connected_agent
 from agent.definitions.guest_model.drives import list_drives, read_boot_order
@@ -42,7 +42,7 @@ class VmDetails(LenientModel):
 
     Attributes:
         disks: The source of each disk, by target.
-        cloud_init: Its password's hash and its user-data are replaced with HIDDEN.
+        cloud_init: Its password's hash and the user's own files are replaced with HIDDEN.
         addresses: The IP addresses that the guest agent reports.
         display_port: The port of its VNC or SPICE server on its node; 0 if it has none now.
     """
@@ -89,7 +89,8 @@ def describe_vm(vm: VmState) -> VmDetails:
 def read_masked_cloud_init(vm: Vm) -> CloudInit | None:
     """Return the VM's cloud-init settings, with HIDDEN in place of its secrets."""
     if config := read_cloud_init(vm):
-        hidden = {key: HIDDEN for key in ("password_hash", "user_data") if getattr(config, key)}
+        secrets = ("password_hash", *OWN_FILES.values())
+        hidden = {key: HIDDEN for key in secrets if getattr(config, key)}
         return config.model_copy(update=hidden)
     return None
 

@@ -16,6 +16,7 @@ from agent.guests.model import GuestPowerState
 from agent.guests.power import VIRSH
 from agent.guests.vm import removal, renaming
 from agent.guests.vm.definition import lock_vm, read_vm
+from agent.guests.vm.host_devices import has_other_addresses, update_addresses
 from agent.guests.vm.model import STOP_SECONDS
 from agent.guests.vm.operations import delete_vm_leftovers
 from agent.guests.vm.power import HA_SECONDS, require_running
@@ -33,7 +34,10 @@ class _VmDriver(Driver):
         return lock_vm(name, f"vm {verb}", skip=skip)
 
     def plan_start(self, name: str) -> Sequence[Command]:
-        return (_virsh("start", name),)
+        if not has_other_addresses(name):
+            return (_virsh("start", name),)
+        about = f"give {name} the PCI addresses of this node"
+        return plan_described_call(lambda: update_addresses(name), about), _virsh("start", name)
 
     def plan_power_off(self, name: str) -> Command:
         return _virsh("destroy", name)

@@ -11,18 +11,27 @@ from dataclasses import replace
 from functools import partial
 from xml.etree.ElementTree import Element
 
-from agent.core.command_plan import Command
+from agent.core.command_plan import Command, plan_described_call
 from agent.core.errors import CommandFailed
+from agent.core.files import write_atomically
 from agent.core.progress import warn
 from agent.core.wait import poll_until
 from agent.definitions.guest_model.cd_drives import list_iso_drives
 from agent.definitions.guest_model.document import get_attribute, remove_children, serialize
-from agent.definitions.guest_model.domain import parse_source
+from agent.definitions.guest_model.domain import HOST_DEVICES_RECORD, parse_source
+from agent.definitions.guest_model.drives import list_drives
 from agent.definitions.guest_model.hardware import list_host_devices, read_hardware
-from agent.definitions.guest_model.metadata import GUEST_RECORD, find_record_element, read_metadata
+from agent.definitions.guest_model.host_devices import read_host_devices
+from agent.definitions.guest_model.metadata import (
+    GUEST_RECORD,
+    find_record_element,
+    read_metadata,
+    with_record,
+)
 from agent.definitions.guest_model.nics import list_interfaces, list_nics
 from agent.definitions.guest_model.vm import Vm
 from agent.guests.power import VIRSH
+from agent.guests.vm import usb
 from agent.node import hypervisor
 
 # A subcommand of virsh with its arguments, and the device that it reads from standard input.
@@ -37,9 +46,25 @@ def plan_live_changes(running: Vm, old: Vm, new: Vm, *, resize: bool) -> tuple[C
         *_change_size(running, old, new, resize),
         *_change_metadata(old, new),
         *_change_nics(running, old, new),
+        *_change_limits(running, old, new),
         *_change_devices(running.copy_root(), old.copy_root(), new.copy_root()),
     )
-    return *_plan_unplug_nics(running, old, new), *(_plan(running.name, *step) for step in steps)
+    others = (_plan(running.name, *step) for step in steps)
+    return *_plan_unplug_nics(running, old, new), *others, *_plan_recorded_usb(running, old, new)
+
+
+def _plan_recorded_usb(running: Vm, old: Vm, new: Vm) -> Iterator[Command]:
+    if (wanted := read_host_devices(new).usb) != read_host_devices(old).usb:
+        record = read_host_devices(running).model_copy(update={"usb": wanted})
+        changed = with_record(running, HOST_DEVICES_RECORD, record)
+        yield _plan(running.name, *_copy_record(changed, HOST_DEVICES_RECORD))
+        yield plan_described_call(_plug_usb, f"update the USB devices of {running.name}")
+
+
+def _plug_usb() -> None:
+    write_atomically(usb.IN_USE, "")
+    for problem in usb.reconcile_usb():
+        warn(f"a running VM did not accept {problem}")
 
 
 def _plan_unplug_nics(running: Vm, old: Vm, new: Vm) -> Iterator[Command]:
@@ -96,13 +121,27 @@ def _change_metadata(old: Vm, new: Vm) -> Iterator[_Step]:
     if before.description != after.description:
         yield ("desc", "--new-desc", after.description), None
     if before.model_copy(update={"description": after.description}) != after:
-        uri = ("metadata", "--uri", f"urn:slipway:{GUEST_RECORD}")
-        if (record := find_record_element(new.copy_root(), GUEST_RECORD)) is None:
-            yield (*uri, "--remove"), None
-        else:
-            plain = Element(GUEST_RECORD)
-            plain.text = record.text
-            yield (*uri, "--key", "slipway", "--set", serialize(plain).strip()), None
+        yield _copy_record(new, GUEST_RECORD)
+
+
+def _copy_record(vm: Vm, name: str) -> _Step:
+    uri = ("metadata", "--uri", f"urn:slipway:{name}")
+    if (record := find_record_element(vm.copy_root(), name)) is None:
+        return (*uri, "--remove"), None
+    plain = Element(name)
+    plain.text = record.text
+    return (*uri, "--key", "slipway", "--set", serialize(plain).strip()), None
+
+
+def _change_limits(running: Vm, old: Vm, new: Vm) -> Iterator[_Step]:
+    now, before, after = (
+        {x.target: x.options.limits for x in list_drives(vm).values()} for vm in (running, old, new)
+    )
+    for target in sorted(now.keys() & before.keys() & after.keys()):
+        if before[target] != after[target]:
+            limits = dict.fromkeys(now[target], 0) | after[target]
+            options = (f"--{name.replace('_', '-')}={value}" for name, value in limits.items())
+            yield from [(("blkdeviotune", "--device", target, *options), None)] if limits else []
 
 
 def _change_nics(running: Vm, old: Vm, new: Vm) -> Iterator[_Step]:

@@ -9,9 +9,10 @@ from pydantic import AfterValidator, Field, model_validator
 
 from agent.access.model import NEW_POOL, PoolName
 from agent.core.field_types import check_domain, parse_address
-from agent.core.model import Model
+from agent.core.model import LenientModel, Model
 from agent.core.operation import ChangeRequest, Request, Secret
 from agent.core.request_fields import NONE, OPEN, Open, Option, Restriction
+from agent.definitions.guest_model.cloud_init import SeedPart
 from agent.definitions.guest_model.device_change import DeviceChange
 from agent.definitions.guest_model.drives import DriveOptions, Slot
 from agent.definitions.guest_model.hardware_change import HardwareChange
@@ -106,6 +107,30 @@ class AgentQuery(VmQuery):
     """A query of the guest agent's protocol, without its prefix "guest-"."""
 
     query: Open[AgentQueryName]
+
+
+class ExecRequest(VmQuery):
+    """A program for the guest agent to run, with its arguments, and its standard input."""
+
+    words: Annotated[tuple[Secret, ...], Field(min_length=1, max_length=256), OPEN]
+    input: Open[Secret | None] = None
+
+
+class ProgramQuery(VmQuery):
+    """Names a program that the guest agent has started."""
+
+    pid: Annotated[int, Field(ge=0, lt=1 << 32), OPEN]
+
+
+class ProgramState(LenientModel):
+    """A program in a guest. It has a `status` or a `signal`, and its output, once it has exited."""
+
+    exited: bool
+    status: int | None = None
+    signal: int | None = None
+    output: str = ""
+    errors: str = ""
+    truncated: bool = False
 
 
 class KeysRequest(VmRequest):
@@ -255,6 +280,17 @@ class CloudInitChange(Model):
         OPEN,
         Option(
             "file with your own user-data; - is standard input", "FILE", empty=NONE, read="text"
+        ),
+    ] = None
+    # A snippet may hold the secrets of any guest.
+    snippets: Annotated[
+        dict[SeedPart, Annotated[str, Field(pattern=f"^{_STORED_IMAGE}$")]] | None,
+        Restriction("using a snippet"),
+        Option(
+            "snippet to copy into the seed; PART is user, vendor, network or meta",
+            "PART=STORAGE:NAME",
+            name="snippet",
+            empty=NONE,
         ),
     ] = None
     password_hash: Annotated[

@@ -9,8 +9,10 @@ from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.network.libvirt import member_uri
 from agent.core.caller import Role
+from agent.core.errors import SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import Plan, apply_plan, operation
+from agent.core.progress import warn
 from agent.definitions.guest_model.document import parsing_definition
 from agent.definitions.guest_model.vm import Vm
 from agent.guests import changes
@@ -26,6 +28,7 @@ from agent.node.guest_lock import lock_guest
 from agent.node.hypervisor import SYSTEM_URI
 
 ADMINISTRATOR = Role.ADMINISTRATOR
+TRIM_SECONDS = 600
 
 
 class VmConsole(LenientModel):
@@ -73,6 +76,30 @@ def read_vm_configuration(request: VmQuery) -> VmConfiguration:
 def query_vm_agent(request: model.AgentQuery) -> JsonValue:
     """Return the answer of a running VM's guest agent to a query."""
     return interaction.query_agent(read_vm(request.name), request.query)
+
+
+@operation("vm.exec", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
+def start_program_in_vm(request: model.ExecRequest) -> int:
+    """Have a running VM's guest agent start a program, and return its process ID."""
+    words = [each.get_secret_value() for each in request.words]
+    data = request.input.get_secret_value() if request.input else ""
+    return interaction.start_program(read_vm(request.name), words, data)
+
+
+@operation("vm.exec-status", role=ADMINISTRATOR, changes=False, locate=locate_vm, scope=VM)
+def read_program_in_vm(request: model.ProgramQuery) -> model.ProgramState:
+    """Return the state and the output of such a program."""
+    return interaction.read_program(read_vm(request.name), request.pid)
+
+
+@operation("vm.trim", role=Role.OPERATOR, changes=False, locate=locate_vm, scope=VM)
+def trim_vm_disks(request: VmQuery) -> None:
+    """Have the guest discard its free blocks, which a live copy has allocated. It may decline."""
+    try:
+        if (vm := read_vm(request.name)).running:
+            interaction.call_agent(vm, "fstrim", seconds=TRIM_SECONDS)
+    except SlipwayError as error:
+        warn(f"the disks were not trimmed: {error.message}")
 
 
 @operation("vm.send-keys", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
@@ -161,6 +188,13 @@ def reboot_running_vm(request: model.RebootRequest) -> Plan:
 def pause_vm(request: VmRequest) -> Plan:
     """Pause a VM's vCPUs. It keeps its RAM."""
     return suspend("vm", request.name, suspended=True, dry_run=request.dry_run)
+
+
+@operation("vm.hibernate", role=Role.OPERATOR, changes=True, task=True, locate=locate_vm, scope=VM)
+def hibernate_vm(request: VmRequest) -> Plan:
+    """Save a VM's RAM on its node, and stop it. Its next start continues from there."""
+    with lock_vm(request.name, "vm hibernate", skip=request.dry_run) as vm:
+        return apply_plan([power.plan_hibernation(vm)], dry_run=request.dry_run)
 
 
 @operation("vm.resume", role=Role.OPERATOR, changes=True, locate=locate_vm, scope=VM)

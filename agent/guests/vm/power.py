@@ -1,9 +1,14 @@
-"""Reboots a VM, and checks whether it runs."""
+"""Reboots and hibernates a VM, and checks whether it runs."""
 
 from __future__ import annotations
 
+from functools import partial
+from pathlib import Path
+
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.definitions.guest_model.hardware import read_hardware
+from agent.definitions.guest_model.parts import DeviceKind
 from agent.guests import power
 from agent.guests.driver import Shutdown
 from agent.guests.power import VIRSH
@@ -12,7 +17,9 @@ from agent.guests.vm.details import list_pending_changes
 from agent.guests.vm.model import STOP_SECONDS
 from agent.ha.model import parse_ha_resources
 from agent.ha.query import read_cib, read_placement
+from agent.storage import space
 
+SAVED_VMS = Path("/var/lib/libvirt/qemu/save")
 # Pacemaker's timeouts for these actions, and the time to schedule them.
 HA_SECONDS = {"started": 330, "stopped": 930}
 
@@ -25,6 +32,22 @@ def plan_reboot(
     if force or not list_pending_changes(vm):
         return (command(*VIRSH, "reset" if force else "reboot", "--domain", vm.name),)
     return power.plan_restart("vm", vm.name, Shutdown(timeout=timeout))
+
+
+def plan_hibernation(vm: VmState) -> Command:
+    """Plan to save a running VM's RAM in libvirt's directory. Raises SlipwayError."""
+    require_running(vm)
+    running = vm.running or vm.stored
+    devices = running.parts_of(
+        DeviceKind.HOST_DEVICE, DeviceKind.MAPPING, DeviceKind.SHARED_DIRECTORY
+    )
+    if vm.resource or devices:
+        reason = "it is HA-managed" if vm.resource else f"it has the {devices[0]}"
+        message = f"the VM {vm.name} cannot hibernate, because {reason}"
+        raise SlipwayError(message, code=ErrorCode.CONFLICT)
+    disk = space.Destination("the node's system disk", partial(space.measure_folder, SAVED_VMS))
+    save = command(*VIRSH, "managedsave", "--running", "--domain", vm.name)
+    return disk.guard(save, read_hardware(running).memory_bytes)
 
 
 def require_running(vm: VmState) -> None:

@@ -24,7 +24,6 @@ from agent.definitions.guest_model.nics import (
     with_nic,
     with_ovs_ports,
 )
-from agent.definitions.guest_model.policy import GuestOperation
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.lxc.query import list_bridges
 from agent.guests.images.lookup import find_iso
@@ -34,10 +33,10 @@ from agent.guests.vm import capabilities, cloud_init
 from agent.guests.vm.definition import Edit, VmState, plan_definition_change, read_vm
 from agent.guests.vm.details import list_pending_changes
 from agent.guests.vm.drives import prepare_drives_edit
+from agent.guests.vm.host_devices import check_new_devices, with_local_addresses
 from agent.guests.vm.live import plan_live_changes
 from agent.guests.vm.model import NicSettings, SetRequest
-from agent.ha.node_dependencies import describe_node_dependencies
-from agent.ha.query import read_storage_kinds
+from agent.ha.query import check_still_fails_over
 from agent.network.firewall.bridges import check_filterable
 from agent.node.ovs import query as ovs
 
@@ -50,6 +49,7 @@ def prepare_edit(request: SetRequest, vm: Vm) -> Edit:
         # This is the nearest equivalent for an emulated CPU.
         hardware = hardware.model_copy(update={"cpu": "maximum"})
     capabilities.check_hardware(hardware, kind)
+    check_new_devices(hardware, vm)
     is_common = hardware.cpu == capabilities.CLUSTER_CPU
     cpu = capabilities.compute_cluster_cpu(kind) if is_common else ""
     flag = capabilities.find_nesting_flag() if hardware.nested else ""
@@ -66,6 +66,8 @@ def prepare_edit(request: SetRequest, vm: Vm) -> Edit:
         definition = request.apply_metadata(definition)
         if hardware != HardwareChange():
             definition = with_hardware(definition, hardware, cpu, flag)
+        if hardware.pci:
+            definition = with_local_addresses(definition)
         definition = definition if isos is None else with_isos(definition, isos)
         definition = with_devices(definition, devices)
         for step in (*nic_edits, edit_drives):
@@ -193,7 +195,7 @@ def _change(vm: VmState, edit: Edit, *last: Command, resize: bool = False, dry_r
     """The definition changes first, so that libvirt checks it before the running VM changes."""
     new = edit(vm.stored)
     if vm.resource:
-        _check_failover(vm.stored, new)
+        check_still_fails_over(vm.name, vm.stored.parts, new.parts)
     live = plan_live_changes(vm.running, vm.stored, new, resize=resize) if vm.running else ()
     commands = (*plan_definition_change(vm, edit), *live, *last)
     plan = apply_plan(commands, dry_run=dry_run, undo=True)
@@ -203,17 +205,3 @@ def _change(vm: VmState, edit: Edit, *last: Command, resize: bool = False, dry_r
             f"To apply them, run: slipway vm reboot {vm.name}"
         )
     return plan
-
-
-def _check_failover(before: Vm, after: Vm) -> None:
-    storages = read_storage_kinds()
-    old, new = (
-        describe_node_dependencies(each.parts, GuestOperation.FAILOVER, storages)
-        for each in (before, after)
-    )
-    if added := [each for each in new if each not in old]:
-        raise SlipwayError(
-            f"the HA-managed VM {before.name} could no longer fail over: {'; '.join(added)}",
-            hint=f"Put files on shared storage, or run first: slipway ha remove {before.name}",
-            code=ErrorCode.CONFLICT,
-        )

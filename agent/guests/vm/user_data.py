@@ -19,25 +19,26 @@ HEADERS = (
 _HIDDEN_SPACE = re.compile(r"(?m)^ *(?:- *)*(?:\w+:)?[\u00a0\u2007\u202f]")
 
 
-def check_user_data(text: str) -> None:
+def check_user_data(text: str, subject: str = "the user-data") -> None:
     """Raise SlipwayError unless a guest would use the text. No error quotes it."""
     start = text.lstrip().lower()
     if not start.startswith(HEADERS):
         cause = "; put it above ---" if start.startswith("---") else explain_syntax(start, 1)
         raise _invalid(
-            f"the user-data must begin with a line such as #cloud-config or #!/bin/sh{cause}"
+            f"{subject} must begin with a line such as #cloud-config or #!/bin/sh{cause}"
         )
     if re.match(rf"{CLOUD_CONFIG}(?!-)", start):
-        _check_yaml(text, "the user-data")
+        check_yaml(text, subject)
     elif start.startswith(MIME_HEADERS):
         parts = (x for x in email.message_from_string(text.lstrip()).walk() if not x.is_multipart())
         for number, part in enumerate(parts, 1):
             content = part.get_payload(decode=True)
             if part.get_content_type() == "text/cloud-config" and isinstance(content, bytes):
-                _check_yaml(content.decode(errors="replace"), f"part {number} of the user-data")
+                check_yaml(content.decode(errors="replace"), f"part {number} of {subject}")
 
 
-def _check_yaml(text: str, subject: str) -> None:
+def check_yaml(text: str, subject: str) -> None:
+    """Raise SlipwayError unless the text is a YAML mapping. No error quotes it."""
     # Only the commands that change user-data need this library.
     import yaml
 

@@ -22,6 +22,7 @@ POOL_FIREWALLS = "pool-firewalls"
 GROWING_GROUPS = "growing-groups"
 LARGE_SECTIONS = "large-sections"
 BMC_FENCING = "bmc-fencing"
+DEVICE_MAPPINGS = "device-mappings"
 
 
 class TaskList(LenientModel):
@@ -51,7 +52,8 @@ def list_features(_request: Request) -> tuple[str, ...]:
     """List the shared settings that this release can read, and that an earlier one cannot."""
     # This one is used without being asked for, so a rollback must no longer be possible.
     lasting = () if ROLLBACK_SNAPSHOT_MARKER.exists() else (LARGE_SECTIONS,)
-    return READ_ONLY_REPOSITORIES, POOL_FIREWALLS, GROWING_GROUPS, BMC_FENCING, *lasting
+    requested = READ_ONLY_REPOSITORIES, POOL_FIREWALLS, GROWING_GROUPS, BMC_FENCING, DEVICE_MAPPINGS
+    return *requested, *lasting
 
 
 def list_members_without(feature: str) -> list[str]:

@@ -19,9 +19,12 @@ from agent.configuration.model import load_sections
 from agent.configuration.sync import synchronize
 from agent.core.operation import Request
 from agent.core.process import run
+from agent.definitions import mappings
 from agent.definitions import query as definitions
 from agent.definitions.lxc.model import LXC_DIR
 from agent.guests.settings.reconcile import reconcile_identities
+from agent.guests.vm import usb
+from agent.guests.vm.host_devices import reconcile_addresses
 from agent.lifecycle.upgrade import rollback
 from agent.network.firewall import enforcement
 from agent.network.firewall.section import reconcile_firewall
@@ -159,6 +162,15 @@ RECONCILERS = (
         inputs=(bmc.IN_USE,),
         needs=(*IN_SERVICE, MEMBER, bmc.IN_USE),
     ),
+    Reconciler(
+        "mappings",
+        reconcile_addresses,
+        inputs=(mappings.IN_USE, definitions.LIBVIRT_DEFINITIONS_DIR),
+        needs=(mappings.IN_USE,),
+        period=3600,
+        retry=60,
+    ),
+    Reconciler("usb", usb.reconcile_usb, inputs=(RUNNING_VMS,), needs=(usb.IN_USE,), timeout=300),
     Reconciler("consoles", _guard_consoles, needs=(config.PATH,), period=60, timeout=60),
     Reconciler("ports", reconcile_ports, needs=(config.PATH,), period=60, timeout=300),
     Reconciler("thin-pools", grow_with_pools, needs=(config.PATH,), period=60),

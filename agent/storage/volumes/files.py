@@ -9,6 +9,7 @@ from agent.cluster.names import local_node_name
 from agent.core.command_plan import Command, command, destructive_command, plan_create_with_undo
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.core.process import run
+from agent.storage.mounts import find_mount
 from agent.storage.sources import DeviceSource
 from agent.storage.space import Space, measure_folder
 from agent.storage.volumes.images import ImageVolume
@@ -33,6 +34,12 @@ class FileVolume(ImageVolume):
     @property
     def description(self) -> str:
         return f"a {self.format} file"
+
+    @property
+    def is_direct(self) -> bool:
+        # A guest may change a page during its write, which would break the checksums of btrfs and
+        # ZFS. Many FUSE file systems reject O_DIRECT.
+        return self.shared or not find_mount(self.folder)[2].startswith(("btrfs", "zfs", "fuse"))
 
     def measure_space(self) -> Space:
         return measure_folder(self.folder)

@@ -105,6 +105,11 @@ class Volume(ABC):
         """What the volume cannot do. The manual's table is generated from this."""
         return frozenset()
 
+    @property
+    def is_direct(self) -> bool:
+        """Whether QEMU should bypass the node's page cache, in which data would be cached twice."""
+        return True
+
     def is_at(self, source: DeviceSource) -> bool:
         """Return whether a source in a definition names this volume."""
         own = self.source

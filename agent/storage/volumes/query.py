@@ -17,7 +17,7 @@ from agent.node.hypervisor import Pool
 from agent.storage import reachability, registry, states, zvols
 from agent.storage.model import Gluster, Iscsi, Rbd, RemoteStorage, SharedLvm, Storage, ZfsIscsi
 from agent.storage.mounts import is_unmounted_share
-from agent.storage.sources import DeviceSource
+from agent.storage.sources import DeviceSource, is_independent
 from agent.storage.volumes.devices import ExternalVolume
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.lvm import LvmVolume, avoid_reserved_names
@@ -52,6 +52,7 @@ class NodeStorages:
         """
         safe = re.sub(r"^[.-]|[^A-Za-z0-9_.-]", "_", stem)[-MAX_STEM:].lstrip(".-")
         safe = avoid_container_snapshot_name(safe)
+        safe = f"disk-{safe}" if is_independent(safe) else safe
         if isinstance(self.configured.get(storage), ZfsIscsi):
             safe = make_valid_name(safe)
         volume = self.get_volume(storage, safe)

@@ -34,6 +34,7 @@ from agent.definitions.keys import OwnershipClaim, parse_claims
 from agent.definitions.lxc import config
 from agent.definitions.lxc.model import ContainerMetadata, container_dir
 from agent.definitions.lxc.state import RUNNING, STOPPED, DiskState
+from agent.definitions.mappings import check_mapped_on, list_used_mappings
 from agent.definitions.replication_records import parse_replication_jobs
 from agent.definitions.sync import sync_definitions
 from agent.definitions.unavailable_nodes import parse_unavailable_nodes
@@ -141,6 +142,7 @@ def _check_movable(
 ) -> None:
     name, node, state = container.name, request.node, container.seen.state
     check_not_renaming(name)
+    check_mapped_on(node, list_used_mappings(container.config.parts))
     ties = describe_node_dependencies(
         container.config.parts, GuestOperation.FAILOVER, read_storage_kinds()
     )

@@ -80,7 +80,10 @@ def clone_vm(request: CloneRequest) -> Plan:
         check_name_free("vm", name)
         check_clone_source(vm.name, vm.stored)
         _check_original(vm, request)
-        copies = plan.choose_volumes(vm, name, request.storage, read_storages(), request)
+        storages = read_storages()
+        copies = plan.choose_volumes(
+            vm, name, request.storage, storages, request, keeps_format=not linked
+        )
         create = tuple(plan.plan_volumes(vm, copies, linked=linked))
         define = plan.plan_definition(vm, name, copies, request.description, linked=linked)
         steps = (*plan.plan_live_copy(vm, copies), *define)

@@ -10,7 +10,8 @@ from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
 from agent.definitions.guest_model import firmware
-from agent.definitions.guest_model.disks import list_disks
+from agent.definitions.guest_model.cloud_init import as_new_instance
+from agent.definitions.guest_model.disks import list_disks, with_cache_mode
 from agent.definitions.guest_model.live import copy_disks_from_running_vm
 from agent.definitions.guest_model.metadata import read_metadata, with_metadata
 from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
@@ -25,7 +26,8 @@ from agent.guests.vm.disks import checks, live
 from agent.guests.vm.disks.ownership import is_managed, name_disk
 from agent.guests.vm.firmware import plan_restore_non_disk_data, read_firmware_state
 from agent.guests.vm.model import VolumeNaming
-from agent.storage.volumes.model import UnsupportedError, Volume
+from agent.storage.volumes.files import FileVolume
+from agent.storage.volumes.model import RAW, UnsupportedError, Volume
 from agent.storage.volumes.query import DEFAULT_STORAGE, NodeStorages, inspect_existing
 
 
@@ -39,9 +41,18 @@ class DiskCopy:
 
 
 def choose_volumes(
-    vm: VmState, name: str, storage: str | None, storages: NodeStorages, naming: VolumeNaming
+    vm: VmState,
+    name: str,
+    storage: str | None,
+    storages: NodeStorages,
+    naming: VolumeNaming,
+    *,
+    keeps_format: bool = False,
 ) -> dict[str, DiskCopy]:
-    """Name the clone's volumes, by target. Both VMs use a read-only disk. Raises SlipwayError."""
+    """Name the clone's volumes, by target. Both VMs use a read-only disk. Raises SlipwayError.
+
+    keeps_format: the copy of a raw file is raw, unless `naming` has a format.
+    """
     copies: dict[str, DiskCopy] = {}
     for disk in list_disks(vm.running or vm.stored):
         if not disk.read_only:
@@ -49,7 +60,10 @@ def choose_volumes(
             old = storages.find_volume(disk.source)
             place = storage or (old.storage if is_managed(old) else DEFAULT_STORAGE)
             planned = (each.new for each in copies.values())
-            new = name_disk(storages, place, name, disk.target, planned, naming)
+            own = naming
+            if naming.format is None and keeps_format and isinstance(old, FileVolume):
+                own = naming.model_copy(update={"format": RAW if old.format == RAW else None})
+            new = name_disk(storages, place, name, disk.target, planned, own)
             copies[disk.target] = DiskCopy(old, new, inspect_existing(old).size)
     return copies
 
@@ -102,7 +116,9 @@ def plan_definition(
         warn(f"left out of the clone: {part}")
     sources = {target: each.new.source for target, each in copies.items()}
     new = replace_drive_sources(without_volume_record(old.without(verdict.omitted)), sources)
-    new = new.as_clone(name, str(uuid4()))
+    for target in (target for target, each in copies.items() if not each.new.is_direct):
+        new = with_cache_mode(new, target, direct=False)
+    new = as_new_instance(new.as_clone(name, str(uuid4())))
     new = new.with_variables_at(firmware.get_default_nvram_path(new.uuid))
     ordinary = read_metadata(new).model_copy(update={"template": False, "protected": False})
     if description is not None:

@@ -9,7 +9,13 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import report_note
 from agent.definitions.guest_model import disks
 from agent.definitions.guest_model.disks import HOT_PLUG_BUSES, TARGET_PREFIXES, Bus, Disk
-from agent.definitions.guest_model.drives import DriveOptions, choose_place, list_drives, with_slot
+from agent.definitions.guest_model.drives import (
+    DriveOptions,
+    choose_place,
+    list_drives,
+    with_io_thread,
+    with_slot,
+)
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.guest_model.volume_record import with_detached
 from agent.guests.vm.definition import VmState, plan_definition_change
@@ -32,10 +38,13 @@ class NewDrive:
 
     def add_to(self, vm: Vm, volume: Volume) -> Vm:
         """Return the definition with this drive. Raises SlipwayError."""
-        vm = disks.with_new_disk(vm, volume.source, self.bus, self.target, shared=volume.shared)
+        vm = disks.with_new_disk(vm, volume.source, self.bus, self.target)
+        vm = disks.with_cache_mode(vm, self.target, direct=volume.is_direct)
         vm = with_slot(vm, self.target, self.slot) if self.slot else vm
         if self.options is None:
-            return vm
+            # A SCSI disk shares the thread of its controller.
+            has_thread = self.bus == "virtio" and vm.root.find("iothreads") is not None
+            return with_io_thread(vm, self.target) if has_thread else vm
         (chosen,) = (x.options.cache for x in list_drives(vm).values() if x.target == self.target)
         options = self.options.model_copy(update={"cache": self.options.cache or chosen})
         return with_owned_options(vm, self.target, options)

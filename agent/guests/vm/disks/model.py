@@ -26,7 +26,7 @@ class AddRequest(VmRequest, NewDisk):
 
 
 class VolumeRequest(VmRequest):
-    """A volume: STORAGE/NAME, or a detached disk as the list of disks shows it."""
+    """A volume: STORAGE/NAME, /dev/disk/by-id/NAME, or a detached disk as the list shows it."""
 
     # The operations accept only one of the VM's own detached disks from a pool's user.
     volume: Open[VolumeName]

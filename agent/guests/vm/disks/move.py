@@ -10,7 +10,7 @@ from agent.core.command_plan import Command, plan_described_call, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan
 from agent.core.progress import report_note
-from agent.definitions.guest_model.disks import Disk, list_disks, with_moved_disk
+from agent.definitions.guest_model.disks import Disk, list_disks, with_cache_mode, with_moved_disk
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.guest_model.volume_record import with_detached
 from agent.guests.vm.definition import VmState, plan_definition_change, read_vm
@@ -42,6 +42,7 @@ def move_disk(vm: VmState, request: MoveRequest) -> Plan:
 
     def switch(stored: Vm) -> Vm:
         moved = with_moved_disk(stored, disk.target, new.source)
+        moved = with_cache_mode(moved, disk.target, direct=new.is_direct)
         return with_detached(moved, lambda _: True, disk.source)
 
     def forget(stored: Vm) -> Vm:
@@ -69,7 +70,7 @@ def move_disk(vm: VmState, request: MoveRequest) -> Plan:
 def _check_movable(vm: VmState, disk: Disk, old: Volume) -> None:
     if not disk.is_own:
         raise SlipwayError(
-            f"the disk {disk.target} is read-only or shareable, so other VMs may use it",
+            f"the disk {disk.target} is read-only, shareable or independent",
             code=ErrorCode.CONFLICT,
         )
     checks.check_settled(vm)

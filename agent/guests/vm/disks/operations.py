@@ -18,6 +18,7 @@ from agent.definitions.guest_model.volume_record import (
     update_volume_record,
     with_detached,
 )
+from agent.guests.devices.disks import check_whole_disk
 from agent.guests.metadata import check_unprotected
 from agent.guests.vm.definition import VmState, lock_vm, plan_definition_change, read_vm
 from agent.guests.vm.disks import checks, model, query
@@ -77,7 +78,7 @@ def _choose_storage(vm: VmState, storages: NodeStorages) -> str:
 
 @operation("vm.disk.attach", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
 def attach_disk(request: model.AttachRequest) -> Plan:
-    """Give a VM an existing volume or LUN as a disk."""
+    """Give a VM an existing volume, a LUN or a disk of the node."""
     with lock_vm(request.name, "vm disk attach", skip=request.dry_run) as vm:
         checks.check_settled(vm, libvirt_snapshots=True)
         storages = read_storages()
@@ -96,7 +97,10 @@ def _find_free_volume(vm: VmState, request: model.AttachRequest, storages: NodeS
     require_cluster_administrator("attaching a volume that is not a detached disk of the VM")
     storage, _, name = request.volume.partition("/")
     form = request.format or (QCOW2 if name.endswith(f".{QCOW2}") else RAW)
-    volume = storages.get_volume(storage, name, form)
+    if storage:
+        volume = storages.get_volume(storage, name, form)
+    else:
+        volume = storages.find_volume(DeviceSource(check_whole_disk(request.volume), format=RAW))
     sources = (*list_owned_sources(vm), *(disk.source for disk in list_attached_disks(vm)))
     if any(volume.is_at(source) for source in sources):
         raise SlipwayError(f"the VM {vm.name} already uses {volume}", code=ErrorCode.CONFLICT)

@@ -14,6 +14,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition
 from agent.definitions.disk_locations import VmDisk
 from agent.definitions.keys import OwnershipClaim, format_guest_key, parse_guest_key
+from agent.definitions.mappings import check_mapped_on
 from agent.definitions.start_guard import transfer_claim
 from agent.guests.vm.migration.allocation import plan_allocation
 from agent.guests.vm.migration.channel import Channel, adapt_options
@@ -69,6 +70,7 @@ class MigratingGuest:
     unchanged: tuple[Precondition, ...] = ()
     zfs_snapshots: tuple[str, ...] = ()
     networks: tuple[NetworkNeed, ...] = ()
+    mappings: dict[str, frozenset[str]] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -140,6 +142,7 @@ def check_migration(moving: MigratingGuest, node: str, cluster: MigrationMembers
             f"{format_guest_key(moving.key)} is on {node} already", code=ErrorCode.CONFLICT
         )
     check_no_node_dependencies(moving)
+    check_mapped_on(node, moving.mappings)
     if moving.zfs_snapshots and node not in moving.keeps:
         raise SlipwayError(
             f"{node} has no replica of {format_guest_key(moving.key)}, so the VM would lose its "

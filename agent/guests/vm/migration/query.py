@@ -24,6 +24,7 @@ from agent.definitions.guest_model.policy import GuestOperation
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.guest_model.volume_record import list_recorded_sources, read_volume_record
 from agent.definitions.keys import definition_copy_path, parse_guest_key
+from agent.definitions.mappings import list_used_mappings
 from agent.definitions.replication_records import parse_replication_jobs
 from agent.guests.vm.migration.offline import read_local_volume, require_not_started
 from agent.guests.vm.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
@@ -106,6 +107,7 @@ def read_migrating_guest(name: str, *, may_fail: bool = False) -> MigratingGuest
                 GuestOperation.MIGRATION,
                 storages,
             ),
+            *(_describe_mappings(Vm(current)) if runs else ()),
             *(f"its disk {disk} is attached only from its next start" for disk in left),
             *hypervisor.list_vm_snapshots_and_saved_state(name),
             *(f"its detached disk or snapshot has the local volume {disk.place}" for disk in kept),
@@ -119,7 +121,13 @@ def read_migrating_guest(name: str, *, may_fail: bool = False) -> MigratingGuest
         unchanged=(unchanged,) if volumes and not runs else (),
         zfs_snapshots=list_zfs_snapshots(Vm(stored)),
         networks=list_network_needs(key, stored, current),
+        mappings=list_used_mappings(parts),
     )
+
+
+def _describe_mappings(running: Vm) -> Iterator[str]:
+    for part in dict.fromkeys(map(str, running.parts_of(DeviceKind.MAPPING))):
+        yield f"it has the {part}, and so moves only while it is stopped"
 
 
 def list_zfs_snapshots(vm: Vm) -> tuple[str, ...]:
@@ -170,7 +178,8 @@ def _managed_ties(key: str, node: str) -> tuple[str, ...]:
     ties = describe_node_dependencies(
         Vm(xml).parts, GuestOperation.MIGRATION, ha.read_storage_kinds()
     )
-    return (*ties, *hypervisor.list_vm_snapshots_and_saved_state(name, there))
+    saved = hypervisor.list_vm_snapshots_and_saved_state(name, there)
+    return (*ties, *_describe_mappings(Vm(xml)), *saved)
 
 
 def _zfs_snapshots(disks: Sequence[VmDisk]) -> Iterator[str]:

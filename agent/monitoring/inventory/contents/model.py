@@ -7,11 +7,13 @@ from typing import Literal
 from agent.backup.labels import BackupLabel
 from agent.core.model import LenientModel
 
-ItemKind = Literal["vm-disk", "container-disk", "iso", "cloud", "template", "backup"]
+ItemKind = Literal[
+    "vm-disk", "container-disk", "iso", "cloud", "template", "backup", "snippet", "volume"
+]
 
 
 class StoredItem(LenientModel):
-    """A disk, image, template or backup.
+    """A disk, image, template, backup, snippet or independent volume.
 
     Attributes:
         name: The name of the volume or file; for a backup, its time.

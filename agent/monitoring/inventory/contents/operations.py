@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import get_args
-
 from agent.access.scopes import ListScope, Visibility
 from agent.backup.permissions import role_for_backup
 from agent.core.caller import Role
@@ -20,7 +18,14 @@ class ContentsRequest(Request):
     """A storage, and the kinds of its items. With `guest`, a key, only its disks are listed."""
 
     storage: Open[str]
-    kinds: Open[tuple[ItemKind, ...]] = get_args(ItemKind)
+    kinds: Open[tuple[ItemKind, ...]] = (
+        "vm-disk",
+        "container-disk",
+        "iso",
+        "cloud",
+        "template",
+        "backup",
+    )
     guest: Open[str] = ""
 
 
@@ -35,6 +40,8 @@ def _keep_own_items(items: tuple[StoredItem, ...], visible: Visibility) -> tuple
                 visible.caller, item.guest_now or item.guest, item.label, _identify(item)
             )
             return role >= Role.VIEWER
+        if item.kind in ("snippet", "volume"):
+            return False
         return not item.guest or visible.has_key(item.guest)
 
     return tuple(filter(is_visible, items))

@@ -20,13 +20,14 @@ from agent.definitions.guest_model.volume_record import read_volume_record
 from agent.definitions.keys import make_guest_key
 from agent.definitions.lxc.query import find_storage_name
 from agent.definitions.lxc.volumes import ContainerVolumes
-from agent.guests.images import store
+from agent.guests.images import snippets, store
 from agent.guests.images.formats import read_format
 from agent.guests.templates.catalogue import find_archive_suffix
 from agent.guests.templates.store import TemplateStore
+from agent.guests.volumes import find_independent_volumes
 from agent.monitoring.inventory.contents.model import ItemKind, StoredItem
 from agent.node import config
-from agent.storage.sources import DeviceSource, is_stored_on
+from agent.storage.sources import DeviceSource, is_independent, is_stored_on
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.model import QCOW2, RAW, Volume
 from agent.storage.volumes.query import DEFAULT_STORAGE, NodeStorages, read_storages
@@ -52,6 +53,11 @@ def list_items(storage: str, kinds: Collection[ItemKind], guest: str = "") -> It
         yield from _list_templates()
     if has_files and "backup" in kinds:
         yield from _list_backups(storage)
+    if has_files and "snippet" in kinds:
+        yield from _list_snippets(storage)
+    if "volume" in kinds:
+        found = (_describe(x, "volume") for x in find_independent_volumes(storages, storage))
+        yield from filter(None, found)
 
 
 def _list_vm_disks(storages: NodeStorages, storage: str, guest: str) -> Iterator[StoredItem]:
@@ -64,16 +70,36 @@ def _list_vm_disks(storages: NodeStorages, storage: str, guest: str) -> Iterator
             continue
         with suppress(SlipwayError, OSError):
             volume = storages.find_volume(source)
-            if volume.storage == storage and volume.name not in seen and (size := _measure(volume)):
-                seen.add(volume.name)
-                yield StoredItem(
-                    kind="vm-disk",
-                    name=volume.name,
-                    format=volume.format,
-                    size_bytes=size,
-                    path=str(volume.source),
-                    guest=key,
-                )
+            if volume.storage == storage and volume.name not in seen:
+                if not is_independent(volume.name) and (item := _describe(volume, "vm-disk", key)):
+                    seen.add(volume.name)
+                    yield item
+
+
+def _describe(volume: Volume, kind: ItemKind, guest: str = "") -> StoredItem | None:
+    """Another caller may be deleting the volume."""
+    with suppress(FileNotFoundError):
+        if size := _measure(volume):
+            name, form, path = volume.name, volume.format, str(volume.source)
+            return StoredItem(
+                kind=kind, name=name, format=form, size_bytes=size, path=path, guest=guest
+            )
+    return None
+
+
+def _list_snippets(storage: str) -> Iterator[StoredItem]:
+    # Terraform lists the snippets, and then writes one over SSH without creating the directory.
+    with suppress(OSError):
+        (store.select_folders(storage)[storage] / snippets.FOLDER).mkdir(exist_ok=True)
+    for each in snippets.list_snippets(storage):
+        yield StoredItem(
+            kind="snippet",
+            name=each.name,
+            format="snippet",
+            size_bytes=each.size_bytes,
+            path=str(each.path),
+            created=each.changed,
+        )
 
 
 def _list_sources(vm: Vm) -> list[DeviceSource]:

@@ -158,6 +158,7 @@ def test_a_role_gets_exactly_the_routes_that_the_manual_promises(trial, role):
 
 def test_operators_only_power_migrate_and_query_guests_and_stop_tasks():
     allowed = r".*/(tasks/\{upid\}|status/\w+|migrate|agent|agent/ping|agent/fsfreeze-status)"
+    allowed += "|.*/(start|stop|suspend)all"
     lower = [x for x in ROUTES if x.method != "GET" and x.role < Role.ADMINISTRATOR]
     assert [name_route(x) for x in lower if not re.fullmatch(allowed, x.path)] == []
 

@@ -66,6 +66,7 @@ CHANGING = {
     "vm disk reassign": "web local/disk zebra",
     "vm disk resize": "web vda 2G",
     "vm disk set": "web vda --no-backup",
+    "vm hibernate": "web",
     "vm migrate": "web node2",
     "vm nic add": "web",
     "vm nic remove": "web net0",
@@ -142,6 +143,7 @@ UNLOCKED = {
         "container console",
         "container exec",
         "vm console",
+        "vm exec",
         "vm send-keys",
     ),
     "the node's shutdown and boot cannot wait": (
@@ -152,6 +154,11 @@ UNLOCKED = {
     "a hook or resource agent calls it, possibly for the holder of the lock": (
         "container mount",
         "container release",
+        "container stage",
+        "container unstage",
+        "guest claim-devices",
+        "guest map-devices",
+        "guest release-devices",
         "guest activate-disks",
         "guest deactivate-disks",
         "guest may-start",

@@ -57,16 +57,16 @@ def test_container_keeps_its_files_and_nics(tmp_path):
     assert import_guest(ImportRequest(file=archive)).kind == "container"
     disk = DISKS / "container-mail"
     assert (disk / "etc/hosts").read_text() == "own" and not (disk / "etc/vzdump").exists()
-    assert (disk / "srv/mail").stat().st_uid == FIRST_ID + 8
-    assert os.getxattr(disk / "srv/mail", "user.note") == b"x"
-    acl = run(["getfacl", "--numeric", disk / "srv/mail"]).stdout
+    (mail,) = DISKS.glob("container-mail?*/mail")
+    assert mail.stat().st_uid == FIRST_ID + 8 and os.getxattr(mail, "user.note") == b"x"
+    acl = run(["getfacl", "--numeric", mail]).stdout
     assert f"user:{FIRST_ID + 33}:rw-" in acl and "group::---" in acl
     values = ContainerConfig((LXC_DIR / "mail/config").read_text()).values
     assert [values[f"lxc.net.0.{key}"] for key in ("name", "hwaddr")] == [
         ("lan0",),
         ("bc:24:11:00:00:02",),
     ]
-    assert "lxc.mount.entry" not in values
+    assert [entry.split()[1] for entry in values["lxc.mount.entry"]] == ["srv"]
     with pytest.raises(SlipwayError, match="already has the MAC"):
         import_guest(ImportRequest(file=archive, name="other"))
 

@@ -37,7 +37,7 @@ def test_a_rollback_does_not_restore_a_disk_that_is_no_longer_lent():
     with acting_as(DELEGATED):
         node_access.check_rollback(lent, lent)
         node_access.check_rollback(make_vm(""), make_vm(DISK.format("")))
-        with pytest.raises(SlipwayError, match="restores the read-only or shareable disk vda"):
+        with pytest.raises(SlipwayError, match="restores the read-only, .* disk vda"):
             node_access.check_rollback(make_vm(""), lent)
 
 

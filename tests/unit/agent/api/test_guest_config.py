@@ -36,7 +36,7 @@ def test_metadata_keeps_its_spelling_until_something_else_changes_it():
 
 @pytest.mark.parametrize(
     ("key", "text"),
-    [("tags", "a/b"), ("description", "\x1b"), ("startup", "down=5"), ("startup", "order=-1")],
+    [("tags", "a/b"), ("description", "\x1b"), ("startup", "down=-5"), ("startup", "order=-1")],
 )
 def test_invalid_metadata_is_refused_by_name(key, text):
     with pytest.raises(ApiError) as refusal:

@@ -39,11 +39,11 @@ def test_an_id_is_parsed_and_formatted(text, parsed):
         "local:/srv/disk.raw",
         "local:100/../disk.raw",
         "local:iso/../a.iso",
-        "local:iso/a.img",
+        "local:iso/a.qcow2",
         "local:import/a.iso",
         "local:vztmpl/../a.tar",
         "local:vztmpl/a.zip",
-        "local:snippets/a.yaml",
+        "local:snippets/../a.yaml",
         "local:a\nb",
     ],
 )

@@ -29,6 +29,7 @@ REPEATED_ONLY = {
     "--addresses",
     "--bridge",
     "--smbios",
+    "--snippet",
     "--notes",
 }
 EXAMPLES = {"--accept": ("guests", "space"), "--disk-storage": ("vda=a", "vdb=b")}

@@ -130,7 +130,7 @@ def test_a_disk_keeps_the_options_that_are_not_given(sent):
 
 
 @pytest.mark.parametrize(
-    "option", ["--cores 0", "--usb x", "--cpu-flags aes", "--smbios sku=a --smbios sku=b"]
+    "option", ["--cores 0", "--usb 1:2", "--cpu-flags aes", "--smbios sku=a --smbios sku=b"]
 )
 def test_an_error_names_the_option(option, capsys):
     assert main(["vm", "set", "web", *option.split()]) == 1

@@ -115,9 +115,11 @@ def test_cloud_init_is_made_anew_and_its_password_is_not_shown():
     assert "hunter2" in definition.xml and "hunter2" not in definition.without_secrets().xml
 
 
-def test_container_gets_one_disk_for_its_saved_mount_points():
-    container = proxmox_container.describe_container(PROXMOX_CONTAINER.encode(), 0)
-    assert (container.name, container.cpu_limit, container.disk_bytes) == ("mail", 2, 3 << 30)
+def test_container_keeps_its_vmid_its_swap_and_its_saved_mount_points():
+    container = proxmox_container.describe_container(f"{PROXMOX_CONTAINER}swap: 512\n".encode(), 0)
+    assert (container.name, container.cpu_limit, container.disk_bytes) == ("mail", 2, 2 << 30)
+    assert (container.number, container.swap_mib) == (101, 512)
+    assert container.volumes == {"/srv": 1 << 30}
     assert container.left_out == [
         "mp1 (its files are not in the backup)",
         "features",
@@ -189,3 +191,26 @@ def test_ovf_with_several_vms_needs_a_choice():
 def test_unsafe_input_is_rejected(parse, data, reason):
     with pytest.raises(SourceError, match=reason):
         parse(data)
+
+
+@pytest.mark.parametrize(
+    ("system", "bus", "has_hyperv"),
+    [
+        ("winXPPro", "ide", False),
+        ("winNetStandard-64", "ide", False),
+        ("longhorn-64", "sata", False),
+        ("windows2019srv-64", "sata", True),
+        ("darwin19-64", "sata", False),
+    ],
+)
+def test_windows_gets_hardware_that_its_version_can_use(system, bus, has_hyperv):
+    text = VMX.replace("debian12-64", system).replace("pvscsi", "lsilogic")
+    root = render(vmx.describe_vm(text.encode()), has_kvm=True).root
+    assert root.find("devices/disk[@device='disk']/target").get("bus") == bus
+    assert (root.find("features/hyperv") is not None) == has_hyperv
+    assert root.find("devices/video/model").get("type") != "none"
+
+
+def test_a_vm_that_loses_its_gpu_gets_a_display():
+    vm = describe("vga: none\nhostpci0: 0000:01:00,x-vga=1\n")
+    assert render(vm).root.find("devices/video/model").get("type") == "vga"

@@ -29,7 +29,6 @@ def test_power(api, path):
     api.finish(started)
     assert f":qmstart:{vmid}:" in started.data
     assert "already running" in api.post(f"{path}/status/start").message
-    assert list(api.post(f"{path}/status/suspend", todisk=1).errors) == ["todisk"]
     for action, runs in (("suspend", False), ("resume", True), ("reset", True), ("reboot", True)):
         api.finish(api.post(f"{path}/status/{action}"))
         assert hypervisor.list_active_vms() == {"web": runs}

@@ -1,10 +1,7 @@
 """The routes of VMs with real libvirt and QEMU, and the requests of real clients."""
 
-from pathlib import Path
 from types import SimpleNamespace
 from urllib.parse import quote
-
-import pytest
 
 from agent.access import operations as access
 from agent.access.identity import identify_account
@@ -12,23 +9,16 @@ from agent.core.caller import Caller, Role
 from agent.core.process import run
 from agent.definitions.guest_model.cloud_init import read_cloud_init
 from agent.definitions.keys import definition_copy_path
-from agent.definitions.lxc import query as containers
 from agent.guests.images.store import list_images
-from agent.guests.vm import configuration, definition, interaction, live, operations
+from agent.guests.vm import definition, interaction, live, operations
 from agent.guests.vm.model import SetRequest
 from agent.guests.vm.seed import write_seed
-from agent.network.firewall.model import FirewallConfig
 from agent.node import hypervisor
 from agent.storage.images import POOL_PATH
-from tests.places import TOP
-from tests.unit.agent import own_node
+from tests.root.agent.api.qemu.real_node import KEY, QEMU, VM, list_volumes
 from tests.unit.agent.access.conftest import accounts  # noqa: F401
 from tests.unit.agent.guests.vm.volumes import vms
 
-QEMU, VM = "/nodes/node1/qemu", "/nodes/node1/qemu/7100"
-KEY = (
-    "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA+/ a@example.org"
-)
 # This is what proxmox_kvm sends for a VM from a cloud image.
 ANSIBLE = {
     "name": "a-web",
@@ -71,37 +61,6 @@ TERRAFORM = {
 DISK_OPTIONS = "aio=io_uring,backup=1,iothread=0,discard=ignore,cache=none,replicate=0"
 
 
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    sysfs, folder = tmp_path_factory.mktemp("sysfs"), tmp_path_factory.mktemp("node")
-    with own_node.own_network(), vms.open_node(folder), pytest.MonkeyPatch.context() as patch:
-        own_node.mount("sysfs", sysfs, "sysfs")
-        run(["ip", "link", "add", "vmbr0", "up", "type", "bridge"])
-        run(["ip", "link", "set", "lo", "up"])
-        patch.setattr(containers, "SYSFS_NET_DIR", sysfs / "class/net")
-        # The hook has its own tests, and starts Python several times for each VM.
-        vms.HOOK.unlink()
-        (POOL_PATH / "cloud-images").mkdir()
-        run(["qemu-img", "create", "-q", "-f", "qcow2", POOL_PATH / "cloud-images/a.qcow2", "2M"])
-        run(["xorrisofs", "-quiet", "-output", POOL_PATH / "a.iso", TOP / "LICENSE"])
-        yield
-
-
-@pytest.fixture
-def client(node, api):
-    yield api
-    for each in hypervisor.list_vms():
-        run(["virsh", "destroy", each.name], check=False)
-        run(["virsh", "undefine", "--nvram", each.name], check=False)
-    for path in list_volumes():
-        path.unlink()
-
-
-def list_volumes():
-    paths = map(Path, vms.list_files())
-    return [path for path in paths if path.is_file() and path.suffix != ".iso"]
-
-
 def create(client, values=(), **more):
     client.finish(client.post(QEMU, {"vmid": 7100, "memory": 64, "kvm": 0, **dict(values), **more}))
     return client.get(f"{VM}/config").data
@@ -131,6 +90,7 @@ def test_the_requests_of_ansible(client, capsys):
         "cipassword": "**********",
         "tags": "web;test",
         "kvm": 0,
+        "ciupgrade": 0,
         **{key: config[key] for key in ("sockets", "smbios1", "digest")},
     }
     before = read_xml("a-web")
@@ -272,9 +232,6 @@ def test_a_failed_creation_leaves_nothing(client):
     failed = client.post(QEMU, vmid=7100, kvm=0, scsi0="local:1", machine="pc-q35-99.9")
     assert "99.9" in client.exit_status(failed)
     assert not list_volumes() and not hypervisor.list_vms()
-    assert list(client.post(QEMU, vmid=7100, net0="virtio,bridge=vmbr0,firewall=1").errors) == [
-        "net0"
-    ]
     client.finish(client.post(QEMU, vmid=7100, memory=64, start=1, storage="nas", sata0="1"))
     assert list_volumes() == [vms.NAS / "vm-7100-disk-0.qcow2"]
     assert vms.state("vm-7100") == "running"
@@ -365,7 +322,7 @@ def test_disks_of_a_running_vm_become_unused_and_keep_their_keys(client):
     assert [path.name for path in list_volumes()] == ["vm-7100-disk-2.qcow2"]
 
 
-def test_the_definition_wins_over_the_spelling(client, monkeypatch):
+def test_the_definition_wins_over_the_spelling(client):
     nic = "<interface type='bridge'><source bridge='vmbr0'/><model type='e1000e'/></interface>"
     cd = "<disk type='file' device='cdrom'><target dev='sdb' bus='sata'/></disk>"
     vms.make("old", devices=nic + cd)
@@ -377,20 +334,13 @@ def test_the_definition_wins_over_the_spelling(client, monkeypatch):
     assert expected.items() <= config.items()
 
     filtered = "e1000e,bridge=vmbr0,firewall=1"
-    assert list(client.put(path, net0=filtered).errors) == ["net0"]
-    with monkeypatch.context() as patch:
-        settings = FirewallConfig(enabled=True, guest={"old": {}})
-        patch.setattr(configuration, "read_section", lambda _section: settings)
-        assert client.put(path, net0=filtered, memory="current=80", cpu="host").data is None
-        now = client.get(path).data
-        assert (now["net0"], now["memory"], now["cpu"]) == (
-            f"{config['net0']},firewall=1",
-            "current=80",
-            "host",
-        )
+    assert client.put(path, net0=filtered, memory="current=80", cpu="host").data is None
+    now = client.get(path).data
+    assert (now["memory"], now["cpu"]) == ("current=80", "host")
+    assert now["net0"] == f"{config['net0']},firewall=1"
     run(["virsh", "setmaxmem", "old", "96M", "--config"])
     now = client.get(path).data
-    assert (now["net0"], now["memory"], now["balloon"]) == (config["net0"], "96", 80)
+    assert (now["memory"], now["balloon"]) == ("96", 80)
 
 
 def test_an_ha_managed_vm_changes_in_its_copy(client, monkeypatch):
@@ -420,12 +370,14 @@ def test_the_guest_agent_and_the_keyboard(client, monkeypatch):
     )
     run(["virsh", "start", "vm-7100"])
     assert client.post(f"{VM}/agent/ping").message == "QEMU guest agent is not running"
-    assert client.post(f"{VM}/agent/exec").status == 501
+    assert client.post(f"{VM}/agent/file-write").status == 501
     monkeypatch.setattr(interaction, "has_connected_agent", lambda _vm: True)
     assert client.get(path).message == "QEMU guest agent is not running"
     with monkeypatch.context() as patch:
         answers = iter(('{"return": [{"name": "lo"}]}', "[" * 100_000))
-        patch.setattr(interaction, "run", lambda *_, **__: SimpleNamespace(stdout=next(answers)))
+        patch.setattr(
+            interaction, "run", lambda *_, **__: SimpleNamespace(stdout=next(answers), stderr="")
+        )
         assert client.get(path).data == {"result": [{"name": "lo"}]}
         assert "invalid answer" in client.get(path).message
     assert client.put(f"{VM}/sendkey", key="ctrl-alt-f2").data is None

@@ -10,6 +10,7 @@ from urllib.parse import quote, urlencode
 import httpx
 import pytest
 
+from agent.__main__ import main
 from agent.api.storages import form, transfer_routes
 from agent.core import event_log
 from agent.core.caller import Caller, Role
@@ -88,7 +89,7 @@ def test_an_iso_is_replaced_unless_a_guest_uses_it(api):
     drive = f"<source file='{FILES}/a.iso'/><target dev='sda'/>"
     define_vm("db", f"<disk type='file' device='cdrom'>{drive}</disk>")
     assert "in use" in upload(api, "a.iso", ISO, "iso", "files").message
-    assert "in use" in api.delete(f"{STORAGE}/files/content/files:iso/a.iso").message
+    assert main(["image", "delete", "files:a.iso"]) == 1
     assert (FILES / "a.iso").read_bytes() == ISO * 2
 
 
@@ -110,7 +111,7 @@ def test_an_invalid_upload_leaves_nothing(api):
         ("filename", upload(api, "a.tar.zst", make_archive(), "vztmpl")),
         ("filename", upload(api, "a.iso", ISO, "iso", filename="../a.iso")),
         ("content", upload(api, "a.tar.gz", make_archive(), "vztmpl", "files")),
-        ("content", upload(api, "a.yaml", b"a", "snippets")),
+        ("content", upload(api, "a.raw", b"a", "images")),
         ("checksum", upload(api, "a.iso", ISO, "iso", checksum="0" * 64)),
         ("tmpfilename", upload(api, "a.iso", ISO, "iso", tmpfilename="a")),
     ):
@@ -197,7 +198,7 @@ def test_only_administrators_of_the_cluster_add_or_delete_files(api):
 def test_disks_are_listed_only_for_their_users(api):
     [disk] = api.get(f"{STORAGE}/local/content", vmid=WEB).data
     assert (disk["content"], disk["format"], disk["size"]) == ("images", "qcow2", 1 << 30)
-    assert list_ids(api, "local-lvm", content="images") == ["local-lvm:web-vda.qcow2"]
+    assert list_ids(api, "local-lvm", content="images") == ["local-lvm:web-vda"]
     assert list_ids(api, "files") == []
     limited = api.as_caller(give_pool("shop", "nobody", "mail"))
     assert [x["vmid"] for x in limited.get(f"{STORAGE}/local/content").data] == [MAIL]

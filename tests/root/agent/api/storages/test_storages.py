@@ -26,7 +26,7 @@ def test_the_storages_are_listed_with_their_contents(api):
     files, local = api.as_caller(give_pool("shop", "nobody")).get("/storage").data
     assert (files["storage"], files["type"], files["path"]) == ("files", "dir", str(FILES))
     assert (local["shared"], local["path"]) == (0, str(LOCAL))
-    assert local["content"] == "backup,images,import,iso,rootdir,vztmpl"
+    assert local["content"] == "backup,images,import,iso,rootdir,snippets,vztmpl"
     assert api.get("/storage", type="nfs").data == []
     assert api.get("/storage/none").message.endswith(" does not exist")
 
@@ -82,7 +82,7 @@ def test_what_a_storage_cannot_do_is_refused_by_name(api):
     for name, values in {
         "type": {"type": "pbs"},
         "password": {},
-        "content": {"password": "a", "content": "snippets"},
+        "content": {"password": "a", "content": "films"},
         "shared": {"password": "a", "shared": 0},
         "disable": {"password": "a", "disable": 1},
         "export": {"password": "a", "export": "/a"},

@@ -127,7 +127,8 @@ def make_name(word):
 
 
 def container(line, status=0):
-    assert main(["container", *line.split()]) == status, line
+    seen = main(["container", *line.split()])
+    assert seen == status, (line, [log.read_text() for log in Path("/var/log/lxc").glob("*")])
 
 
 def inside(name, script):

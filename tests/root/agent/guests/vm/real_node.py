@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
 
+from agent.__main__ import main
 from agent.core.process import run
 from agent.definitions.lxc import query as containers
 from agent.node import config, hypervisor
@@ -45,3 +47,27 @@ def node(tmp_path_factory):
             patched.setattr(containers, "SYSFS_NET_DIR", sysfs / "class/net")
             hypervisor.register_pool("local", Directory(path=POOL))
             yield
+
+
+@pytest.fixture
+def vm(node, capsys):
+    """Runs `slipway vm`, checks its exit status, and returns what it has printed."""
+
+    def call(*words, status=0):
+        capsys.readouterr()
+        seen = main(["vm", *map(str, words)])
+        printed = capsys.readouterr()
+        assert seen == status, printed
+        return printed.out if "--json" in words else printed.out + printed.err
+
+    call.show = lambda name: json.loads(call("show", name, "--json"))
+    yield call
+    for each in hypervisor.list_vms():
+        run(["virsh", "destroy", each.name], check=False)
+        run(["virsh", "undefine", each.name, "--nvram", "--tpm"], check=False)
+    for path in list_files():
+        path.unlink()
+
+
+def list_files():
+    return sorted(path for path in POOL.rglob("*") if path.is_file())

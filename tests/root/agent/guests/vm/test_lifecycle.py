@@ -29,34 +29,14 @@ from agent.guests.vm.snapshots import needs
 from agent.network.guest_networks.needs import NodeNetworks
 from agent.node import hypervisor
 from tests.places import TOP
-from tests.root.agent.guests.vm.real_node import POOL, SMALL, node
+from tests.root.agent.guests.vm.real_node import POOL, SMALL, list_files, node, vm
 from tests.unit.agent import own_node
 from tests.unit.agent.access.calls import call as call_as
 from tests.unit.agent.access.conftest import create_pool, grant
 
-__all__ = ["node"]
+__all__ = ["node", "vm"]
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIG7VjzJ0mBq0kq1Zt3Xb5m3a9uWl0Yb8o7x3v0c1d2e3 ann@pc"
-
-
-@pytest.fixture
-def vm(node, capsys):
-    """Runs `slipway vm`, checks its exit status, and returns what it has printed."""
-
-    def call(*words, status=0):
-        capsys.readouterr()
-        seen = main(["vm", *map(str, words)])
-        printed = capsys.readouterr()
-        assert seen == status, printed
-        return printed.out if "--json" in words else printed.out + printed.err
-
-    call.show = lambda name: json.loads(call("show", name, "--json"))
-    yield call
-    for each in hypervisor.list_vms():
-        run(["virsh", "destroy", each.name], check=False)
-        run(["virsh", "undefine", each.name, "--nvram", "--tpm"], check=False)
-    for path in list_files():
-        path.unlink()
 
 
 @pytest.fixture
@@ -64,10 +44,6 @@ def image(tmp_path):
     (tmp_path / "raw").write_bytes(b"system".ljust(2 << 20, b"\0"))
     run(["qemu-img", "convert", "-O", "qcow2", tmp_path / "raw", tmp_path / "cloud.qcow2"])
     return tmp_path / "cloud.qcow2"
-
-
-def list_files():
-    return sorted(path for path in POOL.rglob("*") if path.is_file())
 
 
 def make_iso(path, label="DATA"):
@@ -125,7 +101,7 @@ def test_a_vm_from_a_cloud_image_starts_with_its_seed_and_leaves_nothing(vm, ima
     assert str(get_seed_path(shown["uuid"])) in run(["virsh", "domblklist", "web"]).stdout
     user = json.loads(read_seed(shown["uuid"], "user-data").removeprefix("#cloud-config"))
     assert (user["ssh_authorized_keys"], user["password"][:3]) == ([KEY], "$6$")
-    (nic,) = json.loads(read_seed(shown["uuid"], "network-config"))["config"]
+    nic = json.loads(read_seed(shown["uuid"], "network-config"))["config"][0]
     assert nic["mac_address"] == shown["nics"][0]["mac"]
     assert nic["subnets"] == [{"type": "static", "address": "192.0.2.7/24", "gateway": "192.0.2.1"}]
     first = sha256(get_seed_path(shown["uuid"]).read_bytes()).hexdigest()

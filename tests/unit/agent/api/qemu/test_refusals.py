@@ -10,8 +10,8 @@ from agent.core.errors import SlipwayError
 from agent.guests.vm.model import DriveChange, NewDisk
 
 REFUSED = """
-args -device x | hookscript local:snippets/a | hostpci0 00:02.0 | usb0 host=1:2 | virtiofs0 share
-cicustom user=local:snippets/a | citype configdrive2 | scsi31 local:1 | name a/b | ostype plan9
+args -device x | hookscript local:snippets/a | hostpci0 gpu | usb0 host=1:2 | virtiofs0 /etc
+cicustom user=local:iso/a.iso | citype configdrive2 | scsi31 local:1 | name a/b | ostype plan9
 scsi0 /dev/sda | scsi0 file=/etc/shadow | scsi0 local:0,import-from=/etc/shadow | scsi0 local:0
 scsi0 local:0,import-from=local:import/../../x | scsi0 local:100/vm-100-disk-0.qcow2
 scsi0 local:1,import-from=local:import/a.qcow2 | scsi0 local:import/a.qcow2 | scsi0 local:1,backup=x
@@ -23,10 +23,10 @@ net0 virtio,bridge=vmbr0,trunks=2;3 | net0 virtio,bridge=vmbr0,tag=5000 | net0 v
 serial0 /dev/ttyS0 | rng0 source=/dev/sda | vga type=std,clipboard=vnc | watchdog model=x
 memory 1 | memory lots | cores 0 | vcpus 2 | cpu host,hidden=1 | cpu host,flags=aes | cpu a/b
 cpulimit inf | cpuunits -1 | affinity all | machine virt | bios uefi | keyboard <x> | hotplug 0
-efidisk0 /vars | tpmstate0 local:1,version=v3 | smbios1 uuid=00000000-0000-4000-8000-000000000000
-smbios1 base64=1,sku=? | agent 1,type=isa | agent fstrim_cloned_disks=1 | freeze 1 | reboot 0
+efidisk0 /vars | tpmstate0 local:1,version=v3 | smbios1 uuid=0
+smbios1 base64=1,sku=? | agent 1,type=isa | agent fstrim_cloned_disks=x | freeze 1 | reboot 0
 boot order=hostpci0 | boot a | bootdisk sda | ipconfig0 ip=192.0.2.5 | ipconfig0 ip=2001:db8::1/64
-sshkeys secret | nameserver example.org | searchdomain a/b | ciuser a:b | startup down=9
+sshkeys secret | nameserver example.org | searchdomain a/b | ciuser a:b | startup down=x
 """
 
 

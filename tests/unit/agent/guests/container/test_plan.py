@@ -292,10 +292,9 @@ def test_addresses() -> None:
         with pytest.raises(ContainerError) as caught:
             parse_addresses(texts)
         assert problem in str(caught.value)
-    for gateway in ("198.51.100.1", "x", "192.0.2.10"):
-        with pytest.raises(
-            ContainerError, match="not in the container's subnet|invalid IP address"
-        ):
+    assert parse_gateways(["198.51.100.1"], own) == ("198.51.100.1",)
+    for gateway in ("224.0.0.1", "x", "192.0.2.10"):
+        with pytest.raises(ContainerError, match="gateway|invalid IP address"):
             parse_gateways([gateway], own)
 
 

@@ -78,7 +78,7 @@ def test_iso_is_downloaded_found_and_deleted(node, monkeypatch):
     with pytest.raises(SlipwayError, match="several storages"):
         lookup.find_iso("my-cd.iso")
     checked = []
-    monkeypatch.setattr(operations, "list_dependent_guests", checked.append)
+    monkeypatch.setattr(operations, "list_dependent_guests", lambda x: checked.append(x) or ())
     operations.delete_image(operations.DeleteRequest(image="nas:my-cd.iso"))
     assert checked == [node.nas / "my-cd.iso"]
     assert list(map(str, store.list_images())) == ["local:my-cd.iso"]

@@ -97,7 +97,7 @@ def test_a_gateway_stays_while_an_address_reaches_it():
         assert (
             read_cloud_init(change(vm, addresses=[address])).networks["net0"].gateways == gateways
         )
-    for values in ({"gateways": ["198.51.100.1"]}, {"addresses": ["192.0.2.7"]}):
+    for values in ({"gateways": ["2001:db8::1"]}, {"addresses": ["192.0.2.7"]}):
         with pytest.raises(SlipwayError):
             change(vm, **values)
 

@@ -1,0 +1,3 @@
+"""The fixtures of a node with real libvirt."""
+
+from tests.root.agent.api.qemu.real_node import client, node  # noqa: F401
