@@ -8,6 +8,7 @@ import { alertsTab } from "./alerts.js";
 import { backupJobsTab } from "./backup-jobs.js";
 import { firewallTab } from "./firewall.js";
 import { haTab } from "./ha.js";
+import { mappingsTab } from "./mappings.js";
 import { networksTab } from "./networks.js";
 import { poolsTab } from "./pools.js";
 import { replicationTab } from "./replication.js";
@@ -23,6 +24,7 @@ const TABS = [
     { id: "backup", title: "Backup jobs", render: backupJobsTab, role: "viewer" },
     { id: "firewall", title: "Firewall", render: firewallTab, role: "viewer" },
     { id: "networks", title: "Networks", render: networksTab, role: "viewer" },
+    { id: "mappings", title: "Mappings", render: mappingsTab, role: "viewer" },
     { id: "alerts", title: "Alerts", render: alertsTab, role: "viewer" },
     { id: "users", title: "Users", render: accessTab, role: "viewer" },
     { id: "pools", title: "Pools", render: poolsTab, role: "viewer" },

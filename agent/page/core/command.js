@@ -18,10 +18,11 @@ function formatArgument(argument, value) {
         return [];
     if (Object.keys(switches).length)
         return switches[value] ?? [];
-    const words = [value].flat().map(one => argument.is_size ? sizeWord(one) : String(one));
+    const items = value.constructor === Object ? Object.entries(value).map(pair => pair.join("=")) : [value].flat();
+    const words = items.map(one => argument.is_size ? sizeWord(one) : String(one));
     if (!option)
         return words;
-    if (value.length === 0)
+    if (value === "" || words.length === 0)
         return [option, empty];
     if (argument.is_secret)
         return [option, "-"];

@@ -30,7 +30,8 @@ export const importForm = choices => ({
             { ...newNameField(), required: values.new_identity, placeholder: "As in the source", half: true },
             bridgeField(offer, undefined, { value: undefined, required: false, placeholder: "As in the source" }),
             { name: "new_identity", label: "Import as a copy, with a new UUID and new MAC addresses", type: "checkbox" },
-            choice("disk_bus", "Disk bus", ["virtio", "scsi", "sata"]), choice("firmware", "Firmware", ["bios", "uefi"]),
+            choice("disk_bus", "Disk bus", ["virtio", "scsi", "sata", "ide"]), choice("firmware", "Firmware", ["bios", "uefi"]),
+            { name: "number", label: "VMID", type: "number", min: 100, placeholder: "As in the source, if that is free", advanced: true },
             { name: "system", label: "ID of the VM in an OVF file that has several", advanced: true },
         ];
     },

@@ -1,6 +1,6 @@
 /* The disks of a VM or container. */
 
-import { formItem } from "../cluster/controls.js";
+import { adminButton, formItem } from "../cluster/controls.js";
 import { sizeWord } from "../core/form.js";
 import { bytes } from "../core/format.js";
 import { query } from "../core/store.js";
@@ -81,6 +81,14 @@ export const attachDiskForm = (guest, disk) => ({
         : guestStep(guest, "disk.attach", { disk: disk.id, path })],
 });
 
+export const attachVolumeForm = guest => ({
+    title: `Attach an existing disk to ${guest.name}`, submit: "Attach", success: "Attached the disk",
+    fields: [
+        { name: "volume", label: "Volume or disk", required: true, help: "STORAGE/NAME, or a whole disk of the node as /dev/disk/by-id/NAME." }, BUS_FIELD,
+    ],
+    steps: values => [guestStep(guest, "disk.attach", values)],
+});
+
 export const deleteDiskForm = (guest, disk) => ({
     title: `Delete ${disk.title}?`, submit: "Delete", confirm: guest.name, success: `Deleted ${disk.title}`,
     danger: `All data on ${disk.volume} in the storage ${disk.storage} will be erased. This cannot be undone.`,
@@ -105,7 +113,10 @@ function listItems(guest, disk) {
 export function disksCard(guest, settings) {
     const state = queryDisks(guest, settings);
     const key = disk => `disk-${disk.id}`;
-    const actions = state.value && formButton(guest, "disks-add", "Add disk", () => addDiskForm(guest, offerOf(guest), state.value[0]?.storage || undefined));
+    const actions = state.value && [
+        formButton(guest, "disks-add", "Add disk", () => addDiskForm(guest, offerOf(guest), state.value[0]?.storage || undefined)),
+        guest.kind === "vm" && adminButton("disks-attach", "Attach disk", () => attachVolumeForm(guest)),
+    ];
     return card({ id: "disks-card", title: "Disks", actions }, loaded(state, rows => table({
         id: "disks", label: "Disks", rows, key, empty: "There are no disks.",
         columns: [

@@ -6,6 +6,7 @@ import { may } from "../core/rights.js";
 import { card, cards, facts, loaded } from "../widgets/basic.js";
 import { cloudInitCard, dnsCard } from "./cloud-init.js";
 import { formButton, yesNo } from "./controls.js";
+import { devicesCard } from "./devices.js";
 import { disksCard } from "./disks.js";
 import { memoryField, offerOf } from "./fields.js";
 import { nicsCard } from "./nics.js";
@@ -52,6 +53,7 @@ export const optionsForm = (guest, { metadata, start_at_boot: atBoot, hardware, 
         !guest.ha && { name: "start_at_boot", label: "Start when the node boots", type: "checkbox", value: atBoot },
         hasClusterRole && { name: "start_order", label: "Start order", type: "number", max: 9999, value: metadata.start_order, required: true, half: true, help: "Lower numbers start first, and 0 last." },
         hasClusterRole && { name: "start_delay", label: "Delay after its start", type: "number", max: 3600, value: metadata.start_delay, required: true, half: true, help: "In seconds." },
+        hasClusterRole && { name: "shutdown_timeout", label: "Time to shut down with the node", type: "number", max: 86400, value: metadata.shutdown_timeout, half: true, help: "In seconds; 0 is the node's timeout." },
         hardware && {
             name: "boot", label: "Boot order", type: "list", value: hardware.boot, required: hardware.boot.length > 0, half: true, help: `Any of: ${BOOT_DEVICES.join(", ")}`,
             validate: words => !words.every(word => BOOT_DEVICES.includes(word)) && `Use only these words: ${BOOT_DEVICES.join(", ")}`,
@@ -88,7 +90,6 @@ export function mediaForm(guest, isos, offer) {
 }
 
 function vmCard(guest, { hardware }) {
-    const passed = [...hardware.pci, ...hardware.usb];
     const actions = [
         formButton(guest, "size-edit", "Edit", () => vmSizeForm(guest, hardware), "Edit CPU and memory"),
         formButton(guest, "media-edit", "Change CD", () => mediaForm(guest, hardware.isos, offerOf(guest))),
@@ -96,7 +97,7 @@ function vmCard(guest, { hardware }) {
     return card({ id: "size", title: "System", actions }, facts([
         ["Cores", String(hardware.cores)], ["Memory", bytes(hardware.memory_bytes)], ["CPU model", hardware.cpu || "default"],
         ["Firmware", `${hardware.firmware.toUpperCase()}${hardware.tpm ? ", with a TPM" : ""}`],
-        ["CD drives", hardware.isos.map(fileName).join(", ") || "empty"], passed.length > 0 && ["Passthrough", passed.join(", ")],
+        ["CD drives", hardware.isos.map(fileName).join(", ") || "empty"],
     ]));
 }
 
@@ -124,6 +125,6 @@ export function hardwareTab(guest, state) {
     return loaded(state, settings => [
         pendingAlert(settings),
         cards((isVm ? vmCard : containerCard)(guest, settings), optionsCard(guest, settings)),
-        disksCard(guest, settings), nicsCard(guest, settings), (isVm ? cloudInitCard : dnsCard)(guest, settings),
+        disksCard(guest, settings), nicsCard(guest, settings), devicesCard(guest, settings), (isVm ? cloudInitCard : dnsCard)(guest, settings),
     ]);
 }

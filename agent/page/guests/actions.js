@@ -27,6 +27,9 @@ const FORCE = { name: "force", type: "checkbox", label: "Power off immediately, 
 
 export const startForm = guest => powerForm(guest, "start", "Start", { success: `Started ${guest.name}` });
 export const suspendForm = guest => powerForm(guest, "suspend", "Pause", { success: `Paused ${guest.name}` });
+export const hibernateForm = guest => powerForm(guest, "hibernate", "Hibernate", {
+    text: `The VM saves its RAM on ${guest.node}, and stops. Its next start continues from there.`, success: `Hibernated ${guest.name}`,
+});
 export const resumeForm = guest => powerForm(guest, "resume", "Resume", { success: `Resumed ${guest.name}` });
 
 export const stopForm = guest => powerForm(guest, "stop", "Stop", {
@@ -81,6 +84,7 @@ const ACTIONS = {
     },
     reboot: { title: "Reboot", form: rebootForm, asks: true, applies: guest => guest.state === "running" },
     suspend: { title: "Pause", form: suspendForm, applies: guest => guest.state === "running" },
+    hibernate: { title: "Hibernate", form: hibernateForm, asks: true, applies: guest => guest.kind === "vm" && !guest.ha && isActive(guest) },
     migrate: {
         title: "Migrate", form: migrateForm, asks: true, applies: guest => guest.state !== "unknown" && nodes().length > 1,
     },

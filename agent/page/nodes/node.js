@@ -6,6 +6,7 @@ import { count, duration } from "../core/format.js";
 import { may } from "../core/rights.js";
 import { card, cards, externalLink, facts, failure, header, label, quiet, tabs } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
+import { nodeMenu } from "./actions.js";
 import { disksTab } from "./disks.js";
 import { drainFailure, maintenanceButton } from "./maintenance.js";
 import { networkTab } from "./network.js";
@@ -65,7 +66,7 @@ function agentTab(node) {
 
 export function nodeView(node, tab) {
     return [
-        header({ title: node.name, parent: ["Nodes", ["nodes"]], status: membership(node), actions: maintenanceButton(node) }),
+        header({ title: node.name, parent: ["Nodes", ["nodes"]], status: membership(node), actions: [maintenanceButton(node), nodeMenu(node)] }),
         failure(describeSilence(node), "warning"), drainFailure(node.name),
         tabs(["nodes", node.name], tab, [
             { id: "summary", title: "Summary", render: () => summaryTab(node) },

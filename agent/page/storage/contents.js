@@ -8,12 +8,14 @@ import { buttons, card, emptyState, facts, header, link, loaded } from "../widge
 import { select } from "../widgets/fields.js";
 import { table } from "../widgets/table.js";
 import { deleteImageForm, downloadImageForm, uploadImageForm } from "./images.js";
+import { copyVolumeForm, createVolumeForm, deleteSnippetForm, deleteVolumeForm, snippetForm } from "./item-forms.js";
 import { holdsFiles, kindTitle } from "./kinds.js";
 import { listStorages, usageBar } from "./list.js";
 import { removeTemplateForm } from "./templates.js";
 
 const ITEM_KINDS = {
     "vm-disk": "VM disk", "container-disk": "Container disk", iso: "ISO image", cloud: "Cloud image", template: "Container template", backup: "Backup",
+    snippet: "Snippet", volume: "Independent volume",
 };
 
 export const deleteBackupForm = ({ node, storage }, { guest: key, name: when }) => {
@@ -40,6 +42,7 @@ function itemsTable(place, rows) {
     const deleters = {
         iso: item => deleteImageForm(place, item.name), cloud: item => deleteImageForm(place, item.name),
         template: item => removeTemplateForm(item.name.replace(/\.tar(\.\w+)?$/, ""), [place.node]), backup: item => deleteBackupForm(place, item),
+        snippet: item => deleteSnippetForm(place, item.name), volume: item => deleteVolumeForm(place, item.name),
     };
     return table({
         id: "items", label: "Contents", rows, key, sort: "Type", empty: "There is nothing here.",
@@ -50,7 +53,10 @@ function itemsTable(place, rows) {
             { title: "Format", kind: "optional", cell: item => item.format },
             { title: "Size", cell: item => bytes(item.size_bytes), sort: item => item.size_bytes },
             { title: "Created", cell: item => item.created ? time(item.created) : null, sort: item => item.created },
-            actionColumn(key, item => item.name, item => [deleters[item.kind] && formItem("delete", "Delete", () => deleters[item.kind](item), true)]),
+            actionColumn(key, item => item.name, item => [
+                item.kind === "volume" && formItem("copy", "Copy", () => copyVolumeForm(place, item.name)),
+                deleters[item.kind] && formItem("delete", "Delete", () => deleters[item.kind](item), true),
+            ]),
         ],
     });
 }
@@ -61,12 +67,16 @@ export function contentsView(node, name, { type = "" }) {
     if (!storage)
         return emptyState(`${node} has no storage ${name}`, "", link("Show all storages", ["storage"]));
     const place = { node, storage: name };
-    const contents = query("storage.contents", { storage: name }, { node, seconds: 15 });
-    const images = () => (contents.value ?? []).filter(item => ["iso", "cloud"].includes(item.kind)).map(item => item.name);
+    const contents = query("storage.contents", { storage: name, kinds: Object.keys(ITEM_KINDS) }, { node, seconds: 15 });
+    const namesOf = (...kinds) => (contents.value ?? []).filter(item => kinds.includes(item.kind)).map(item => item.name);
     const offers = () => query("image.list-available", {}, { node, seconds: 0 }).value?.templates.map(one => one.names[0]) ?? [];
-    const actions = holdsFiles(storage.kind) && [
-        adminButton("image-upload", "Upload image", () => uploadImageForm(place, images()), "primary"),
-        adminButton("image-download", "Download image", () => downloadImageForm(place, offers)),
+    const actions = [
+        holdsFiles(storage.kind) && [
+            adminButton("image-upload", "Upload image", () => uploadImageForm(place, namesOf("iso", "cloud")), "primary"),
+            adminButton("image-download", "Download image", () => downloadImageForm(place, offers)),
+            adminButton("snippet-add", "Add snippet", () => snippetForm(place, namesOf("snippet"))),
+        ],
+        adminButton("volume-add", "Create volume", () => createVolumeForm(place)),
     ];
     const types = Object.entries(ITEM_KINDS).map(([value, label]) => ({ value, label }));
     const filters = buttons(

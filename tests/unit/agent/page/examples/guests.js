@@ -1,4 +1,4 @@
-import { bulkForm, migrateForm, rebootForm, resumeForm, startForm, stopForm, suspendForm } from "../../../../../agent/page/guests/actions.js";
+import { bulkForm, hibernateForm, migrateForm, rebootForm, resumeForm, startForm, stopForm, suspendForm } from "../../../../../agent/page/guests/actions.js";
 
 const VM = { id: "vm-web", kind: "vm", name: "web", node: "node1", state: "running", ha: null };
 const CONTAINER = { ...VM, id: "container-db", kind: "container", name: "db" };
@@ -9,6 +9,7 @@ export default [
         [stopForm, [guest], { force: true }],
         [migrateForm, [guest], { node: "node2" }],
     ]),
+    [hibernateForm, [VM], {}],
     [rebootForm, [VM], { force: true }],
     [migrateForm, [CONTAINER], { node: "node2", storage: "nas", delete_snapshots: true }],
     [bulkForm, ["start", [VM, CONTAINER]], {}],

@@ -1,3 +1,4 @@
+import { nodeActionForm } from "../../../../../agent/page/nodes/actions.js";
 import { drainForm, endMaintenanceForm } from "../../../../../agent/page/nodes/maintenance.js";
 import { applyNetworkForm, confirmNetworkForm, deleteInterfaceForm, interfaceForm, revertNetworkForm } from "../../../../../agent/page/nodes/network.js";
 import { bmcForm, cutPowerForm, deleteBmcForm, locatorForm, powerOnForm } from "../../../../../agent/page/nodes/power.js";
@@ -19,6 +20,7 @@ export default [
     [cutPowerForm, ["node2", "off"], {}],
     [cutPowerForm, ["node2", "reset"], {}],
     [locatorForm, ["node2", true], {}],
+    ...["start-guests", "stop-guests", "hibernate-guests", "reboot", "shutdown"].map(verb => [nodeActionForm, ["node2", verb], {}]),
     [drainForm, ["node2"], { stay: true }],
     [endMaintenanceForm, ["node2"], {}],
     [checkUpgradeForm, [], { source: "https://example.org/slipway" }],
