@@ -14,6 +14,7 @@ from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.disks import Disk, list_disks
+from agent.definitions.guest_model.host_devices import read_host_devices
 from agent.definitions.guest_model.metadata import read_metadata
 from agent.definitions.guest_model.parts import DeviceKind, DeviceOrSetting
 from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
@@ -77,6 +78,10 @@ def check_rollback(current: Vm, saved: Vm) -> None:
     """Raise SlipwayError if a rollback would restore access to the node that has been removed."""
     kept = {str(part) for part in current.parts}
     _refuse_parts("a rollback that restores", (x for x in saved.parts if str(x) not in kept))
+    # A part does not tell a read-only share or a mediated device from the whole.
+    granted, before = ({*x.pci, *x.shares} for x in map(read_host_devices, (current, saved)))
+    if wider := sorted(before - granted):
+        require_cluster_administrator(f"a rollback that restores {', '.join(wider)}")
     now = {(disk.source, disk.read_only) for disk in list_disks(current)}
     owned = {disk.source for disk in list_disks(current) if disk.is_own}
     for disk in list_disks(saved):

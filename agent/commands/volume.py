@@ -16,6 +16,7 @@ from agent.commands.parsers import (
 from agent.commands.request_options import read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import RequestT
 from agent.core.sizes import parse_size
 from agent.guests import volumes
@@ -64,6 +65,8 @@ def _add_change(actions: Subcommands, verb: str, *texts: str) -> argparse.Argume
 
 def _read(model: type[RequestT], options: argparse.Namespace, **others: Any) -> RequestT:
     storage, _, name = options.volume.partition("/")
+    if not name:
+        raise SlipwayError("name the volume as STORAGE/NAME", code=ErrorCode.INVALID)
     return read_request(model, options, storage=storage, name=name, **others)
 
 
@@ -90,7 +93,7 @@ def create_volume(options: argparse.Namespace) -> int:
 
 def copy_volume(options: argparse.Namespace) -> int:
     """Copy a volume."""
-    request = _read(volumes.CopyRequest, options, new=options.new)
+    request = _read(volumes.CopyRequest, options, new=options.new.rpartition("/")[2])
     return call_change(options, volumes.copy_volume, request)
 
 

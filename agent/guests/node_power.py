@@ -21,6 +21,7 @@ from agent.guests import power, shutdown
 from agent.guests.start_order import StartSequence, read_start_metadata
 from agent.guests.vm.model import VmRequest
 from agent.guests.vm.operations import hibernate_vm
+from agent.node.hypervisor import is_hibernated
 from agent.runtime.dispatch.router import call
 
 
@@ -59,9 +60,11 @@ def _list_plain_guests() -> set[str]:
 
 @operation("node.start-guests", role=Role.OPERATOR, changes=True, task=True)
 def start_guests(request: StartRequest) -> Plan:
-    """Start a node's guests that start at boot, in their start order."""
+    """Start a node's guests that start at boot or are hibernated, in their start order."""
     keys = _list_plain_guests()
-    keys &= keys if request.all else definitions.list_autostart_guests()
+    vms = (key for key in keys if parse_guest_key(key)[0] == "vm")
+    hibernated = {key for key in vms if is_hibernated(parse_guest_key(key)[1])}
+    keys &= keys if request.all else hibernated | definitions.list_autostart_guests()
     keys -= definitions.read_active_guests(keys).keys()
 
     def start_one(key: str) -> str:

@@ -14,6 +14,7 @@ from xml.etree.ElementTree import Element, SubElement, indent
 
 from agent.definitions.guest_model.cloud_init import with_cloud_init
 from agent.definitions.guest_model.document import serialize
+from agent.definitions.guest_model.new_vm import add_root_ports
 from agent.definitions.guest_model.nics import NicChange, with_nic
 from agent.definitions.guest_model.vm import Vm, get_seed_path
 from agent.guests.metadata import MetadataRequest
@@ -61,12 +62,14 @@ def render_definition(vm: ForeignVm, sources: Sequence[DeviceSource], *, has_kvm
     _add_system(root, vm)
     _add_cpu(root, vm, has_kvm)
     _add_features_and_clock(root, vm, has_kvm)
-    devices = _Devices(_add(root, "devices"), vm)
+    devices = _Devices(element := _add(root, "devices"), vm)
     for target, drive in name_targets(vm):
         devices.add_drive(target, drive)
     for nic in vm.nics:
         devices.add_nic(nic)
     devices.add_others()
+    if vm.chipset == "q35":
+        add_root_ports(element)
     definition = Vm(serialize(root))
     for (target, _), source in zip(name_targets(vm), sources):
         definition = definition.with_source(target, source)

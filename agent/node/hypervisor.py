@@ -14,6 +14,7 @@ from agent.node.storage import MOUNTS, Directory, GuestStorage, pool_xml
 
 # libvirt keeps a file here for each running VM, and replaces it when the VM changes.
 RUNNING_VMS = Path("/run/libvirt/qemu")
+SAVED_VMS = Path("/var/lib/libvirt/qemu/save")
 POOL_DEFINITIONS = Path("/etc/libvirt/storage")
 SYSTEM_URI = "qemu:///system"
 QEMU_USER = "libvirt-qemu"
@@ -376,3 +377,8 @@ def connect(uri: str) -> Iterator[Any]:
         raise TransientError(
             f"libvirt ({uri}) failed: {error}", hint="journalctl -b -u libvirtd.service"
         ) from error
+
+
+def is_hibernated(name: str) -> bool:
+    """Return whether a stopped VM has saved RAM, from which its next start continues."""
+    return (SAVED_VMS / f"{name}.save").exists()

@@ -72,6 +72,7 @@ def test_a_vm_gets_a_usb_device_by_port_and_then_both_with_the_same_ids(vm, tabl
 
 def test_a_confined_container_opens_its_devices_and_writes_to_a_directory(tablets):
     sh("modprobe tun; install -d -o 1234 -g 1234 /var/lib/libvirt/images/media")
+    sh("apparmor_parser --replace /etc/apparmor.d/usr.bin.lxc-start /etc/apparmor.d/lxc-containers")
     grants = f"--device /dev/net/tun --device {tablets[0].port}"
     grants += " --bind /var/lib/libvirt/images/media:/srv:user=1000:group=1000"
     slipway(f"container create granted --template tiny --disk 64M {grants} --start")
@@ -81,3 +82,4 @@ def test_a_confined_container_opens_its_devices_and_writes_to_a_directory(tablet
     slipway("container stop granted --force")
     slipway("container delete granted")
     sh("rm -r /var/lib/libvirt/images/media")
+    sh("apparmor_parser --remove /etc/apparmor.d/usr.bin.lxc-start")

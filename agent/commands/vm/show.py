@@ -69,7 +69,9 @@ def show_vm(options: argparse.Namespace) -> int:
 
 def _list_rows(vm: VmDetails) -> Iterator[tuple[str, str]]:
     yield "Name", vm.name
-    yield "State", _join(f"{vm.state} on {vm.node}", vm.ha_managed and "HA-managed")
+    yield "State", _join(
+        f"{vm.state} on {vm.node}", vm.hibernated and "hibernated", vm.ha_managed and "HA-managed"
+    )
     yield "Start at boot", "yes" if vm.start_at_boot else ""
     yield from describe_metadata(vm.metadata).items()
     yield "IP addresses", " ".join(vm.addresses)

@@ -48,7 +48,12 @@ class Disk:
     @property
     def is_own(self) -> bool:
         """Whether the volume belongs to the VM. It only uses some, such as read-only ones."""
-        return not (self.read_only or self.shareable or is_independent(str(self.source)))
+        return not (self.read_only or self.shareable or self.is_independent)
+
+    @property
+    def is_independent(self) -> bool:
+        """Whether the volume belongs to no guest, and so is in no snapshot, clone or backup."""
+        return is_independent(str(self.source))
 
 
 def list_disks(vm: Vm) -> tuple[Disk, ...]:

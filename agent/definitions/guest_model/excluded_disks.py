@@ -9,6 +9,7 @@ from agent.core.model import LenientModel
 from agent.definitions.guest_model.metadata import read_record, with_record
 from agent.definitions.guest_model.parts import DeviceKind
 from agent.definitions.guest_model.vm import Vm
+from agent.storage.sources import is_independent
 
 RECORD = "backup"
 DISK_KINDS = (DeviceKind.DISK, DeviceKind.NETWORK_DISK, DeviceKind.LUN)
@@ -19,9 +20,13 @@ class _BackupRecord(LenientModel):
 
 
 def list_excluded_disks(vm: Vm, stored: Vm | None = None) -> list[str]:
-    """Return the targets of the VM's disks that its own record, or that of `stored`, excludes."""
+    """Return the targets of the VM's disks that its own record, or that of `stored`, excludes.
+
+    An independent volume is always excluded.
+    """
     excluded = _read_excluded(stored or vm)
-    return [x.name for x in vm.parts_of(*DISK_KINDS) if excluded.get(x.name) == str(x.source)]
+    sources = {each.name: str(each.source) for each in vm.parts_of(*DISK_KINDS)}
+    return [name for name, x in sources.items() if excluded.get(name) == x or is_independent(x)]
 
 
 def with_exclusion(vm: Vm, target: str, *, excluded: bool) -> Vm:

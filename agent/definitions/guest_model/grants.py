@@ -21,12 +21,14 @@ COMMON_DEVICES = ("/dev/net/tun", "/dev/net", "/dev/fuse", "/dev/kvm", "/dev/kms
 _ID_OPTIONS = r":user=(?P<user>[0-9]{1,5})|:group=(?P<group>[0-9]{1,5})"
 _DEVICE = r"/dev(?:/[A-Za-z0-9_][A-Za-z0-9_.:+@#=-]*?)+/?"
 _FORMS = {
-    "bind": rf"(?P<source>[^:]+):(?P<path>/[^:]*)(?:(?P<ro>:ro)|:rw|{_ID_OPTIONS})*",
+    "bind": rf"(?P<source>[^:]+):(?P<path>(?:/(?!\.\.?(?:[/:]|$))[A-Za-z0-9_.+@-]+)+/?)"
+    rf"(?:(?P<ro>:ro)|:rw|{_ID_OPTIONS})*",
     "device": rf"(?:(?P<usb>{USB_IDS}|{USB_PORT}|{MAPPING})|(?P<source>{_DEVICE}))"
     rf"(?::(?P<path>{_DEVICE}))?(?::mode=(?P<mode>0?[0-7]{{3}})|{_ID_OPTIONS})*",
 }
 _EXAMPLES = {
-    "bind": "write SOURCE:PATH, with the options :ro, :user=ID and :group=ID",
+    "bind": "write SOURCE:PATH, with letters, digits and _.+@- in the absolute PATH; the options "
+    "are :ro, and :user=ID and :group=ID with numbers up to 65534",
     "device": "name a device in /dev, USB IDs, a USB port or a mapping; the options are :PATH, "
     ":mode=0660, :user=ID and :group=ID",
 }
@@ -91,6 +93,8 @@ def parse_grant(kind: GrantKind, text: str) -> Grant:
     if kind == "bind":
         source = device_names.parse_directory(values["source"])
         return Grant(kind, source, values["path"].rstrip("/"), "ro" in values, user, group)
+    if re.search(":(user|group|mode)=", values.get("path") or values.get("source", "")):
+        raise ValueError("write :user and :group as numbers, and :mode in octal")
     if "usb" in values and "path" in values:
         raise ValueError("a USB device is always in /dev/bus/usb")
     source = values.get("source") or device_names.parse_usb(values["usb"])

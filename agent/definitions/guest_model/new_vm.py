@@ -108,6 +108,14 @@ def make_bare_vm(name: str, uuid: str, kind: str, *, windows: bool) -> Vm:
     return with_new_vm_defaults(Vm(serialize(root)))
 
 
+def add_root_ports(devices: Element) -> None:
+    """Give a Q35 machine ports to spare, because a device can be hot-plugged only into one."""
+    if devices.find("controller[@type='pci']") is None:
+        SubElement(devices, "controller", type="pci", model="pcie-root")
+        for _ in range(ROOT_PORTS):
+            SubElement(devices, "controller", type="pci", model="pcie-root-port")
+
+
 def set_chipset(root: Element, chipset: str, version: str) -> None:
     """Select a machine type. With another chipset, libvirt assigns all PCI addresses again."""
     before, kind = read_chipset(root), ensure_child(root, "os/type")
@@ -122,9 +130,7 @@ def set_chipset(root: Element, chipset: str, version: str) -> None:
     remove_children(devices, ".", "watchdog[@model='itco']")
     if chipset != "q35":
         return
-    SubElement(devices, "controller", type="pci", model="pcie-root")
-    for _ in range(ROOT_PORTS):
-        SubElement(devices, "controller", type="pci", model="pcie-root-port")
+    add_root_ports(devices)
     # This chipset has no IDE, so those drives move to SATA ports.
     used = {each.get("dev") for each in devices.findall("disk/target")}
     free = (f"sd{letter}" for letter in ascii_lowercase if f"sd{letter}" not in used)

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Sequence
 from pathlib import Path
 
 from agent.definitions.guest_model.container import ConfigLine, ContainerConfig
 from agent.definitions.guest_model.grants import Grant
+from agent.definitions.lxc.model import LXC_DIR
 
 HOOK = "/usr/lib/slipway/lxc-grants-hook"
 HOOK_KEYS = ("lxc.hook.pre-start", "lxc.hook.start-host")
-STAGING = Path("/run/slipway/grants")
+# The hook has the AppArmor profile of lxc-start, which permits mounts only below this directory.
+STAGING = LXC_DIR / ".grants"
 
 
 def list_grants(config: ContainerConfig) -> tuple[Grant, ...]:
@@ -20,8 +23,12 @@ def list_grants(config: ContainerConfig) -> tuple[Grant, ...]:
 
 def list_places(config: ContainerConfig, name: str) -> list[tuple[Grant, Path]]:
     """Return each grant with the place from which LXC mounts it."""
-    found = ((line.grant, Path(line.value.split()[0])) for line in config.lines if line.value)
-    return [(grant, STAGING / name / source.name) for grant, source in found if grant]
+    return [(grant, _get_place(name, grant)) for grant in list_grants(config)]
+
+
+def _get_place(name: str, grant: Grant) -> Path:
+    """A container that reboots itself mounts its previous entries, so a place keeps its meaning."""
+    return STAGING / name / hashlib.sha256(f"{grant.kind} {grant.target}".encode()).hexdigest()[:16]
 
 
 def with_grants(config: ContainerConfig, name: str, grants: Sequence[Grant]) -> ContainerConfig:
@@ -30,8 +37,8 @@ def with_grants(config: ContainerConfig, name: str, grants: Sequence[Grant]) -> 
         return config
     config = config.without_lines(line.number for line in config.lines if is_grant_line(line))
     # A directory must be mounted before those inside it.
-    ordered = enumerate(sorted(dict.fromkeys(grants), key=lambda grant: grant.target))
-    lines = [_format_entry(x, STAGING / name / ("usb" if x.is_usb else str(n))) for n, x in ordered]
+    ordered = sorted(dict.fromkeys(grants), key=lambda grant: grant.target)
+    lines = [_format_entry(each, _get_place(name, each)) for each in ordered]
     lines += [f"{key} = {HOOK}" for key in HOOK_KEYS if grants]
     return ContainerConfig("\n".join([config.text.rstrip("\n"), *lines]) + "\n")
 
@@ -44,5 +51,6 @@ def is_grant_line(line: ConfigLine) -> bool:
 def _format_entry(grant: Grant, place: Path) -> str:
     is_directory = grant.kind == "bind" or grant.is_usb or grant.source.endswith("/")
     text = str(grant).replace(" ", "\\040")
-    options = f"bind,create={'dir' if is_directory else 'file'}"
+    # The hook fails if a source is missing. Only a grant that has been removed has no place.
+    options = f"bind,optional,create={'dir' if is_directory else 'file'}"
     return f"lxc.mount.entry = {place} {grant.target[1:]} slipway-{grant.kind}={text} {options} 0 0"

@@ -80,7 +80,7 @@ def _find_devices(grant: Grant) -> Iterator[tuple[str, int]]:
     if not found:
         raise ContainerError(
             f"this node has no device {grant.source}",
-            hint="Plug it in or load its driver, or remove it with: slipway container set --device",
+            hint="Plug it in or load its driver, or remove it from the container's devices.",
             code=ErrorCode.NOT_FOUND,
             field="devices",
         )

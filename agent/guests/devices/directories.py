@@ -7,6 +7,7 @@ setuid root for the node's users.
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -52,9 +53,16 @@ def find_directory(name: str) -> Path:
         raise _refuse(path, "the directory has the node's own files, or guests' disks", hint)
     if any(path.relative_to(each).parts[0].startswith(STORAGE_CONTENTS) for each in holders):
         raise _refuse(path, "the directory has a storage's disks, images or backups", hint)
-    if any(each.parent == MOUNTS and each not in read_mount_sources() for each in holders):
-        raise _refuse(path, "the directory's storage is not mounted", code=ErrorCode.UNAVAILABLE)
+    expected = (*(each for each in holders if each.parent == MOUNTS), *_list_fstab_targets())
+    for point in set(filter(path.is_relative_to, expected)) - read_mount_sources().keys():
+        # The guest would write to the empty mount point.
+        raise _refuse(path, f"{point} is not mounted", code=ErrorCode.UNAVAILABLE)
     return path
+
+
+def _list_fstab_targets() -> list[Path]:
+    said = run(["findmnt", "--fstab", "--json", "--output", "TARGET"], check=False).stdout
+    return [Path(row["target"]) for row in json.loads(said or "{}").get("filesystems", ())]
 
 
 def _list_storage_folders() -> list[Path]:
@@ -101,9 +109,10 @@ def mount_directory(
             raise _refuse(path, "the path has a symbolic link")
         if not read_only:
             _hand_over(opened, path, user, group)
-        place.mkdir()
+        first = place.with_name(f".{place.name}")
+        first.mkdir()
         flags = f"nosuid,nodev,{'ro' if read_only else 'rw'}"
-        bind = ("mount", "--no-canonicalize", "--bind", "--options", flags, source, place)
+        bind = ("mount", "--no-canonicalize", "--bind", "--options", flags, source, first)
         seen = os.fstat(opened)
         maps = [
             *(f"--map-users={x}" for x in plan_id_map(seen.st_uid, user, first_id)),
@@ -111,12 +120,24 @@ def mount_directory(
         ]
         has_owner = any(map(_is_account, (seen.st_uid, seen.st_gid)))
         # virtiofsd runs as root, and needs no other IDs to read.
-        if (has_owner if first_id else not read_only) and _try_mapped((*bind, *maps)):
-            return
-        if not (first_id or read_only or "nosuid" in find_mount(path)[3].split(",")):
-            hint = "Share it with :ro, mount it with nosuid, or mount it in the guest."
-            raise _refuse(path, "the VM would write to this file system as the node's root", hint)
-        run(bind)
+        if not ((has_owner if first_id else not read_only) and _try_mapped((*bind, *maps))):
+            if not (first_id or read_only or "nosuid" in find_mount(path)[3].split(",")):
+                hint = "Share it with :ro, mount it with nosuid, or mount it in the guest."
+                reason = "the VM would write to this file system as the node's root"
+                raise _refuse(path, reason, hint)
+            run(bind)
+    _move_privately(first, place)
+
+
+def _move_privately(first: Path, place: Path) -> None:
+    """Otherwise later mounts below the directory would reach the guest without the ID map.
+
+    Other mount namespaces have already copied the first mount, so it cannot simply stay.
+    """
+    place.mkdir()
+    run(["mount", "--make-private", first])
+    run(["mount", "--bind", first, place])
+    run(["umount", first])
 
 
 def _hand_over(opened: int, path: Path, user: int | None, group: int | None) -> None:

@@ -62,6 +62,7 @@ class VmDetails(LenientModel):
     addresses: tuple[str, ...]
     display_port: int
     pending: tuple[PendingChange, ...]
+    hibernated: bool = False
 
 
 def describe_vm(vm: VmState) -> VmDetails:
@@ -83,6 +84,7 @@ def describe_vm(vm: VmState) -> VmDetails:
         addresses=_read_addresses(vm.running) if vm.running else (),
         display_port=read_display_port(vm.running) if vm.running else 0,
         pending=list_pending_changes(vm),
+        hibernated=hypervisor.is_hibernated(vm.name),
     )
 
 

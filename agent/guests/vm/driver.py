@@ -61,6 +61,9 @@ class _VmDriver(Driver):
         return _virsh("suspend" if suspended else "resume", name)
 
     def plan_rename(self, name: str, new: str, *, dry_run: bool) -> Sequence[Command]:
+        if hypervisor.is_hibernated(name):
+            hint = f"Start it, and then shut it down: slipway vm start {name}"
+            raise SlipwayError(f"the VM {name} is hibernated", hint=hint, code=ErrorCode.CONFLICT)
         return renaming.plan_local_rename(read_vm(name), new)
 
     def plan_deletion(self, name: str, *, dry_run: bool) -> Sequence[Command]:

@@ -284,7 +284,7 @@ class CloudInitChange(Model):
     ] = None
     # A snippet may hold the secrets of any guest.
     snippets: Annotated[
-        dict[SeedPart, Annotated[str, Field(pattern=f"^{_STORED_IMAGE}$")]] | None,
+        dict[SeedPart, Annotated[str, Field(max_length=512)]] | None,
         Restriction("using a snippet"),
         Option(
             "snippet to copy into the seed; PART is user, vendor, network or meta",

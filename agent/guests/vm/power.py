@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from functools import partial
-from pathlib import Path
 
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
@@ -17,9 +16,9 @@ from agent.guests.vm.details import list_pending_changes
 from agent.guests.vm.model import STOP_SECONDS
 from agent.ha.model import parse_ha_resources
 from agent.ha.query import read_cib, read_placement
+from agent.node.hypervisor import SAVED_VMS
 from agent.storage import space
 
-SAVED_VMS = Path("/var/lib/libvirt/qemu/save")
 # Pacemaker's timeouts for these actions, and the time to schedule them.
 HA_SECONDS = {"started": 330, "stopped": 930}
 

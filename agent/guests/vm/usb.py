@@ -77,6 +77,8 @@ def plan_usb(vm: Vm, wanted: Sequence[Collection[Place]], taken: set[Place]) -> 
 
 def _format_device(alias: str, place: Place) -> str:
     device = Element("hostdev", mode="subsystem", type="usb", managed="yes")
+    # Saved RAM names the device by a number that it may no longer have.
+    ensure_child(device, "source").set("startupPolicy", "optional")
     ensure_child(device, "source/address").attrib.update(bus=str(place[0]), device=str(place[1]))
     ensure_child(device, "alias").set("name", alias)
     return serialize(device)

@@ -5,7 +5,7 @@ import { may } from "../core/rights.js";
 import { menu } from "../widgets/menu.js";
 
 const ACTIONS = {
-    "start-guests": { role: "operator", title: "Start guests", text: "The guests that start at boot are started in their order." },
+    "start-guests": { role: "operator", title: "Start guests", text: "The guests that start at boot, and hibernated VMs, are started in their order." },
     "stop-guests": { role: "operator", title: "Shut down guests", danger: "All guests that are not HA-managed will be shut down." },
     "hibernate-guests": { role: "operator", title: "Hibernate VMs", danger: "All VMs that are not HA-managed will save their RAM and stop." },
     reboot: { role: "administrator", title: "Reboot", danger: "HA-managed guests will move first. The others will shut down, and start again afterwards." },

@@ -55,7 +55,7 @@ def choose_volumes(
     """
     copies: dict[str, DiskCopy] = {}
     for disk in list_disks(vm.running or vm.stored):
-        if not disk.read_only:
+        if not (disk.read_only or disk.is_independent):
             checks.check_plain(disk)
             old = storages.find_volume(disk.source)
             place = storage or (old.storage if is_managed(old) else DEFAULT_STORAGE)
@@ -112,10 +112,12 @@ def plan_definition(
             hint=f"Two VMs may not be able to share that. Remove it with: virsh edit {vm.name}",
             code=ErrorCode.CONFLICT,
         )
-    for part in verdict.omitted:
+    independent = {disk.target for disk in list_disks(old) if disk.is_independent}
+    omitted = (*verdict.omitted, *(x for x in old.parts if x.source and x.name in independent))
+    for part in omitted:
         warn(f"left out of the clone: {part}")
     sources = {target: each.new.source for target, each in copies.items()}
-    new = replace_drive_sources(without_volume_record(old.without(verdict.omitted)), sources)
+    new = replace_drive_sources(without_volume_record(old.without(omitted)), sources)
     for target in (target for target, each in copies.items() if not each.new.is_direct):
         new = with_cache_mode(new, target, direct=False)
     new = as_new_instance(new.as_clone(name, str(uuid4())))

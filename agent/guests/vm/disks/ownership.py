@@ -84,7 +84,8 @@ def check_exclusive(vm: VmState, volumes: Iterable[Volume], users: DiskUsers | N
         if others := users.list_users(volume.source, but=vm.key) or (seen.clones if seen else ()):
             raise SlipwayError(
                 f"other guests depend on {volume}: {', '.join(others)}",
-                hint="Delete linked clones first, or copy their disks with `slipway vm disk move`. "
+                hint="Detach it there, delete the linked clones, or copy their disks with "
+                "`slipway vm disk move`. "
                 "To take over a detached disk, use `slipway vm disk reassign`.",
                 code=ErrorCode.CONFLICT,
             )

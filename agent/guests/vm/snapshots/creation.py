@@ -99,12 +99,17 @@ def _check_request(vm: VmState, request: CreateRequest) -> None:
             code=ErrorCode.CONFLICT,
             field="snapshot",
         )
+    if request.memory and vm.running and any(x.is_independent for x in list_attached_disks(vm)):
+        raise UnsupportedError(
+            f"the RAM of {vm.name} would not match its independent volumes after a rollback",
+            hint="Take the snapshot without --memory.",
+        )
     checks.check_settled(vm)
     checks.check_rollback_finished(vm)
 
 
 def _find_disks(vm: VmState, storages: NodeStorages) -> tuple[Volume, ...]:
-    written = [disk for disk in list_attached_disks(vm) if not disk.read_only]
+    written = [x for x in list_attached_disks(vm) if not (x.read_only or x.is_independent)]
     for disk in written:
         checks.check_plain(disk)
         if disk.shareable:

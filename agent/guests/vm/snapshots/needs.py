@@ -10,14 +10,15 @@ from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import Request
 from agent.core.progress import warn
 from agent.definitions.disk_dependencies import resolve_disk_path
+from agent.definitions.guest_model.device_names import get_pci_device
 from agent.definitions.guest_model.parts import DeviceKind, DeviceOrSetting
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.guest_model.volume_record import Snapshot
+from agent.guests.devices.pci import get_device_folder
 from agent.network.guest_networks.needs import check_network_needs, list_network_needs
 from agent.network.guest_networks.operations import read_node_networks
 from agent.storage.sources import DeviceSource
 
-PCI_DEVICES = Path("/sys/bus/pci/devices")
 # libvirt's hook writes a cloud-init seed there at each start.
 GENERATED = "/run/slipway/"
 
@@ -51,6 +52,8 @@ def _is_missing(source: DeviceSource) -> bool:
 
 def _is_missing_for_start(part: DeviceOrSetting) -> bool:
     if part.kind is DeviceKind.HOST_DEVICE and part.name.startswith("PCI "):
-        return not (PCI_DEVICES / part.name.removeprefix("PCI ")).exists()
+        return not any(
+            get_device_folder().glob(f"{get_pci_device(part.name.removeprefix('PCI '))}*")
+        )
     is_read = part.kind in (DeviceKind.HOST_FILE, DeviceKind.SHARED_DIRECTORY)
     return is_read and part.source is not None and _is_missing(part.source)

@@ -52,6 +52,7 @@ def roll_back(vm: VmState, request: RollbackRequest) -> Plan:
     if not request.disks_only:
         (saved, state), memory = _read_state(snapshot, storages), snapshot.memory
         check_rollback(vm.stored, saved)
+        _check_independent_volumes(vm.stored, saved)
         _check_local_disks(vm, saved, storages)
     if memory and saved.name != vm.name:
         warn(f"the snapshot's memory is not restored, because the VM was named {saved.name}")
@@ -90,6 +91,17 @@ def _check_not_a_base(vm: VmState, disks: Sequence[Volume]) -> None:
                 hint="Merge that disk into it first, with virsh blockcommit.",
                 code=ErrorCode.CONFLICT,
             )
+
+
+def _check_independent_volumes(current: Vm, saved: Vm) -> None:
+    """Another VM may have such a volume by now."""
+    now, then = ({x.source for x in list_disks(y) if x.is_independent} for y in (current, saved))
+    for source in sorted(map(str, now ^ then)):
+        raise SlipwayError(
+            f"the rollback would attach or detach the independent volume {source}",
+            hint="Add --disks-only to keep the VM's present hardware.",
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def _check_local_disks(vm: VmState, saved: Vm, storages: NodeStorages) -> None:

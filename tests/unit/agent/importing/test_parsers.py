@@ -209,6 +209,7 @@ def test_windows_gets_hardware_that_its_version_can_use(system, bus, has_hyperv)
     assert root.find("devices/disk[@device='disk']/target").get("bus") == bus
     assert (root.find("features/hyperv") is not None) == has_hyperv
     assert root.find("devices/video/model").get("type") != "none"
+    assert bus == "ide" or len(root.findall("devices/controller[@model='pcie-root-port']")) > 8
 
 
 def test_a_vm_that_loses_its_gpu_gets_a_display():

@@ -2,7 +2,9 @@
 
 import json
 import os
+import re
 import shutil
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -13,6 +15,7 @@ from agent.configuration import paths
 from agent.core.caller import Caller, Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
+from agent.core.wait import wait_until
 from agent.definitions.lxc.model import FIRST_ID, container_dir
 from agent.guests.container.grants import GRANTED
 from agent.node import hypervisor
@@ -27,6 +30,7 @@ from tests.root.agent.guests.container.real_node import (
 )
 from tests.unit.agent.access.calls import call
 from tests.unit.agent.access.conftest import create_pool, grant
+from tests.unit.agent.own_node import mount
 
 WEB = make_name("granted")
 CREATE = f"create {WEB} --template tiny --disk 64M"
@@ -63,7 +67,7 @@ def test_an_ordinary_user_writes_and_opens_a_device_after_a_restart_and_a_restor
         assert (MEDIA / name).read_text() == f"{name}\n"
         assert (MEDIA / name).stat().st_uid == OWNER
         assert not as_user(1001, "echo >/media/other") and not as_user(1001, "exec 3</dev/zigbee")
-        assert not [path for path in read_mount_sources() if "grants" in path.parts]
+        assert not [path for path in read_mount_sources() if ".grants" in path.parts]
 
     device = "/dev/zero:/dev/zigbee:mode=0660:group=1000"
     container(f"{CREATE} --bind {MEDIA}:/media:user=1000:group=1000 --device {device} --start")
@@ -106,6 +110,8 @@ def test_a_read_only_directory_is_unchanged_and_a_change_waits_for_a_restart(cap
 
 def test_the_files_and_devices_that_control_the_node_are_refused(capsys):
     (MEDIA / "link").symlink_to("/etc")
+    (MEDIA / "share").mkdir()
+    Path("/etc/fstab").write_text(f"nas.example.org:/films {MEDIA}/share nfs defaults 0 0\n")
     container(CREATE)
     for option, reason in {
         "--bind /etc/ssh:/a": "node's own files|no such directory",
@@ -113,6 +119,8 @@ def test_the_files_and_devices_that_control_the_node_are_refused(capsys):
         f"--bind {DISKS}:/a": "guests' disks",
         f"--bind {MEDIA}/link:/a": "symbolic link",
         f"--bind {MEDIA}/missing:/a": "no such directory",
+        f"--bind {MEDIA}:/a/../b": "write SOURCE:PATH",
+        f"--bind {MEDIA}/share:/a": "is not mounted",
         f"--bind {MEDIA}:/a --bind {MEDIA}:/a:ro": "two mounts",
         "--device /dev/tty": "control of the node",
         "--device /dev/loop0": "not a character device",
@@ -131,7 +139,34 @@ def test_a_directory_that_has_become_a_link_prevents_the_start(capsys):
     container(f"start {WEB}", 1)
     assert "symbolic link" in capsys.readouterr().err
     assert run(["lxc-start", WEB], check=False).status == 1
-    assert not [path for path in read_mount_sources() if "grants" in path.parts]
+    assert not [path for path in read_mount_sources() if ".grants" in path.parts]
+
+
+def test_a_container_that_reboots_itself_keeps_its_directories_apart():
+    (MEDIA / "film").write_text("a film")
+    (other := Path("/var/tmp/other")).mkdir()
+    container(f"{CREATE} --bind {MEDIA}:/media --device /dev/zero:/dev/gone --start")
+    for path in (
+        "/usr/bin/busybox",
+        *re.findall(r"(/\S+) \(0x", run(["ldd", "/usr/bin/busybox"]).stdout),
+    ):
+        (DISKS / f"container-{WEB}{path}").parent.mkdir(parents=True, exist_ok=True)
+        run(["cp", "--update=none", path, DISKS / f"container-{WEB}{path}"])
+    container(f"set {WEB} --bind {other}:/a --bind {MEDIA}:/media --device none")
+    read_pid = partial(run, ["lxc-info", "--name", WEB, "--pid"], check=False)
+    before = read_pid().stdout
+    run(["lxc-attach", "--name", WEB, "--", "/usr/bin/busybox", "reboot", "-f"], check=False)
+    wait_until(lambda: read_pid().stdout not in ("", before), 60, "the reboot")
+    wait_until(lambda: as_user(OWNER, "cat /media/film"), 60, "the directory")
+
+
+def test_a_later_mount_below_the_directory_stays_with_the_node():
+    mount("tmpfs", MEDIA, "tmpfs")
+    run(["mount", "--make-shared", MEDIA])
+    (MEDIA / "later").mkdir()
+    container(f"{CREATE} --bind {MEDIA}:/media:ro --start")
+    mount("tmpfs", MEDIA / "later", "tmpfs")
+    assert "/media " in (mounts := inside(WEB, "cat /proc/mounts")) and "later" not in mounts
 
 
 def test_the_administrator_of_a_pool_obtains_nothing_of_the_node(capsys):

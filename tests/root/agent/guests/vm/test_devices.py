@@ -8,9 +8,10 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import main
+from agent.backup.definition import list_saved_disks
 from agent.core.process import run
 from agent.definitions.guest_model.host_devices import SHARES_FOLDER
-from agent.definitions.guest_model.vm import get_seed_path
+from agent.definitions.guest_model.vm import Vm, get_seed_path
 from agent.guests.vm.host_devices import reconcile_addresses
 from agent.storage.mounts import read_mount_sources
 from tests.root.agent.guests.vm.real_node import POOL, SMALL, node, vm  # noqa: F401
@@ -102,3 +103,18 @@ def test_a_disk_of_the_node_is_named_by_its_id(vm, disk):  # noqa: F811
     vm("create", "web", *SMALL)
     vm("disk", "attach", "web", disk, status=1)
     assert "loop0" not in read_xml()
+
+
+def test_an_independent_volume_is_in_no_snapshot_clone_or_backup(vm, tmp_path):  # noqa: F811
+    vm("create", "web", *SMALL)
+    slipway("volume create local/data 4M")
+    vm("disk", "attach", "web", "local/vm-9999-volume-data")
+    vm("snapshot", "web", "before")
+    with (path := POOL / "vm-9999-volume-data").open("r+b") as file:
+        file.write(b"a database")
+    vm("rollback", "web", "before")
+    assert path.read_bytes().startswith(b"a database")
+    assert "left out" in vm("clone", "web", "copy") and list(vm.show("copy")["disks"]) == ["vda"]
+    assert list_saved_disks(Vm(read_xml())) == ["vda"]
+    vm("disk", "detach", "web", "vdb")
+    assert "independent volume" in vm("rollback", "web", "before", status=1)

@@ -2,10 +2,14 @@
 
 import pytest
 
+from agent.access.node_access import check_rollback
+from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
+from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.host_devices import HostDevices, with_host_devices
 from agent.definitions.guest_model.new_vm import make_bare_vm
 from agent.definitions.guest_model.vm import Vm
+from agent.definitions.lxc.grants import list_grants
 from agent.guests.devices import pci, usb
 from agent.guests.vm.usb import plan_usb
 
@@ -69,3 +73,19 @@ def test_two_usb_devices_with_the_same_ids_are_plugged_once_and_follow_a_replug(
         ("detach-device", second),
         ("attach-device", second.replace('"9"', '"10"')),
     ]
+
+
+def test_a_saved_grant_cannot_hold_another_line_of_configuration():
+    entry = "lxc.mount.entry = /a m slipway-bind=films:/m{} bind 0 0\n"
+    assert list_grants(ContainerConfig(entry.format("")))
+    assert not list_grants(ContainerConfig(entry.format(r"\012lxc.uts.name=x\012#")))
+
+
+def test_only_an_administrator_of_the_cluster_rolls_back_to_wider_access():
+    bare = make_bare_vm("a", UUID, "qemu", windows=False)
+    for field, narrow, wide in (("shares", "films:ro", "films"), ("pci", "gpu/small", "gpu")):
+        now, saved = (with_host_devices(bare, HostDevices(**{field: [x]})) for x in (narrow, wide))
+        with acting_as(Caller("ann", Role.ADMINISTRATOR, is_delegated=True)):
+            check_rollback(now, now)
+            with pytest.raises(SlipwayError, match=f"restores {wide} needs"):
+                check_rollback(now, saved)
