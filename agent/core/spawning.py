@@ -80,7 +80,8 @@ class _Program:
             poll.register(process.stdin, select.POLLOUT)
         while unfinished or (process.stdin and not process.stdin.closed):
             ready = poll.poll(LINGER_MILLISECONDS)
-            if not ready and process.poll() is not None:
+            # The program may have written and exited since the wait ended.
+            if not ready and process.poll() is not None and not poll.poll(0):
                 break
             for number, _ in ready:
                 if number not in outputs:

@@ -113,3 +113,10 @@ def test_an_answer_is_shared_only_until_something_may_have_changed_it(monkeypatc
         assert ask() == first
         change()
         assert ask() != first
+
+
+def test_output_is_kept_when_the_program_ends_just_after_a_quiet_period(monkeypatch):
+    monkeypatch.setattr("agent.core.spawning.LINGER_MILLISECONDS", 0)
+    # The caller's thread is held up between its wait for output and its check for the exit.
+    monkeypatch.setattr("subprocess.Popen.poll", lambda program: program.wait())
+    assert run(["sh", "-c", "sleep 0.1; echo late"]).stdout == "late\n"
