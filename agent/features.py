@@ -3,6 +3,7 @@
 # Each has functions with the decorator agent.core.operation.operation.
 OPERATIONS = (
     "agent.access.changes",
+    "agent.access.known_accounts",
     "agent.access.operations",
     "agent.access.sign_in.operations",
     "agent.access.sign_in.second_factors.operations",
@@ -58,6 +59,7 @@ OPERATIONS = (
     "agent.lifecycle.maintenance.operations",
     "agent.lifecycle.membership.operations",
     "agent.lifecycle.upgrade.operations",
+    "agent.monitoring.activity",
     "agent.monitoring.alerts.operations",
     "agent.monitoring.health.operations",
     "agent.monitoring.inventory.contents.operations",
@@ -82,6 +84,7 @@ OPERATIONS = (
     "agent.storage.ceph.operations",
     "agent.storage.locks.local",
     "agent.storage.management.operations",
+    "agent.storage.management.scan",
     "agent.storage.volumes.operations",
 )
 # Each has sections of the cluster's configuration: agent.configuration.model.Section.

@@ -12,6 +12,7 @@ from pydantic import Field
 from agent.access import plan, references
 from agent.access.changes import change_access
 from agent.access.identity import identify_account
+from agent.access.known_accounts import is_known
 from agent.access.model import (
     AccessConfig,
     AccountName,
@@ -274,11 +275,8 @@ def _warn_of_unknown_names(request: GrantRequest) -> None:
     """The account may exist only on another member, or the directory may be down."""
     kinds = (("user", request.users, pwd.getpwnam), ("group", request.groups, grp.getgrnam))
     for kind, names, look_up in kinds:
-        for name in names:
-            try:
-                look_up(name)
-            except KeyError:
-                warn(f"this node knows no {kind} {name}")
+        for name in (each for each in names if not is_known(each, look_up)):
+            warn(f"this node knows no {kind} {name}")
 
 
 @operation("acl.show", role=Role.ANYONE, changes=False)

@@ -38,12 +38,12 @@ class PathWatcher:
         """Stop watching."""
         os.close(self._descriptor)
 
-    def wait(self, seconds: float) -> None:
-        """Wait at most this long for a change since the last call."""
+    def wait(self, seconds: float) -> set[Path]:
+        """Wait at most this long for a change since the last call, and return `read_changes`."""
         poll = select.poll()
         poll.register(self._descriptor, select.POLLIN)
         poll.poll(seconds * 1000)
-        self.read_changes()
+        return self.read_changes()
 
     def read_changes(self) -> set[Path]:
         """Return those of the paths that have changed since the last call. Does not wait."""

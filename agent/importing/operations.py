@@ -1,10 +1,19 @@
-"""The operation that imports a guest from another system."""
+"""The operations that import a guest from another system."""
 
 from __future__ import annotations
 
+from pathlib import Path
+
 from agent.core.caller import Role
-from agent.core.operation import operation
+from agent.core.operation import Request, operation
+from agent.guests.images.store import list_importable_files
 from agent.importing.request import ImportRequest, ImportResult
+
+
+@operation("guest.import-files", role=Role.ADMINISTRATOR, changes=False)
+def list_files(_request: Request) -> list[Path]:
+    """List the files in this node's storages that can be imported."""
+    return list_importable_files()
 
 
 @operation("guest.import", role=Role.ADMINISTRATOR, changes=True, task=True)

@@ -12,13 +12,14 @@ from __future__ import annotations
 
 import fcntl
 import os
+import re
 import secrets
 import time
 from collections.abc import Collection, Iterable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import TextIO
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from agent.core import recent_queries
 from agent.core.errors import ErrorCode, SlipwayError
@@ -31,6 +32,10 @@ TOKENS = "SLIPWAY_GUEST_LOCKS"
 POLL_SECONDS = 0.1
 # Longer names share a lock, because the length of a file name is limited.
 NAME_CHARACTERS = 200
+
+
+# A task has a process of its own, and its steps may run in other contexts and threads.
+_taken: list[set[str]] = []
 
 
 class GuestBusy(SlipwayError):
@@ -58,6 +63,8 @@ def lock_guest(
     if skip:
         yield
         return
+    for names in _taken:
+        names.add(name)
     with _open_lock(name, folder or FOLDER) as file, ExitStack() as stack:
         tokens = read_variable(TOKENS).split()
         free = _try_lock(file)
@@ -85,6 +92,28 @@ def lock_guests(
             else:
                 stack.enter_context(lock_guest(name, operation, skip=skip))
         yield
+
+
+@contextmanager
+def noting_locked_guests() -> Iterator[set[str]]:
+    """Yield a set that receives the name of each guest whose lock the block takes."""
+    _taken.append(names := set[str]())
+    try:
+        yield names
+    finally:
+        _taken.pop()
+
+
+def list_holders() -> dict[str, tuple[str, int]]:
+    """Return the operation and the process that hold each guest's lock. It takes no lock."""
+    holders = {}
+    for path in FOLDER.glob("*.lock"):
+        with suppress(FileNotFoundError):
+            found = re.match(r"\S+ (.*) \(process (\d+),", path.read_text(errors="replace"))
+            # A process that was killed has left its description.
+            if found and Path("/proc", found[2]).exists():
+                holders[unquote(path.stem)] = found[1], int(found[2])
+    return holders
 
 
 def _share_lock(file: TextIO, name: str) -> None:

@@ -1,15 +1,17 @@
-/* The web UI: draws the navigation, the view that the URL names, the open dialog and the notifications. */
+/* The web UI: draws the frame, the view that the URL names, the open dialog and the notifications. */
 
 /* global cockpit */
 
 import { overview } from "./core/cluster.js";
 import { h, patch } from "./core/dom.js";
 import { queryRights, rights } from "./core/rights.js";
-import { currentLocation } from "./core/router.js";
-import { SECTIONS, findRoute } from "./core/routes.js";
+import { clickWanted, currentLocation, href } from "./core/router.js";
+import { findMovedView, findRoute } from "./core/routes.js";
 import { drawWith, pause, redraw, subscribe } from "./core/store.js";
 import { followTheme } from "./core/theme.js";
-import { emptyState, failure, link, loaded, spinner, tabLinks } from "./widgets/basic.js";
+import { closeSidebar, openSearch, searchDialog, sidebar } from "./frame/sidebar.js";
+import { taskBar } from "./frame/task-bar.js";
+import { emptyState, failure, link, loaded, spinner } from "./widgets/basic.js";
 import { closeForms, drawDialog } from "./widgets/form.js";
 import { toasts } from "./widgets/toasts.js";
 
@@ -47,17 +49,20 @@ function drawView(route, { path, options }) {
 }
 
 function draw() {
+    const moved = findMovedView(currentLocation().path);
+    if (moved)
+        window.location.replace(href(moved));
     const location = currentLocation();
     const route = findRoute(location.path);
-    const sections = SECTIONS.filter(section => section.isOffered?.() ?? true).map(
-        ({ name, title }) => ({ title, path: [name], current: name === route?.section }));
     const error = overview().error ?? queryRights().error;
     patch(page, h("div", { id: page.id, class: page.className, "data-role": rights().role ?? "none" },
-                  tabLinks("Views", sections),
                   error && h("div", { id: "error", role: "status" }, failure(error)),
                   h("div", { id: `view-${route?.directory}`, class: "slipway-stack" }, drawView(route, location))));
-    patch(overlays, h("div", { id: overlays.id }, toasts(), drawDialog()));
+    patch(document.getElementById("sidebar"), sidebar(route?.section, location.path));
+    patch(document.getElementById("task-bar"), taskBar());
+    patch(overlays, h("div", { id: overlays.id }, toasts(), drawDialog(), searchDialog()));
     overlays.querySelector("dialog:not([open])")?.showModal();
+    clickWanted();
 }
 
 let shownPath = String(currentLocation().path);
@@ -65,11 +70,21 @@ window.addEventListener("hashchange", () => {
     const path = String(currentLocation().path);
     if (path !== shownPath) {
         closeForms();
-        page.scrollIntoView();
+        closeSidebar();
+        document.getElementById("main").scrollTo(0, 0);
     }
     shownPath = path;
     redraw();
 });
+window.addEventListener("keydown", event => {
+    const isTyping = event.target.closest("input, textarea, select, dialog");
+    if ((event.key === "k" && (event.ctrlKey || event.metaKey)) || (event.key === "/" && !isTyping)) {
+        event.preventDefault();
+        openSearch();
+    }
+});
+// Otherwise Cockpit's shell receives the keys until the first click.
+window.addEventListener("load", () => setTimeout(() => window.focus(), 100));
 cockpit.addEventListener("visibilitychange", () => pause(cockpit.hidden));
 followTheme();
 drawWith(draw);

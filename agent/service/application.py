@@ -1,7 +1,8 @@
-"""The routes of the node's service: one for each operation, consoles, and the status reports."""
+"""The routes of the node's service: one for each operation, streams, and the status reports."""
 
 from __future__ import annotations
 
+import socket
 import threading
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
@@ -28,6 +29,7 @@ from agent.runtime.dispatch.protocol import Call, Reply
 from agent.service.consoles import serve_console
 from agent.service.identity import LocalPeer, MemberPeer, identify_caller
 from agent.service.relay import Duplex, relay_streams
+from agent.service.uploads import serve_upload
 from agent.service.worker import start_worker, stream_from_worker
 
 JSON_LINES = "application/x-ndjson"
@@ -35,14 +37,15 @@ JSON_LINES = "application/x-ndjson"
 PEER = "peer"
 # The key of a context manager that takes the connection from the HTTP server, and yields a Duplex.
 TAKE_OVER = "take over"
+STREAMS = {protocol.CONSOLE_ROUTE: serve_console, protocol.UPLOAD_ROUTE: serve_upload}
 
 
-class ConsoleResponse(Response):
+class StreamResponse(Response):
     """Connects the client to a worker, which writes the whole response."""
 
-    def __init__(self, call: Call, peer: LocalPeer | MemberPeer) -> None:
+    def __init__(self, work: Callable[[socket.socket], None]) -> None:
         super().__init__()
-        self._work = partial(serve_console, call, peer)
+        self._work = work
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         async with (
@@ -73,7 +76,7 @@ def make_application(
         except (ValidationError, ClientDisconnect):
             return _refuse(HTTPStatus.BAD_REQUEST, "the request is not a valid call")
         if name is None:
-            return ConsoleResponse(parsed, peer)
+            return StreamResponse(partial(STREAMS[request.scope["path"]], parsed, peer))
         work = partial(_serve_call, operations[name], parsed, peer)
         lines = stream_from_worker(
             work, request.is_disconnected, must_finish=operations[name].changes
@@ -92,7 +95,7 @@ def make_application(
         return respond
 
     reports = [Route(f"/{subject}", report(subject)) for subject in SUBJECTS]
-    calls = [Route(x, call, methods=["POST"]) for x in (protocol.ROUTE, protocol.CONSOLE_ROUTE)]
+    calls = [Route(x, call, methods=["POST"]) for x in (protocol.ROUTE, *STREAMS)]
     return Starlette(routes=[*calls, *reports])
 
 

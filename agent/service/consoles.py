@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import socket
 from contextlib import ExitStack
-from dataclasses import replace
 
 from agent.cluster.names import local_node_name
-from agent.core.caller import Caller, Role, acting_as
+from agent.core.caller import Caller, acting_as
 from agent.core.failure import Failure
 from agent.guests.consoles.devices import open_console
 from agent.guests.consoles.model import ConsoleRequest
@@ -16,11 +15,9 @@ from agent.guests.consoles.session import run_session
 from agent.runtime.dispatch import protocol, router
 from agent.runtime.dispatch.protocol import Call, Reply
 from agent.service.identity import LocalPeer, MemberPeer, identify_caller
-from agent.service.relay import detect_dead_peer, relay_sockets
+from agent.service.relay import relay_sockets
+from agent.service.streams import HEAD, forward_call
 from agent.service.worker import send_unless_gone
-
-# The response has no length and no chunks; it ends with the connection.
-HEAD = b"HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\nConnection: close\r\n\r\n"
 
 
 def serve_console(call: Call, peer: LocalPeer | MemberPeer, client: socket.socket) -> None:
@@ -32,7 +29,7 @@ def serve_console(call: Call, peer: LocalPeer | MemberPeer, client: socket.socke
             node = _admit(request, caller, peer)
             if node != local_node_name():
                 member = stack.enter_context(router.connect_to_node(node))
-                _forward(request, caller, member)
+                forward_call(protocol.CONSOLE_ROUTE, request, caller, member)
                 relay_sockets(client, member)
                 return
             console = stack.enter_context(open_console(request))
@@ -51,11 +48,3 @@ def _admit(request: ConsoleRequest, caller: Caller, peer: LocalPeer | MemberPeer
         return admit_to_console(request).node
     with acting_as(caller):
         return router.call(admit_to_console, request).node
-
-
-def _forward(request: ConsoleRequest, caller: Caller, member: socket.socket) -> None:
-    forwarded = replace(caller, role=min(caller.role, Role.ADMINISTRATOR))
-    body = Call(request=request.model_dump(mode="json"), caller=forwarded).model_dump_json()
-    head = f"POST {protocol.CONSOLE_ROUTE} HTTP/1.1\r\nHost: slipway\r\n"
-    detect_dead_peer(member)
-    member.sendall(f"{head}Content-Length: {len(body.encode())}\r\n\r\n{body}".encode())

@@ -47,6 +47,10 @@ return new Promise(resolve => setTimeout(() => {
     resolve([...errors].map(one => `${one.id}: ${one.textContent}`).join('; ') || 'done');
 }, 10));
 """
+SETTLED = """
+return import('./core/store.js').then(({ isLoading }) => new Promise(
+    resolve => setTimeout(() => resolve(!isLoading()), 50)));
+"""
 SESSION = """
 if (document.querySelector('iframe[name^=cockpit1]')) return 'open';
 return document.body?.innerText.includes('Connection failed') && 'failed';
@@ -69,7 +73,7 @@ class Cockpit:
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         self.driver = webdriver.Chrome(options=options, service=Service("/usr/bin/chromedriver"))
         self.driver.set_page_load_timeout(LIMIT)
-        self.screenshots = screenshots
+        self.screenshots, self.limit = screenshots, LIMIT
         self.url = f"https://{address}:{port}"
 
     def sign_in(
@@ -117,6 +121,10 @@ class Cockpit:
         """Open a view, such as "guests/vm/web". The next wait finds its contents."""
         self.run("location.hash = '#/' + arguments[0]", path)
 
+    def settle(self) -> None:
+        """Wait until the view and the dialog have all the data that they read."""
+        self.wait(lambda: self.run(SETTLED), "the view's data")
+
     def reload(self) -> None:
         """Load the page's frame again.
 
@@ -152,10 +160,10 @@ class Cockpit:
         self.run(script, identity)
         return self.text(identity)
 
-    def wait(self, condition: Callable[[], object], what: str, limit: float = LIMIT) -> None:
+    def wait(self, condition: Callable[[], object], what: str, limit: float = 0) -> None:
         """Until something is true."""
         ignored = [NoSuchElementException, StaleElementReferenceException]
-        WebDriverWait(self.driver, limit, ignored_exceptions=ignored).until(
+        WebDriverWait(self.driver, limit or self.limit, 0.1, ignored).until(
             lambda _: condition(), f"waited for {what}"
         )
 
@@ -164,7 +172,7 @@ class Cockpit:
         script = "return document.getElementById(arguments[0])?.innerText ?? ''"
         return str(self.run(script, identity))
 
-    def shows(self, identity: str, words: str, limit: float = LIMIT) -> None:
+    def shows(self, identity: str, words: str, limit: float = 0) -> None:
         """Until an element has these words."""
         try:
             self.wait(lambda: words in self.text(identity), f"{words!r} in {identity}", limit)
@@ -207,7 +215,7 @@ class Cockpit:
         """Nothing of the page is wider than its window."""
         script = (
             "return [document.documentElement, ...document.querySelectorAll("
-            "'.pf-v6-c-page__main-container, .pf-v6-c-page__main-section, .pf-v6-c-card')]"
+            "'#main, #page, .pf-v6-c-card')]"
             ".every(one => one.scrollWidth <= one.clientWidth)"
         )
         return bool(self.run(script))

@@ -13,11 +13,14 @@ from agent.cluster.pacemaker.fencing import choose_timeouts
 from image.tryout.wait import wait_until
 from tests.bmcs import PASSWORD, Recorded, redfish
 from tests.cluster.alerts import mailbox_of, watch
+from tests.cluster.cockpit import browsing
+from tests.cluster.forms import has, lacks, on, submit, use
 from tests.cluster.laboratory import record, wait_online
 from tests.cluster.members import MOVED_SECONDS, said
 from tests.cluster.node import Node
-from tests.cluster.person import cable
+from tests.cluster.person import cable, open_page
 from tests.cluster.watchdog import watchdog
+from tests.places import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 NAMES = {"node1", "node2", "node3"}
@@ -118,6 +121,30 @@ def test_any_member_controls_the_power(bmcs):
     first.run(["slipway", "node", "locate", "node2"])
     refused = first.run(["slipway", "node", "power", "reset", "node2"], check=False)
     assert "--force" in refused.stderr and bmcs[1].locator and not bmcs[1].events
+
+
+def test_the_web_ui_controls_the_power_and_changes_a_bmc(bmcs):
+    first, third = bmcs[0].node, bmcs[2]
+    listed = "slipway node bmc list --json"
+    known = said(first, "node", "bmc", "list")["node3"]
+    login = {key: known[key] for key in ("url", "username", "fingerprint")}
+    open_page(first)
+    with browsing(first.addresses[0], TOP / "out/web-forms") as page:
+        page.sign_in()
+        page.limit = 120
+        for submission in on(
+            "nodes/node3/power",
+            use("delete-bmc", lacks(listed, "node3")),
+            use("edit-bmc", has(listed, "node3"), password=PASSWORD, **login),
+        ):
+            submit(page, first, submission)
+        page.click("locator-on")
+        wait(lambda: third.locator, "the light")
+        page.click("power-off")
+        page.shows("dialog", "Its guests are killed")
+        page.click("dialog-cancel")
+        page.screenshot("power")
+    wait(lambda: "(node1|node2|node3)" in read_cib(first), "the fence device")
 
 
 def test_the_bmc_fences_a_hung_member(bmcs):

@@ -8,9 +8,12 @@ from agent.core.process import run
 from image.tryout.wait import wait_until
 from tests.cluster import api
 from tests.cluster.api import CLIENT_WARNINGS, slipway
+from tests.cluster.cockpit import browsing
+from tests.cluster.forms import has, lacks, on, submit, use
 from tests.cluster.laboratory import configuration, wait_online
 from tests.cluster.network_manager import install_network_manager
-from tests.cluster.person import cable
+from tests.cluster.person import cable, open_page
+from tests.places import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix, CLIENT_WARNINGS]
 NEW = "10.99.0.77"
@@ -107,3 +110,24 @@ def test_one_command_changes_the_address_of_a_link(members):
     assert read(second)["interfaces"]["vmbr0"]["addresses"] == [f"{NEW}/24"]
     assert reaches(first, NEW) and not reaches(first, old) and NEW in configuration(first)
     assert second.run(["getent", "hosts", "node2.example.org"]).stdout.split()[0] == NEW
+
+
+def test_the_web_ui_changes_another_nodes_network(lab, members):
+    first, second = members
+    listed, address = "slipway node network list", "198.51.100.9"
+    pending = 'changed": \\[\\]'
+    submissions = on(
+        "nodes/node2/network",
+        use("interfaces-add", has(listed, "vmbr3"), name="vmbr3"),
+        use("interface-vmbr3 edit", has(listed, address), addresses=f"{address}/24"),
+        use("network-apply", has("ip address", address)),
+        use("network-confirm", has(f"{listed} --json", pending)),
+        use("interface-vmbr3 delete", lacks(f"{listed} --json", pending)),
+        use("network-revert", has(f"{listed} --json", pending)),
+    )
+    open_page(first)
+    with cable(lab.switch), browsing(first.addresses[0], TOP / "out/web-forms") as page:
+        page.sign_in()
+        page.limit = 120
+        for submission in submissions:
+            submit(page, second, submission)

@@ -80,7 +80,7 @@ def test_the_dashboard_shows_every_node(cluster: Cluster) -> None:
     page.shows("cluster", "quorate")
     page.shows("cluster", "1 node")
     page.wait(lambda: has_alert(page, "HA is disabled"), "the alert about HA")
-    assert "slipway ha enable" in page.expand("problems")
+    assert "Enable HA" in page.expand("problems")
     page.screenshot("light")
     assert page.complaints() == []
 

@@ -76,7 +76,7 @@ def test_a_repository_is_managed_and_its_backup_restored(node: Node, page: Cockp
 
     type_in(node, "slipway vm delete web")
     page.go("storage/repositories/vault")
-    page.act(f"backup-vm-web-{time}", "restore")
+    page.act(f"backup-vault-vm-web-{time}", "restore")
     submit(page, "Restored web", name="web")
     assert "read 65536/65536" in (read := pattern(node, "web")) and "failed" not in read
 

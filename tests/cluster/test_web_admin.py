@@ -38,7 +38,7 @@ VIEWS = {
     "storage/templates": "templates",
     "storage/contents/node1/local": "items",
     "cluster/status": "cluster",
-    "cluster/backup": "backup",
+    "backups/jobs": "backup",
     "cluster/firewall": "security-groups",
     "cluster/networks": "guest-networks",
     "cluster/alerts": "alert-settings",
@@ -78,7 +78,7 @@ def open_form(page: Cockpit, view: str, button: str) -> None:
 def test_an_upload_is_verified_and_arrives_unchanged(
     node: Node, page: Cockpit, tmp_path: Path
 ) -> None:
-    # It needs three parts, of which the last one is short.
+    # The last part of the stream is short.
     content = random.Random(0).randbytes(2**21 - 512)
     (tmp_path / "my disk.raw").write_bytes(content)
     digest = hashlib.sha256(content).hexdigest()
@@ -112,7 +112,7 @@ def test_an_error_is_at_its_field_and_an_edit_keeps_the_other_settings(
     page.submit(calendar="Sat 03:00")
     page.shows("backup-job-nightly", "Sat 03:00")
     cells = page.text("backup-job-nightly").split("\t")
-    assert cells[3:6] == ["/srv/backups", "3 backups", "web"]
+    assert cells[4:7] == ["/srv/backups", "3 backups", "web"]
 
 
 def test_a_rule_keeps_its_text_and_a_stale_edit_changes_nothing(node: Node, page: Cockpit) -> None:

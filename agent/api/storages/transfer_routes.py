@@ -23,6 +23,7 @@ from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guests.images import uploads
 from agent.guests.images.model import Algorithm, Checksum, Destination
+from agent.guests.images.store import classify_name
 from agent.runtime.dispatch.router import authorize, call
 
 STORAGE = "/nodes/{node}/storage/{storage}"
@@ -140,7 +141,9 @@ def _choose_destination(params: FileParameters) -> Destination:
         check_volume_name(content, name)
     except ValueError as error:
         raise invalid("filename", str(error)) from None
-    if name.lower().endswith((".ova", ".ovf")):
+    if name.lower().endswith((".ova", ".ovf")) or (
+        content == "import" and classify_name(name) == "archive"
+    ):
         raise invalid("filename", "to import an appliance, run: slipway guest import")
     storage = find_storage(params.storage, params.node)
     storage.require_content(content, "content")

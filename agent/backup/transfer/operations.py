@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import base64
 import posixpath
 from contextlib import AbstractContextManager
 from pathlib import Path, PurePosixPath
+from tempfile import TemporaryDirectory
 from typing import Annotated
 
 from pydantic import Field
@@ -15,6 +17,10 @@ from agent.backup.repository import access, editing
 from agent.backup.transfer.mounts import mount_backup, requiring_fuse
 from agent.core.caller import Role
 from agent.core.operation import Request, operation
+from agent.core.progress import report_output
+
+# The node's system disk and the browser each hold a whole copy.
+MAX_READ_BYTES, PART_BYTES = 256 << 20, 1 << 18
 
 
 class FilesRequest(Request):
@@ -48,6 +54,20 @@ def list_files(request: FilesRequest) -> tuple[str, ...]:
         from agent.backup.transfer import single_files
     with _mount(request) as backup:
         return tuple(single_files.list_directory(backup, _normalize(request.path)))
+
+
+# It reveals a guest's data, so it is audited.
+@operation("backup.read-file", role=Role.ADMINISTRATOR, changes=True)
+def read_file(request: FilesRequest) -> None:
+    """Report a file of a backup as lines of Base64."""
+    with requiring_fuse():
+        from agent.backup.transfer import single_files
+    with _mount(request) as backup, TemporaryDirectory(dir="/var/tmp") as folder:
+        copy = Path(folder, "file")
+        single_files.extract_file(backup, _normalize(request.path), copy, limit=MAX_READ_BYTES)
+        with copy.open("rb") as file:
+            while part := file.read(PART_BYTES):
+                report_output(base64.b64encode(part).decode())
 
 
 # It creates a file anywhere on the node, with content that a guest has chosen.

@@ -25,7 +25,7 @@ from agent.backup.transfer.layout import SEGMENT_BYTES
 from agent.backup.transfer.view import File, View, mount_view
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import ERROR_CHARACTERS, Argument, start_program
-from agent.core.progress import Meter, metering, warn
+from agent.core.progress import Meter, format_bytes, metering, warn
 from agent.definitions.lxc.query import read_metadata
 from agent.guests.container.rootfs import SPARE_ID
 
@@ -81,8 +81,11 @@ def list_directory(backup: Backup, path: PurePosixPath) -> list[str]:
         return sorted(reader.list(path))
 
 
-def extract_file(backup: Backup, path: PurePosixPath, output: Path) -> None:
-    """Copy a file to a new one that only root can read. Raises SlipwayError, OSError."""
+def extract_file(backup: Backup, path: PurePosixPath, output: Path, limit: int = 0) -> None:
+    """Copy a file to a new one that only root can read. Raises SlipwayError, OSError.
+
+    limit: refuse a file with more bytes.
+    """
     try:
         output.touch(mode=0o600, exist_ok=False)
     except FileExistsError:
@@ -91,7 +94,12 @@ def extract_file(backup: Backup, path: PurePosixPath, output: Path) -> None:
         with _open_reader(backup) as reader, output.open("wb") as file:
             meter = Meter(f"extracting {path.name}", lambda: (output.stat().st_size, 0))
             with metering(meter), closing(reader.read(path)) as chunks:
-                file.writelines(chunks)
+                for chunk in chunks:
+                    if file.write(chunk) and 0 < limit < file.tell():
+                        raise SlipwayError(
+                            f"{path} has more than {format_bytes(limit)}",
+                            hint="Restore the guest, or run on a node: slipway backup extract",
+                        )
             if _keep_only(file, reader.list_written(path, file.tell())):
                 warn(UNWRITTEN_WARNING)
     except BaseException:

@@ -16,6 +16,7 @@ from agent.guests.container.definition import Container
 from agent.guests.container.dns import read_dns
 from agent.guests.container.interfaces import list_interfaces
 from agent.guests.container.model import ContainerDetails, DiskDetails, NicDetails, RunningSettings
+from agent.guests.container.pending import list_changes
 from agent.node import config as node_config
 
 
@@ -23,8 +24,9 @@ def describe_container(container: Container) -> ContainerDetails:
     """Return the container's stored settings, and compare them with those in effect."""
     seen, config = container.seen, container.config
     current = running.read_running_config(seen)
+    now, later = _describe_settings(current), _describe_settings(config)
     return ContainerDetails(
-        **dict(_describe_settings(config)),
+        **dict(later),
         name=seen.name,
         node=local_node_name(),
         state=seen.state,
@@ -38,7 +40,8 @@ def describe_container(container: Container) -> ContainerDetails:
         dns=read_dns(config),
         snapshots=seen.snapshots,
         pending=running.list_pending(current, config),
-        current=_describe_settings(current),
+        changes=tuple(list_changes(now, later)),
+        current=now,
         interfaces=list_interfaces(seen.name) if seen.is_active else (),
     )
 

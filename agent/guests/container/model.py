@@ -23,6 +23,7 @@ from agent.guests.metadata import Description, MetadataRequest
 from agent.guests.model import GuestName
 from agent.guests.networking import DEFAULT_BRIDGE, NAME_SERVERS, SEARCH_DOMAINS, SshKeys
 from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
+from agent.guests.pending import PendingChange
 from agent.guests.vm.snapshots.model import MAX_DESCRIPTION_CHARACTERS
 
 InterfaceName = Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_-]{1,14}$")]
@@ -363,6 +364,7 @@ class ContainerDetails(RunningSettings):
     Attributes:
         revision: Changes with the container's configuration.
         pending: The names of the settings that wait for a restart.
+        changes: Those settings with both values, except for disks.
         current: The settings that are in effect.
         interfaces: The network interfaces inside it, while it runs.
     """
@@ -380,6 +382,7 @@ class ContainerDetails(RunningSettings):
     dns: DnsSettings
     snapshots: tuple[str, ...]
     pending: tuple[str, ...]
+    changes: tuple[PendingChange, ...] = ()
     current: RunningSettings
     interfaces: tuple[Interface, ...]
 

@@ -29,7 +29,14 @@ SYSTEM_DIRECTORIES = tuple(
     map(Path, "/boot /dev /etc /proc /root /run /sys /usr /var/cache /var/lib /var/spool".split())
 )
 # What Slipway itself keeps in a storage, besides the files in its top directory.
-STORAGE_CONTENTS = (store.CLOUD_FOLDER, snippets.FOLDER, "backup", "container", ".")
+STORAGE_CONTENTS = (
+    store.CLOUD_FOLDER,
+    store.ARCHIVE_FOLDER,
+    snippets.FOLDER,
+    "backup",
+    "container",
+    ".",
+)
 # The guest's user for an owner whose own ID the guest cannot have.
 FIRST_USER = 1000
 

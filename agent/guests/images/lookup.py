@@ -40,6 +40,9 @@ def obtain_cloud_image(reference: str, checksum: str = "", *, dry_run: bool = Fa
         # The download has been verified, and may have been decompressed since.
         digests = () if reference.endswith(SUFFIXES) else digests
     transfer.verify_checksums(path, transfer.Origin(str(path), digests))
+    if store.classify_name(path.name) == "archive":
+        hint = f"Run: slipway guest import {shlex.quote(str(path))}"
+        raise ImageError("the file is a whole guest, not a cloud image", hint=hint, field="image")
     if is_iso(path):
         raise ImageError(
             "the file is an ISO, not a cloud image",

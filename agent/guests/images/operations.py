@@ -10,7 +10,7 @@ from typing import Annotated
 from pydantic import AfterValidator, Field
 
 from agent.access.scopes import SHARED
-from agent.core.caller import Role
+from agent.core.caller import Role, current_caller
 from agent.core.command_plan import Command, destructive_command, plan_call, plan_described_call
 from agent.core.errors import SlipwayError
 from agent.core.field_types import check_absolute
@@ -89,7 +89,8 @@ class WriteSnippetRequest(SnippetRequest):
 @operation("image.list", role=Role.VIEWER, changes=False, scope=SHARED)
 def list_images(request: ListRequest) -> ImageList:
     """List the ISOs and cloud images in this node's storages."""
-    return ImageList(images=store.list_images(request.storage))
+    images, is_limited = store.list_images(request.storage), current_caller().is_limited
+    return ImageList(images=tuple(x for x in images if x.kind != "archive" or not is_limited))
 
 
 @operation("image.list-available", role=Role.VIEWER, changes=False, scope=SHARED)
@@ -195,7 +196,8 @@ def _plan_deletion(path: Path) -> Command:
 
 
 def _add_image(request: AddRequest, name: str, origin: transfer.Origin, *words: str) -> Plan:
-    path = store.locate_image(request.storage, request.name or remove_suffix(name))
+    name = name if store.classify_name(name) == "archive" else remove_suffix(name)
+    path = store.locate_image(request.storage, request.name or name)
     store.require_unused_name(path)
     options = ("--storage", request.storage, "--name", path.name)
     add = plan_call(lambda: transfer.transfer_image(origin, path), "image", *words, *options)

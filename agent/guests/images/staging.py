@@ -8,6 +8,7 @@ from __future__ import annotations
 import filecmp
 import os
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path
@@ -105,6 +106,17 @@ def append_data(partial: Path, offset: int, data: bytes) -> None:
         file.write(data)
 
 
+def verify_start(destination: Destination, start: bytes) -> None:
+    """Like `verify_format`, as far as the first 64 KiB of the file can tell."""
+    with NamedTemporaryFile() as file:
+        file.write(start)
+        file.flush()
+        if destination.kind == "image":
+            store.verify_image_start(Path(file.name), destination.name, destination.name)
+        else:
+            verify_format(destination, Path(file.name))
+
+
 def verify_format(destination: Destination, partial: Path) -> None:
     """Raise ImageError unless the file is what its name says, and names no other file."""
     if destination.kind == "image":
@@ -133,7 +145,10 @@ def keep_file(
     verify_checksum(destination, partial, checksum)
     verify_format(destination, partial)
     with partial.open("rb") as file:
-        os.fchmod(file.fileno(), 0o600 if destination.kind == "snippet" else 0o644)
+        os.fchmod(
+            file.fileno(),
+            0o600 if destination.kind == "snippet" else store.choose_mode(destination.name),
+        )
         os.fsync(file.fileno())
     path = check_destination(destination, replace=replace, like=partial)
     if destination.kind == "template":

@@ -1,7 +1,7 @@
-"""The ISOs and cloud images in this node's storages.
+"""The ISOs, cloud images and archives of other systems' guests in this node's storages.
 
-ISOs are in a storage's own directory, where Cockpit and virsh see them as volumes. Cloud images are
-in a subdirectory, so that they are not mistaken for VM disks. A file gets its name only after it
+ISOs are in a storage's own directory, where Cockpit and virsh see them as volumes. The others are
+in subdirectories, so that they are not mistaken for VM disks. A file gets its name only after it
 has been verified.
 """
 
@@ -26,12 +26,15 @@ from agent.storage import registry
 from agent.storage.mounts import is_unmounted_share
 
 DEFAULT_STORAGE = "local"
-CLOUD_FOLDER = "cloud-images"
+CLOUD_FOLDER, ARCHIVE_FOLDER = "cloud-images", "imports"
+# The names of an OVA file and of Proxmox VE's backups.
+ARCHIVE_NAME = r"(?i)(.*\.(ova|vma)|vzdump-.*\.(tar|tgz))(\.(gz|zst|lzo|xz|bz2))?"
 FILE_NAME = r"[A-Za-z0-9][A-Za-z0-9._+~-]{0,199}"
 # A partial file that has not grown for this long was left by a power loss.
 ABANDONED_SECONDS = 24 * 3600
 
-ImageKind = Literal["iso", "cloud"]
+ImageKind = Literal["iso", "cloud", "archive"]
+FOLDERS: dict[ImageKind, str] = {"iso": "", "cloud": CLOUD_FOLDER, "archive": ARCHIVE_FOLDER}
 
 
 @dataclass(frozen=True)
@@ -50,6 +53,8 @@ class StoredImage:
 
 def classify_name(name: str) -> ImageKind:
     """Return the kind of image that a file of this name is."""
+    if re.fullmatch(ARCHIVE_NAME, name):
+        return "archive"
     return "iso" if name.lower().endswith(".iso") else "cloud"
 
 
@@ -73,11 +78,21 @@ def read_storage_folders() -> dict[str, Path]:
 def list_images(storage: str = "") -> tuple[StoredImage, ...]:
     """Return the images in one storage, or in all. Raises SlipwayError."""
     return tuple(
-        StoredImage(name, path.name, classify_name(path.name), path, path.stat().st_size)
+        StoredImage(name, path.name, kind, path, path.stat().st_size)
         for name, folder in select_folders(storage).items()
-        for path in sorted((*folder.glob("*"), *folder.glob(f"{CLOUD_FOLDER}/*")))
-        if path == _place(folder, path.name) and not path.name.startswith(".") and path.is_file()
+        for path, kind in sorted((x, y) for y, z in FOLDERS.items() for x in (folder / z).glob("*"))
+        # 0.3.0 stored archives as cloud images.
+        if classify_name(path.name) in (kind, "archive" if kind == "cloud" else kind)
+        and not path.name.startswith(".")
+        and path.is_file()
     )
+
+
+def list_importable_files() -> list[Path]:
+    """Return the stored archives, and the backups that Proxmox VE has written to the storages."""
+    folders = (x / y for x in read_storage_folders().values() for y in (ARCHIVE_FOLDER, "dump"))
+    paths = (path for folder in folders for path in folder.glob("[!.]*"))
+    return sorted(path for path in paths if classify_name(path.name) == "archive")
 
 
 def search_image(reference: str) -> StoredImage | None:
@@ -126,7 +141,7 @@ def add_image(path: Path, write: Callable[[Path], None], origin: str) -> None:
         write(partial)
         verify_new_image(partial, path.name, origin)
         with partial.open("rb") as file:
-            os.fchmod(file.fileno(), 0o644)
+            os.fchmod(file.fileno(), choose_mode(path.name))
             os.fsync(file.fileno())
         require_unused_name(path)
         run(["mv", "--update=none-fail", "--no-target-directory", partial, path])
@@ -134,14 +149,25 @@ def add_image(path: Path, write: Callable[[Path], None], origin: str) -> None:
         partial.unlink(missing_ok=True)
 
 
+def choose_mode(name: str) -> int:
+    """Return the permissions of a stored file. An archive has a guest's data."""
+    return 0o600 if classify_name(name) == "archive" else 0o644
+
+
 def verify_new_image(file: Path, name: str, origin: str) -> None:
     """Raise ImageError unless the file can be stored under this name."""
+    verify_image_start(file, name, origin)
     if classify_name(name) == "cloud":
+        inspect_image(file, name=origin)
+
+
+def verify_image_start(file: Path, name: str, origin: str) -> None:
+    """Like `verify_new_image`, as far as the first 64 KiB of the file can tell."""
+    if classify_name(name) != "iso":
         if is_iso(file):
             raise ImageError(
                 "the file is an ISO, so its name must end in .iso", where=origin, field="name"
             )
-        inspect_image(file, name=origin)
     elif not is_iso(file):
         raise ImageError("the file is not an ISO", where=origin, field="name")
     elif (found := read_format(file)) != "raw":
@@ -178,7 +204,7 @@ def select_folders(storage: str) -> dict[str, Path]:
 
 
 def _place(folder: Path, name: str) -> Path:
-    return folder / name if classify_name(name) == "iso" else folder / CLOUD_FOLDER / name
+    return folder / FOLDERS[classify_name(name)] / name
 
 
 def delete_abandoned_files(folder: Path) -> None:

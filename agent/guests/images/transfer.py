@@ -10,7 +10,7 @@ from urllib.parse import unquote, urlsplit
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guests.images.compression import decompress_in_place
 from agent.guests.images.formats import ImageError
-from agent.guests.images.store import add_image, make_file_name
+from agent.guests.images.store import add_image, classify_name, make_file_name
 from agent.guests.templates.applied_sources import select_sources
 from agent.guests.templates.catalogue import (
     ARCHITECTURE,
@@ -121,7 +121,8 @@ def transfer_image(origin: Origin, path: Path) -> None:
 
     def write(partial: Path) -> None:
         write_verified_copy(origin, path.name, partial)
-        decompress_in_place(partial, path.name)
+        if classify_name(path.name) != "archive":
+            decompress_in_place(partial, path.name)
 
     add_image(path, write, origin.location)
 

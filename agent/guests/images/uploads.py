@@ -1,6 +1,6 @@
 """The operations that add an image or template from outside the node to a storage.
 
-A call holds at most 1 MiB, so an upload arrives in parts, also when another member has received it.
+A call holds at most 1 MiB, so an upload's data arrives in parts, or on agent.service.uploads.
 """
 
 from __future__ import annotations
@@ -49,10 +49,11 @@ Url = Annotated[Secret, AfterValidator(_check_secret_url)]
 
 
 class BeginRequest(Request):
-    """A new upload, and an upper bound of its size if one is known."""
+    """A new upload, an upper bound of its size if one is known, and its start in Base64."""
 
     destination: Destination
     size_bytes: NonNegativeInt | None = None
+    start: Secret | None = None
 
 
 class PartialRequest(Request):
@@ -66,6 +67,12 @@ class WriteRequest(PartialRequest):
 
     offset: NonNegativeInt
     data: Secret
+
+
+class StreamRequest(PartialRequest):
+    """An upload whose whole data follows on the connection."""
+
+    size_bytes: NonNegativeInt
 
 
 class FinishRequest(ChangeRequest):
@@ -105,6 +112,8 @@ class TemplateRequest(Request):
 def begin_upload(request: BeginRequest) -> Path:
     """Check the destination, and return the hidden file that receives the upload."""
     path = staging.check_destination(request.destination, replace=True, like=request.size_bytes)
+    if request.start:
+        staging.verify_start(request.destination, _decode(request.start))
     return staging.create_partial_file(request.destination, path, request.size_bytes)
 
 
@@ -112,11 +121,14 @@ def begin_upload(request: BeginRequest) -> Path:
 @operation("storage.upload.write", role=ADMINISTRATOR, changes=False)
 def write_upload(request: WriteRequest) -> None:
     """Append a part to the hidden file."""
+    staging.append_data(request.partial, request.offset, _decode(request.data))
+
+
+def _decode(text: SecretStr) -> bytes:
     try:
-        data = base64.b64decode(request.data.get_secret_value(), validate=True)
+        return base64.b64decode(text.get_secret_value(), validate=True)
     except ValueError:
         raise SlipwayError("the data is not Base64", code=ErrorCode.INVALID) from None
-    staging.append_data(request.partial, request.offset, data)
 
 
 @operation("storage.upload.cancel", role=ADMINISTRATOR, changes=True)

@@ -18,8 +18,9 @@ from agent.definitions.guest_model.nics import Nic, list_nics
 from agent.definitions.guest_model.spellings import read_spellings
 from agent.definitions.guest_model.vm import Vm
 from agent.guests.vm.definition import VmState
-from agent.guests.vm.details import list_pending_changes, read_masked_cloud_init
+from agent.guests.vm.details import read_masked_cloud_init
 from agent.guests.vm.disks.query import list_detached
+from agent.guests.vm.pending import list_pending_changes
 from agent.network.firewall.section import SECTION as FIREWALL
 from agent.node import hypervisor
 from agent.storage.sources import DeviceSource

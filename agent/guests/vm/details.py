@@ -1,9 +1,8 @@
-"""Describes a VM, and finds the changes that wait for its restart."""
+"""Describes a VM."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from contextlib import suppress
 
 from agent.cluster.names import local_node_name
@@ -13,28 +12,20 @@ from agent.core.process import run
 from agent.definitions.guest_model.cloud_init import OWN_FILES, CloudInit, read_cloud_init
 from agent.definitions.guest_model.devices import Devices, read_devices
 from agent.definitions.guest_model.disks import has_connected_agent
-from agent.definitions.guest_model.drives import list_drives, read_boot_order
 from agent.definitions.guest_model.hardware import Hardware, read_display_port, read_hardware
 from agent.definitions.guest_model.metadata import GuestMetadata, read_metadata
 from agent.definitions.guest_model.nics import Nic, list_nics
-from agent.definitions.guest_model.parts import DeviceKind
 from agent.definitions.guest_model.vm import Vm
 from agent.guests.model import GuestPowerState
+from agent.guests.pending import PendingChange
 from agent.guests.power import VIRSH
 from agent.guests.vm.definition import VmState
+from agent.guests.vm.pending import list_disk_sources, list_pending_changes
 from agent.node import hypervisor
 
 AGENT_SECONDS = 6
 MAX_ADDRESSES = 64
 HIDDEN = "***"
-
-
-class PendingChange(LenientModel):
-    """A setting whose value in the running VM differs from that of its next start."""
-
-    setting: str
-    current: str
-    next: str
 
 
 class VmDetails(LenientModel):
@@ -78,7 +69,7 @@ def describe_vm(vm: VmState) -> VmDetails:
         metadata=read_metadata(vm.stored),
         hardware=read_hardware(vm.stored),
         devices=read_devices(vm.stored),
-        disks=_list_disks(vm.stored),
+        disks=list_disk_sources(vm.stored),
         nics=list_nics(vm.stored),
         cloud_init=read_masked_cloud_init(vm.stored),
         addresses=_read_addresses(vm.running) if vm.running else (),
@@ -95,79 +86,6 @@ def read_masked_cloud_init(vm: Vm) -> CloudInit | None:
         hidden = {key: HIDDEN for key in secrets if getattr(config, key)}
         return config.model_copy(update=hidden)
     return None
-
-
-def list_pending_changes(vm: VmState) -> tuple[PendingChange, ...]:
-    """Compare a running VM with the definition of its next start. Pure."""
-    if vm.running is None:
-        return ()
-    return tuple(
-        PendingChange(setting=setting, current=_format(current), next=_format(later))
-        for setting, current, later in _pair_settings(vm.running, vm.stored)
-        if current != later
-    )
-
-
-def _pair_settings(running: Vm, stored: Vm) -> Iterator[tuple[str, object, object]]:
-    now, later = (read_hardware(each).model_dump() for each in (running, stored))
-    # A running VM shows what libvirt has chosen for these, and the balloon's momentary size.
-    chosen = {"balloon_bytes", *(key for key in ("nested", "cpu") if later[key] in (None, ""))}
-    if later["cpu"] == "host-model" and now["cpu"] not in ("host-passthrough", "maximum"):
-        chosen.add("cpu")
-    if later["nested"] is False and now["nested"] is None and now["cpu"] != "host-passthrough":
-        chosen.add("nested")
-    yield from ((key, now[key], later[key]) for key in now if key not in chosen)
-    yield "balloon", bool(now["balloon_bytes"]), bool(later["balloon_bytes"])
-    disks, next_disks = _list_disks(running), _list_disks(stored)
-    for target in sorted(disks.keys() | next_disks.keys()):
-        yield target, disks.get(target), next_disks.get(target)
-    yield from _pair_devices(running, stored)
-    yield from _pair_nics(running, stored)
-    if read_cloud_init(running) != read_cloud_init(stored):
-        yield "cloud-init", "previous settings", "new settings"
-
-
-def _pair_devices(running: Vm, stored: Vm) -> Iterator[tuple[str, object, object]]:
-    now, later = (read_devices(each).model_dump() for each in (running, stored))
-    # libvirt expands the CPU model into flags when it starts the VM.
-    chosen = {"cpu_flags", *(() if later["machine_version"] else ("machine_version",))}
-    yield from ((key, now[key], later[key]) for key in now if key not in chosen)
-    drives, next_drives = (
-        {x.target: x for x in list_drives(y).values()} for y in (running, stored)
-    )
-    for target in sorted(drives.keys() & next_drives.keys()):
-        # Backups read the stored definition, so their option applies at once.
-        for key, value in (each for each in drives[target].options if each[0] != "backup"):
-            yield f"{target} {key}", value, getattr(next_drives[target].options, key)
-    cds = (sorted(x.target for x in y.values() if x.kind != "disk") for y in (drives, next_drives))
-    yield "CD drives", tuple(next(cds)), tuple(next(cds))
-    if not read_hardware(stored).boot:
-        yield "boot order", read_boot_order(running), read_boot_order(stored)
-
-
-def _pair_nics(running: Vm, stored: Vm) -> Iterator[tuple[str, object, object]]:
-    """Only the MAC address identifies a NIC, because the running VM may lack the aliases."""
-    plugged = {nic.mac: nic for nic in list_nics(running)}
-    for nic in list_nics(stored):
-        if (now := plugged.pop(nic.mac, None)) is None:
-            yield nic.name, None, nic.mac
-            continue
-        for key in ("bridge", "model", "vlan", "rate", "mtu", "connected", "queues"):
-            # A NIC without an MTU has that of its bridge.
-            if key != "mtu" or nic.mtu:
-                yield f"{nic.name} {key}", getattr(now, key), getattr(nic, key)
-    yield from ((f"NIC {mac}", mac, None) for mac in plugged)
-
-
-def _format(value: object) -> str:
-    if isinstance(value, bool):
-        return "yes" if value else "no"
-    return (", ".join(map(str, value)) if isinstance(value, tuple) else str(value or "")) or "none"
-
-
-def _list_disks(vm: Vm) -> dict[str, str]:
-    parts = vm.parts_of(DeviceKind.DISK, DeviceKind.NETWORK_DISK, DeviceKind.LUN)
-    return {part.name: str(part.source) for part in parts}
 
 
 def _read_addresses(running: Vm) -> tuple[str, ...]:

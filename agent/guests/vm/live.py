@@ -17,7 +17,12 @@ from agent.core.files import write_atomically
 from agent.core.progress import warn
 from agent.core.wait import poll_until
 from agent.definitions.guest_model.cd_drives import list_iso_drives
-from agent.definitions.guest_model.document import get_attribute, remove_children, serialize
+from agent.definitions.guest_model.document import (
+    ensure_child,
+    get_attribute,
+    remove_children,
+    serialize,
+)
 from agent.definitions.guest_model.domain import HOST_DEVICES_RECORD, parse_source
 from agent.definitions.guest_model.drives import list_drives
 from agent.definitions.guest_model.hardware import list_host_devices, read_hardware
@@ -152,7 +157,16 @@ def _change_nics(running: Vm, old: Vm, new: Vm) -> Iterator[_Step]:
         if name not in before:
             yield ("attach-device",), wanted[name]
         elif nic != before[name] and nic.mac in plugged:
+            if nic.connected != before[name].connected:
+                # The link's state applies even if the VM rejects another part of the change.
+                yield ("update-device",), _with_link(plugged[nic.mac], up=nic.connected)
             yield ("update-device",), _without_placement(wanted[name])
+
+
+def _with_link(device: Element, *, up: bool) -> Element:
+    device = _without_placement(device)
+    ensure_child(device, "link").set("state", "up" if up else "down")
+    return device
 
 
 def _change_devices(running: Element, old: Element, new: Element) -> Iterator[_Step]:

@@ -12,8 +12,8 @@ from agent.guests import power
 from agent.guests.driver import Shutdown
 from agent.guests.power import VIRSH
 from agent.guests.vm.definition import VmState
-from agent.guests.vm.details import list_pending_changes
 from agent.guests.vm.model import STOP_SECONDS
+from agent.guests.vm.pending import list_pending_changes
 from agent.ha.model import parse_ha_resources
 from agent.ha.query import read_cib, read_placement
 from agent.node.hypervisor import SAVED_VMS

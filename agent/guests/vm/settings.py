@@ -31,11 +31,11 @@ from agent.guests.networking import DEFAULT_BRIDGE, provide_vlan
 from agent.guests.power import VIRSH
 from agent.guests.vm import capabilities, cloud_init
 from agent.guests.vm.definition import Edit, VmState, plan_definition_change, read_vm
-from agent.guests.vm.details import list_pending_changes
 from agent.guests.vm.drives import prepare_drives_edit
 from agent.guests.vm.host_devices import check_new_devices, with_local_addresses
 from agent.guests.vm.live import plan_live_changes
 from agent.guests.vm.model import NicSettings, SetRequest
+from agent.guests.vm.pending import list_pending_changes
 from agent.ha.query import check_still_fails_over
 from agent.network.firewall.bridges import check_filterable
 from agent.node.ovs import query as ovs

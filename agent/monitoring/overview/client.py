@@ -66,12 +66,19 @@ class OverviewPoller:
     _heard: dict[str, tuple[float, NodeReport]] = field(default_factory=dict)
     _errors: dict[str, str] = field(default_factory=dict)
 
-    def follow(self, seconds: float) -> Generator[Overview, None, None]:
-        """Yield the overview whenever a report arrives. `seconds` is the polling interval."""
+    def follow(
+        self, seconds: float, has_changed: Callable[[], object] = bool
+    ) -> Generator[Overview, None, None]:
+        """Yield the overview whenever a report arrives.
+
+        `seconds` is the polling interval. When `has_changed` returns true, the next poll is due.
+        """
         pending: dict[str, Future[NodeReport]] = {}
         due: dict[str, float] = {}
         with ThreadPoolExecutor(max_workers=64) as pool:
             while True:
+                if has_changed():
+                    due.clear()
                 requested = _add_backup_requests(self.places()) | self._plan_ceph_request()
                 for name, (host, subject) in requested.items():
                     if name not in pending and self.clock() >= due.get(name, 0):

@@ -10,10 +10,13 @@ import fcntl
 import os
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
+from agent.cluster.store import digests
 from agent.cluster.store.digests import get_digests_path
 from agent.cluster.store.registry import Watcher
+from agent.core import event_log
 from agent.monitoring.overview.collector import collect_in_children
 from agent.monitoring.overview.model import NodeReport, ReportSection, ReportSubject
 from agent.monitoring.overview.sections import SHARED_PROCESS_SECTIONS, select_sections
@@ -29,6 +32,8 @@ BACKUP_INPUTS = (
     get_digests_path(Watcher.GUESTS),
     *map(Path, ("/etc/libvirt/qemu", "/var/lib/lxc", "/etc/systemd/system")),
 )
+# Each command that changes something writes to the event log. The other reports expire then.
+CHANGE_INPUTS = (event_log.FOLDER, digests.FOLDER)
 
 
 def read_report(subject: ReportSubject) -> bytes:
@@ -58,7 +63,7 @@ def read_cached_report(
         status = os.fstat(cache.fileno())
         # The clock may have been set back.
         is_young = status.st_size and abs(time.time() - status.st_mtime) < max_age
-        if is_young and not (subject == "backups" and _has_changed_since(status.st_mtime)):
+        if is_young and not _has_changed_since(status.st_mtime, subject):
             cache.seek(0)
             return cache.read()
         begin = time.time()
@@ -71,8 +76,13 @@ def read_cached_report(
         return document
 
 
-def _has_changed_since(moment: float) -> bool:
-    return any(path.exists() and path.stat().st_mtime >= moment for path in BACKUP_INPUTS)
+def _has_changed_since(moment: float, subject: ReportSubject) -> bool:
+    paths = (
+        BACKUP_INPUTS if subject == "backups" else (x for y in CHANGE_INPUTS for x in y.glob("*"))
+    )
+    with suppress(FileNotFoundError):
+        return any(path.exists() and path.stat().st_mtime >= moment for path in paths)
+    return True
 
 
 def delete_cached_report(subject: ReportSubject) -> None:

@@ -2,8 +2,9 @@
 
 import { guests } from "../core/cluster.js";
 import { compareText } from "../core/format.js";
+import { may } from "../core/rights.js";
 import { query } from "../core/store.js";
-import { card, facts, loaded, quiet } from "../widgets/basic.js";
+import { card, facts, label, loaded, quiet } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { actionColumn, adminButton, formItem } from "./controls.js";
 
@@ -27,12 +28,28 @@ function describeGrantee({ user, group }) {
     return user ?? `group ${group}`;
 }
 
+function queryAccounts() {
+    return query("acl.accounts", {}, { seconds: 15 }).value;
+}
+
+/* kind: "users" or "groups". A directory's accounts cannot be listed, so any name is accepted. */
+export function accountField(kind, chosen, more) {
+    const options = queryAccounts()?.[kind] ?? [];
+    const isOther = chosen && chosen !== "root" && !options.some(name => name.startsWith(chosen));
+    return { name: "account", label: kind === "groups" ? "Group" : "User", required: true, options, help: isOther && "This node has no such local account.", ...more };
+}
+
+export function granteeCell(grant) {
+    const unknown = may("viewer") && queryAccounts()?.[grant.user ? "unknown_users" : "unknown_groups"];
+    return [describeGrantee(grant), unknown && unknown.includes(grant.user ?? grant.group) && [" ", label("orange", "unknown")]];
+}
+
 /* With `pool`, the form starts with that pool. */
 export const grantForm = ({ pools, guests: words, pool }) => ({
     title: "Grant a role", submit: "Grant", success: "Granted the role", operation: "acl.grant",
-    fields: ({ scope, kind }) => [
+    fields: ({ scope, kind, account }) => [
         { name: "kind", label: "Grant to", type: "select", options: [{ value: "users", label: "A user" }, { value: "groups", label: "A group" }], value: "users", required: true, half: true },
-        { name: "account", label: kind === "groups" ? "Group" : "User", required: true, half: true, sets: ["users", "groups"] },
+        accountField(kind ?? "users", account, { half: true, sets: ["users", "groups"] }),
         {
             name: "role", label: "Role", type: "select", options: ROLES, value: "viewer", required: true,
             help: "A viewer reads. An operator also starts, stops and migrates guests. An administrator changes everything.",
@@ -54,7 +71,7 @@ export const revokeForm = grant => ({
 
 export const showRightsForm = () => ({
     title: "Check a user's rights", submit: "Check", operation: "acl.show",
-    fields: [{ name: "user", label: "User", required: true }],
+    fields: ({ user }) => [accountField("users", user, { name: "user" })],
     result: rights => facts([
         ["User", rights.user], ["Whole cluster", rights.role ?? "no role"],
         ...Object.entries(rights.pools).map(([name, role]) => [`Pool ${name}`, role]), ...Object.entries(rights.guests),
@@ -69,12 +86,12 @@ export function accessTab() {
         adminButton("rights-check", "Check a user", showRightsForm),
     ];
     return card({ title: "Users and their roles", actions },
-                quiet("Users are the accounts of the nodes or of your directory. Create local ones on Cockpit's Accounts page. " +
+                quiet("Users are the accounts of the nodes or of your directory. Create local ones under This node, Accounts. " +
                     "Some groups of a node, such as sudo, give a role without a grant."),
                 loaded(query("acl.list"), rows => table({
                     id: "grants", label: "Grants", rows, key, sort: "User or group", empty: "No roles have been granted.",
                     columns: [
-                        { title: "User or group", cell: describeGrantee, sort: describeGrantee },
+                        { title: "User or group", cell: granteeCell, sort: describeGrantee },
                         { title: "Role", cell: grant => grant.role, sort: grant => grant.role },
                         { title: "On", cell: describeScope, sort: describeScope },
                         actionColumn(key, describeGrantee, grant => [formItem("revoke", "Revoke", () => revokeForm(grant), true)]),

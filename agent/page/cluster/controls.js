@@ -19,7 +19,12 @@ export function formItem(name, title, makeForm, danger = false) {
     return { name, title, danger, run: () => openForm(makeForm()) };
 }
 
-/* A table's column with a menu for administrators. An item's element has the ID KEY-NAME. */
+/** A table's column with a menu for administrators. An item's element has the ID KEY-NAME.
+ * @template Row
+ * @param {(row: Row) => string} key
+ * @param {(row: Row) => string} describe
+ * @param {(row: Row) => (MenuItem | false)[]} listItems
+ * @returns {Column<Row> | false} */
 export function actionColumn(key, describe, listItems, isOffered = may("administrator")) {
     return isOffered && {
         title: "Actions", kind: "actions",

@@ -1,6 +1,7 @@
 /* HA groups, and the guests that are HA-managed. */
 
 import { clusterPart, overview } from "../core/cluster.js";
+import { withoutCommand } from "../core/hints.js";
 import { alert, card, failure, link, quiet, stateLabel } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { actionColumn, adminButton, formItem, nameField, nodeNames } from "./controls.js";
@@ -74,7 +75,7 @@ export function haTab() {
     if (!ha)
         return failure(overview().value.cluster.parts.ha?.error, "warning") ?? quiet("No data yet.");
     return [
-        !ha.enabled && alert("warning", "HA is disabled", quiet(ha.why_off), adminButton("ha-enable", "Enable HA", enableHaForm, "primary")),
+        !ha.enabled && alert("warning", "HA is disabled", quiet(withoutCommand(ha.why_off)), adminButton("ha-enable", "Enable HA", enableHaForm, "primary")),
         groupsCard(ha), guestsCard(ha),
     ];
 }

@@ -5,7 +5,6 @@ import { may } from "../core/rights.js";
 import { header, loaded, tabs } from "../widgets/basic.js";
 import { accessTab } from "./access.js";
 import { alertsTab } from "./alerts.js";
-import { backupJobsTab } from "./backup-jobs.js";
 import { firewallTab } from "./firewall.js";
 import { haTab } from "./ha.js";
 import { mappingsTab } from "./mappings.js";
@@ -21,12 +20,11 @@ const TABS = [
     { id: "status", title: "Status", render: statusTab },
     { id: "ha", title: "HA", render: haTab, clustered: true },
     { id: "replication", title: "Replication", render: replicationTab, clustered: true },
-    { id: "backup", title: "Backup jobs", render: backupJobsTab, role: "viewer" },
     { id: "firewall", title: "Firewall", render: firewallTab, role: "viewer" },
     { id: "networks", title: "Networks", render: networksTab, role: "viewer" },
     { id: "mappings", title: "Mappings", render: mappingsTab, role: "viewer" },
-    { id: "alerts", title: "Alerts", render: alertsTab, role: "viewer" },
-    { id: "users", title: "Users", render: accessTab, role: "viewer" },
+    { id: "alerts", title: "Notifications", render: alertsTab, role: "viewer" },
+    { id: "users", title: "Users and roles", render: accessTab, role: "viewer" },
     { id: "pools", title: "Pools", render: poolsTab, role: "viewer" },
     { id: "tokens", title: "API tokens", render: tokensTab, role: "administrator" },
 ];

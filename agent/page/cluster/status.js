@@ -3,6 +3,7 @@
 import { clusterPart, overview } from "../core/cluster.js";
 import { h } from "../core/dom.js";
 import { count, duration, time } from "../core/format.js";
+import { withoutCommand } from "../core/hints.js";
 import { may } from "../core/rights.js";
 import { query } from "../core/store.js";
 import { alert, card, codeBlock, emptyState, externalLink, facts, failure, label, loaded, quiet } from "../widgets/basic.js";
@@ -63,7 +64,7 @@ function quorumCard({ quorum, fencing, credentials, ha, why_off: whyOff }) {
             ? `${fencing.watchdog || "No watchdog"}; a node is reset after ${duration(fencing.watchdog_seconds)}, ` +
               `and its guests fail over after ${duration(fencing.fencing_seconds)}`
             : label("orange", "disabled")],
-        ["HA", ha ? label("green", "enabled") : [label("orange", "disabled"), ` ${whyOff}`]],
+        ["HA", ha ? label("green", "enabled") : [label("orange", "disabled"), ` ${withoutCommand(whyOff)}`]],
         address && ["Virtual IP", address.address ? virtualIp(address) : "none"],
         credentials.certificate_ends && ["Certificate", `Expires on ${credentials.certificate_ends.slice(0, 10)}; it is renewed automatically`],
     ]));

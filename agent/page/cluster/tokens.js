@@ -5,7 +5,7 @@ import { rights } from "../core/rights.js";
 import { query } from "../core/store.js";
 import { alert, card, codeBlock, facts, label, loaded } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
-import { ROLES } from "./access.js";
+import { ROLES, accountField } from "./access.js";
 import { actionColumn, adminButton, formItem, nameField, parseDuration } from "./controls.js";
 
 const LIFETIMES = [...[1, 7, 30, 90, 365].map(days => ({ value: `${days}d`, label: days === 1 ? "In 1 day" : `In ${days} days` })), { value: "never", label: "Never" }];
@@ -19,9 +19,8 @@ export const switchApiForm = enabled => ({
 
 export const createTokenForm = user => ({
     title: "Create an API token", submit: "Create", operation: "api.token.create",
-    fields: [
-        nameField([], { half: true }),
-        { name: "user", label: "User", value: user, required: true, half: true },
+    fields: values => [
+        nameField([], { half: true }), accountField("users", values.user, { name: "user", value: user, half: true }),
         { name: "role", label: "Highest role", type: "select", options: ROLES, value: "viewer", required: true, half: true, help: "A token never has more rights than its user." },
         { name: "lifetime", label: "Expires", type: "select", options: LIFETIMES, value: "365d", required: true, half: true },
         { name: "comment", label: "Comment" },

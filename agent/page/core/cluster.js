@@ -32,8 +32,9 @@ export function clusterPart(name) {
     return overview().value?.cluster.parts[name]?.value ?? undefined;
 }
 
-/* The nodes by name, each as { name, isLocal, state, online, member, report }. The state is "standalone" outside a
- * cluster. A node is online if it is an active member and responds. */
+/** The nodes by name, each as { name, isLocal, state, online, member, report }. The state is "standalone" outside a
+ * cluster. A node is online if it is an active member and responds.
+ * @returns {ClusterNode[]} */
 export function nodes() {
     const { value } = overview();
     const members = clusterPart("cluster")?.members ?? [];
@@ -76,9 +77,10 @@ export function areGuestsLoading() {
 
 let merged = { inputs: [], guests: [] };
 
-/* The guests, each as { id, kind, name, node, state, ha, cores, memory_bytes, addresses, tags, template, usage }.
+/** The guests, each as { id, kind, name, node, state, ha, cores, memory_bytes, addresses, tags, template, usage }.
  * The kind is "vm" or "container". ha is the guest's row of `slipway ha list --json`, or null. Only an active guest has
- * usage. The list is shared, and must not be changed. */
+ * usage. The list is shared, and must not be changed.
+ * @returns {Guest[]} */
 export function guests() {
     const readings = followNodes();
     const inputs = [overview().value, ...Object.values(readings)];

@@ -6,8 +6,12 @@ const CONTROLS = new Set(["input", "select", "textarea"]);
 /* An element's handlers and form values, which are not attributes. */
 const PROPERTIES = Symbol("properties");
 
-/* Create an element. Properties are attributes, on… handlers, and style as an object (the Content Security
- * Policy forbids style attributes). Children are elements, strings or lists; null and false are skipped. */
+/** Create an element. Properties are attributes, on… handlers, and style as an object (the Content Security
+ * Policy forbids style attributes). Children are elements, strings or lists; null and false are skipped.
+ * @param {string} tag
+ * @param {Record<string, unknown>} [properties]
+ * @param {...Child} children
+ * @returns {HTMLElement} */
 export function h(tag, properties = {}, ...children) {
     const element = SVG_TAGS.has(tag) ? document.createElementNS(SVG, tag) : document.createElement(tag);
     element.append(...children.flat(Infinity).filter(child => !isAbsent(child)));

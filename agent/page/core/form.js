@@ -1,7 +1,5 @@
 /* The values of a form, and the calls that follow from them. This module needs no browser. */
 
-import { bytes } from "./format.js";
-
 const UNITS = { K: 2 ** 10, M: 2 ** 20, G: 2 ** 30, T: 2 ** 40 };
 
 /* A size as the command line accepts it, such as 4G. */
@@ -52,6 +50,9 @@ function parse(field, input) {
     case "password":
     case "textarea":
         return { value: input || undefined };
+    case "size":
+        // A unit without a number is an empty field.
+        return /^ *[KMGT]? *$/.test(input) ? {} : parseText(field, input.trim());
     default:
         return input.trim() ? parseText(field, input.trim()) : {};
     }
@@ -69,12 +70,6 @@ function parseText({ type, min = 0, max = Infinity, unit = "G" }, text) {
     if (/^-?\d+(\.\d+)?$/.test(text) && Number(text) >= min && Number(text) <= max)
         return { value: Number(text) };
     return { error: max === Infinity ? `Enter a number of at least ${min}.` : `Enter a number from ${min} to ${max}.` };
-}
-
-/* What a size field shows below its control: how its text is understood. */
-export function describeSize(field, input) {
-    const { value } = input.trim() ? parseText(field, input.trim()) : {};
-    return value === undefined ? `In ${field.unit ?? "G"}iB, or with a unit: 512M, 4G` : `= ${bytes(value)}`;
 }
 
 function isEmpty(value) {

@@ -35,10 +35,5 @@ export function time(seconds) {
     return dateFormat.format(seconds * 1000);
 }
 
-/* The service's messages begin in lower case, as the command line prints them after a prefix. */
-export function capitalize(text) {
-    return text.charAt(0).toUpperCase() + text.slice(1);
-}
-
 /* Natural order: node2 comes before node10. */
 export const compareText = new Intl.Collator("en", { numeric: true }).compare;

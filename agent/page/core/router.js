@@ -13,6 +13,26 @@ export function go(path, options) {
     window.location.hash = href(path, options);
 }
 
+const WANTED_MILLISECONDS = 15000;
+let wanted = null;
+
+/* Open a view, and click a button as soon as the view has it. The URL cannot say so, because any site can link to one. */
+export function goAndClick(path, id) {
+    wanted = id && { id, hash: href(path), until: Date.now() + WANTED_MILLISECONDS };
+    go(path);
+    redraw();
+}
+
+/* Call this after each redraw. */
+export function clickWanted() {
+    const button = wanted?.hash === window.location.hash && Date.now() < wanted.until && document.getElementById(wanted.id);
+    if (button) {
+        wanted = null;
+        // The event of the new URL closes all forms, so it must come first.
+        setTimeout(() => document.getElementById(button.id)?.click(), 50);
+    }
+}
+
 /* Change some options of the current view, without a new entry in the browser's history. */
 export function setOptions(changes) {
     const { path, options } = currentLocation();

@@ -1,6 +1,6 @@
 /* The views, each of which is a directory whose index.js exports view(path, options). */
 
-import { hasRole, rights } from "./rights.js";
+import { hasRole, may, rights } from "./rights.js";
 
 /* The entries of the main navigation. `name` is the first segment of the URL. */
 export const SECTIONS = [
@@ -8,9 +8,17 @@ export const SECTIONS = [
     { name: "guests", title: "Guests", directory: "guests" },
     { name: "nodes", title: "Nodes", directory: "nodes" },
     { name: "storage", title: "Storage", directory: "storage" },
+    { name: "backups", title: "Backups", directory: "backups", isOffered: () => may("viewer") },
     { name: "cluster", title: "Cluster", directory: "cluster", isOffered: () => !rights().is_limited },
     { name: "tasks", title: "Tasks", directory: "tasks" },
 ];
+
+/* The URLs of 0.3.0 that have changed. */
+const MOVED = { "cluster/backup": ["backups", "jobs"], "storage/repositories": ["backups", "repositories"] };
+
+export function findMovedView([section, tab, ...rest]) {
+    return MOVED[`${section}/${tab}`]?.concat(rest);
+}
 
 /* Returns { section, directory } for a URL's path, or undefined if the user has no such view. */
 export function findRoute([name = "", ...rest]) {

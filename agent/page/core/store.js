@@ -10,6 +10,7 @@ const sources = new Map();
 let draw = () => {};
 let isPaused = false;
 let isScheduled = false;
+let lastRefresh = 0;
 
 /* Call render now and after every change. */
 export function drawWith(render) {
@@ -71,9 +72,12 @@ async function start(source) {
     }
 }
 
-/* Read a source while drawing. Returns { value, error, loading }; after an error, value is the last known one.
- * load(publish, signal) calls publish with each new value. It is called again `seconds` after it has ended, or with
- * 0 only after a change. */
+/** Read a source while drawing. After an error, the state's value is the last known one.
+ * load calls publish with each new value. It is called again `seconds` after it has ended, or with 0 only after a change.
+ * @template Value
+ * @param {string} key
+ * @param {(publish: (value: Value) => void, signal: AbortSignal) => unknown} load
+ * @returns {State<Value>} */
 export function subscribe(key, load, seconds = 0) {
     if (!sources.has(key))
         sources.set(key, { load, seconds, lastRead: Date.now(), state: { value: undefined, error: null, loading: true } });
@@ -82,7 +86,11 @@ export function subscribe(key, load, seconds = 0) {
     return source.state;
 }
 
-/* Read an operation's result while drawing; see subscribe. Each query is polled independently of the others. */
+/** Read an operation's result while drawing; see subscribe. Each query is polled independently of the others.
+ * @template {keyof Operations} Name
+ * @param {Name} operation
+ * @param {Partial<Operations[Name]["request"]>} [request]
+ * @returns {State<Result<Name>>} */
 export function query(operation, request = {}, { node = "", seconds = 5 } = {}) {
     const load = async (publish, signal) => publish(await poll(operation, request, { node, signal }));
     return subscribe(JSON.stringify([operation, request, node]), load, seconds);
@@ -93,13 +101,20 @@ export function isLoading() {
     return [...sources.values()].some(source => source.isRead && source.state.loading);
 }
 
-/* Load everything again, because something has changed. */
-export function refresh() {
+/* Load everything again, because something has changed; with `seconds`, only what is polled at least so often. */
+export function refresh(seconds = 0) {
+    lastRefresh = Date.now();
     for (const source of sources.values()) {
+        if (seconds && !(source.seconds > 0 && source.seconds <= seconds))
+            continue;
         source.isOutdated = true;
         source.wake?.();
     }
     redraw();
+}
+
+export function millisecondsSinceRefresh() {
+    return Date.now() - lastRefresh;
 }
 
 /* Nothing is loaded while the page is hidden. */

@@ -1,7 +1,8 @@
 /* The current problems, grouped by cause, each with its remedy. */
 
 import { h } from "../core/dom.js";
-import { capitalize, count, time } from "../core/format.js";
+import { count, time } from "../core/format.js";
+import { capitalize, explain } from "../core/hints.js";
 import { card, details, icon, levelName, quiet } from "../widgets/basic.js";
 
 const LISTED = 20;
@@ -53,7 +54,7 @@ export function groupProblems(problems) {
 }
 
 function remedy(todo) {
-    return todo ? quiet("Action: ", h("code", {}, todo)) : null;
+    return todo ? quiet("Action: ", explain("", todo)) : null;
 }
 
 function drawProblem({ what, since, todo }, hasRemedy = true) {

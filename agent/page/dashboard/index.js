@@ -1,13 +1,12 @@
-/* The dashboard: the cluster's health, usage, alerts and running tasks. */
+/* The dashboard: the cluster's health, usage and alerts. */
 
 import { clusterPart, nodes, overview } from "../core/cluster.js";
 import { h } from "../core/dom.js";
 import { count } from "../core/format.js";
-import { hasRole } from "../core/rights.js";
-import { listTasks, taskTable } from "../tasks/list.js";
-import { card, cards, header, icon, link, quiet, spinner } from "../widgets/basic.js";
+import { cards, header, icon, spinner } from "../widgets/basic.js";
 import { alertsCard, groupProblems } from "./alerts.js";
 import { quorumCard, replicationCard } from "./quorum.js";
+import { setupCard } from "./setup.js";
 import { nodesCard, usageTiles } from "./usage.js";
 
 function health(groups) {
@@ -20,12 +19,6 @@ function health(groups) {
              `${verdict.join(" and ") || "Healthy"}. ${online} of ${count(nodes().length, "node")} online.`);
 }
 
-function tasksCard() {
-    const running = listTasks(1).tasks.filter(task => task.state === "running");
-    return card({ id: "running-tasks", title: "Running tasks", wide: true, actions: link("All tasks", ["tasks"]) },
-                taskTable("running-task-table", running, quiet("No task is running.")));
-}
-
 export function view() {
     const { value, error } = overview();
     if (!value)
@@ -34,8 +27,7 @@ export function view() {
     const groups = groupProblems(value.problems);
     return [
         header({ title: name ? `Cluster ${name}` : value.node, actions: health(groups) }),
-        usageTiles(),
-        cards(alertsCard(groups), nodesCard(clusterPart("maintenance")?.nodes), quorumCard(value),
-              hasRole() && tasksCard(), replicationCard()),
+        setupCard(), usageTiles(),
+        cards(alertsCard(groups), nodesCard(clusterPart("maintenance")?.nodes), quorumCard(value), replicationCard()),
     ];
 }

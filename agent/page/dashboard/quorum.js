@@ -2,6 +2,7 @@
 
 import { clusterPart } from "../core/cluster.js";
 import { bytes, count, duration } from "../core/format.js";
+import { withoutCommand } from "../core/hints.js";
 import { card, externalLink, facts, failure, label, spinner } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 
@@ -30,7 +31,7 @@ export function quorumCard({ cluster, alone }) {
         ["Quorum", quorum.quorate ? label("green", "quorate") : label("red", "no quorum")],
         ["Nodes online", `${quorum.online} of ${quorum.nodes}, ${quorum.needed} needed`],
         ["Failures tolerated", count(quorum.may_fail, "node")],
-        ["HA", state.ha ? label("green", "enabled") : [label("orange", "disabled"), ` ${state.why_off}`]],
+        ["HA", state.ha ? label("green", "enabled") : [label("orange", "disabled"), ` ${withoutCommand(state.why_off)}`]],
         ["Fencing", fencing.running
             ? `${fencing.watchdog || "no watchdog"}; a node is reset after ${duration(fencing.watchdog_seconds)}, ` +
               `and its guests fail over after ${duration(fencing.fencing_seconds)}`

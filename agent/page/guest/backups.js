@@ -1,12 +1,14 @@
 /* A guest's backups in the storages and repositories, and their restore. */
 
+import { isolationField, restoreCopy } from "../backups/copies.js";
+import { browseFiles } from "../backups/files.js";
 import { formItem } from "../cluster/controls.js";
 import { nodes } from "../core/cluster.js";
 import { bytes, count, time } from "../core/format.js";
-import { mayOnAnyPool } from "../core/rights.js";
+import { may, mayOnAnyPool } from "../core/rights.js";
 import { query } from "../core/store.js";
 import { deleteBackupForm, parseGuestKey } from "../storage/contents.js";
-import { describeBackup, editBackupForm } from "../storage/repositories.js";
+import { describeBackup, editBackupForm } from "../backups/repositories.js";
 import { card, failure, loaded, spinner } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { formButton, guestStep, isActive, menuColumn } from "./controls.js";
@@ -33,6 +35,10 @@ export const backupForm = ({ name }, offer) => ({
     request: ({ target, keep = KEEP_ALL }) => ({ guests: [name], target, keep }),
 });
 
+function copyRequest(guest, backup, { isolate: _isolate, ...values }) {
+    return { guest: guest.name, target: backup.storage, time: backup.name, ...values };
+}
+
 /* `backup` is an item of storage.contents with its `node` and `storage`. `usual` is the storage of the guest's first disk. */
 export const restoreCopyForm = (guest, backup, offer, usual, pools) => ({
     title: `Restore ${guest.name} as a new guest`, submit: "Restore", success: ({ name }) => `Restored ${name}`,
@@ -41,9 +47,10 @@ export const restoreCopyForm = (guest, backup, offer, usual, pools) => ({
     fields: () => [
         { ...newNameField(), value: `${guest.name}-restored` },
         storageField(offer(), guest.kind, guest.kind === "vm" ? { value: usual } : { required: false, placeholder: "As in the backup" }),
-        poolField(pools()),
+        poolField(pools()), isolationField(guest.kind),
     ],
-    request: values => ({ guest: guest.name, target: backup.storage, time: backup.name, ...values }),
+    request: values => copyRequest(guest, backup, values),
+    run: (values, options) => restoreCopy(guest.kind, copyRequest(guest, backup, values), values.isolate, { ...options, node: backup.node }),
     done: thenGo(({ name }) => ["guests", guest.kind, name]),
 });
 
@@ -91,6 +98,7 @@ function backupTable(guest, { rows, errors, loading }, usual, mayReplace) {
             menuColumn(guest, key, backup => `the backup of ${time(backup.created)}`, backup => [
                 mayReplace && backup.node === guest.node && formItem("restore", "Restore", () => replaceForm(guest, backup, offerOf(guest))),
                 mayOnAnyPool("administrator") && formItem("copy", "Restore as a new guest", () => restoreCopyForm(guest, backup, offerOf(backup), usual, listPools)),
+                backup.isRepository && may("administrator") && formItem("files", "Single files", () => browseFiles(parseGuestKey(backup.guest).name, backup)),
                 backup.isRepository && formItem("edit", "Edit", () => editBackupForm(backup)),
                 !backup.protected && formItem("delete", "Delete", () => deleteBackupForm(backup, backup), true),
             ]),

@@ -8,6 +8,7 @@ import { buttons, card, label, loaded } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { formButton, guestStep, menuColumn } from "./controls.js";
 import { offerOf, storageField } from "./fields.js";
+import { pendingRows } from "./pending.js";
 
 const PATH_FIELD = { name: "path", label: "Mount point", required: true, placeholder: "/srv" };
 const BUS_FIELD = { name: "bus", label: "Bus", type: "select", options: ["virtio", "scsi", "sata"], placeholder: "Like the first disk" };
@@ -118,7 +119,7 @@ export function disksCard(guest, settings) {
         guest.kind === "vm" && adminButton("disks-attach", "Attach disk", () => attachVolumeForm(guest)),
     ];
     return card({ id: "disks-card", title: "Disks", actions }, loaded(state, rows => table({
-        id: "disks", label: "Disks", rows, key, empty: "There are no disks.",
+        id: "disks", label: "Disks", rows, key, empty: "There are no disks.", below: disk => pendingRows(guest, settings, disk.id),
         columns: [
             { title: "Disk", cell: disk => buttons(disk.title, describeState(disk)) },
             guest.kind === "vm" ? { title: "Bus", cell: disk => disk.bus } : { title: "Mount point", cell: disk => disk.path },

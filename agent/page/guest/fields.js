@@ -90,6 +90,6 @@ export function memoryField(offer, more) {
     return {
         name: "memory", label: "Memory", type: "size", half: true, sets: ["memory_bytes"], ...more,
         validate: value => isTooLarge(value) &&
-            `This is ${bytes(value)}, but ${offer.node} has ${bytes(offer.memory_bytes)} of RAM. For MiB, add the unit, as in 2048M.`,
+            `This is ${bytes(value)}, but ${offer.node} has ${bytes(offer.memory_bytes)} of RAM. Check the unit.`,
     };
 }

@@ -1,9 +1,10 @@
 /* A guest's HA settings and replication job. */
 
-import { adminButton, nodeNames } from "../cluster/controls.js";
-import { removeReplicationForm, replicateNowForm, replicationForm } from "../cluster/replication.js";
+import { adminButton } from "../cluster/controls.js";
+import { listZfsNodes, removeReplicationForm, replicateNowForm, replicationForm } from "../cluster/replication.js";
 import { clusterPart, overview } from "../core/cluster.js";
 import { duration } from "../core/format.js";
+import { withoutCommand } from "../core/hints.js";
 import { may } from "../core/rights.js";
 import { alert, button, card, cards, emptyState, facts, failure, link, quiet, stateLabel } from "../widgets/basic.js";
 import { perform } from "../widgets/form.js";
@@ -41,7 +42,7 @@ function haCard(guest, { enabled, why_off: reason, groups: all }) {
         ? [formButton(guest, "ha-edit", "Edit", () => editHaForm(guest, groups), "Edit HA settings"), formButton(guest, "ha-remove", "Disable HA", () => removeHaForm(guest))]
         : enabled && formButton(guest, "ha-add", "Enable HA", () => addHaForm(guest, groups));
     return card({ id: "ha", title: "High availability", actions },
-                !enabled && alert("warning", "HA is disabled in this cluster", quiet(reason), may("viewer") && link("Show the cluster's HA settings", ["cluster", "ha"])),
+                !enabled && alert("warning", "HA is disabled in this cluster", quiet(withoutCommand(reason)), may("viewer") && link("Show the cluster's HA settings", ["cluster", "ha"])),
                 ha
                     ? facts([
                         ["State", stateLabel(ha.state === "started" ? "running" : ha.state)], ["Requested state", ha.wanted], ["HA group", ha.group ?? "any node"],
@@ -53,13 +54,14 @@ function haCard(guest, { enabled, why_off: reason, groups: all }) {
 function replicationCard({ name, node }) {
     const jobs = (clusterPart("replicas")?.jobs ?? []).filter(job => job.guest === name);
     const targets = jobs.map(job => job.target);
-    const form = () => replicationForm([], nodeNames(targets).filter(one => one !== node), { guest: name, nodes: targets, every: jobs[0]?.every });
+    const withZfs = listZfsNodes();
+    const form = () => replicationForm([], [...new Set([...withZfs, ...targets])].filter(one => one !== node), { guest: name, nodes: targets, every: jobs[0]?.every });
     const actions = jobs.length
         ? [
             may("administrator") && button("Replicate now", () => perform(replicateNowForm(name)), { id: "replication-run" }),
             adminButton("replication-edit", "Edit job", form), adminButton("replication-remove", "Delete job", () => removeReplicationForm(name)),
         ]
-        : adminButton("replication-add", "Add job", () => ({ ...form(), title: `Replicate ${name}` }));
+        : withZfs.length > 1 && withZfs.includes(node) && adminButton("replication-add", "Add job", () => ({ ...form(), title: `Replicate ${name}` }));
     return card({ id: "replication", title: "Replication", actions }, jobs.length
         ? [
             facts([["Schedule", `every ${duration(jobs[0].every)}`], ...jobs.map(job => [job.target, job.age === null ? "never replicated" : `replicated ${duration(job.age)} ago`])]),

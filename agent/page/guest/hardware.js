@@ -10,7 +10,7 @@ import { devicesCard } from "./devices.js";
 import { disksCard } from "./disks.js";
 import { memoryField, offerOf } from "./fields.js";
 import { nicsCard } from "./nics.js";
-import { pendingAlert } from "./summary.js";
+import { pendingAlert } from "./pending.js";
 
 const MAX_CD_DRIVES = 3;
 const BOOT_DEVICES = ["disk", "cdrom", "network"];
@@ -59,7 +59,7 @@ export const optionsForm = (guest, { metadata, start_at_boot: atBoot, hardware, 
             validate: words => !words.every(word => BOOT_DEVICES.includes(word)) && `Use only these words: ${BOOT_DEVICES.join(", ")}`,
         },
         hardware && { name: "display", label: "Display", type: "select", options: [...new Set(["vnc", "spice", "none", hardware.display])], value: hardware.display, required: true, half: true },
-        devices && { name: "agent", label: "Channel for the QEMU guest agent", type: "checkbox", value: devices.agent },
+        hardware && { name: "agent", label: "Channel for the QEMU guest agent", type: "checkbox", value: devices.agent },
         { name: "protected", label: "Protect the guest and its disks against deletion", type: "checkbox", value: metadata.protected },
     ],
     request: (_values, { boot, display, agent, ...common }) => ({ name: guest.name, ...common, ...hardware && { hardware: { boot, display }, devices: { agent } } }),
@@ -116,14 +116,14 @@ function optionsCard(guest, settings) {
         ["Start at boot", guest.ha ? "HA decides" : yesNo(settings.start_at_boot)],
         metadata.start_order > 0 && ["Start order", `${metadata.start_order}, then ${metadata.start_delay} s delay`],
         hardware && ["Boot order", hardware.boot.join(", ") || "set for each device"], hardware && ["Display", hardware.display],
-        devices && ["Guest agent", yesNo(devices.agent)], ["Protected", yesNo(metadata.protected)],
+        hardware && ["Guest agent", yesNo(devices.agent)], ["Protected", yesNo(metadata.protected)],
     ]));
 }
 
 export function hardwareTab(guest, state) {
     const isVm = guest.kind === "vm";
     return loaded(state, settings => [
-        pendingAlert(settings),
+        pendingAlert(guest, settings),
         cards((isVm ? vmCard : containerCard)(guest, settings), optionsCard(guest, settings)),
         disksCard(guest, settings), nicsCard(guest, settings), devicesCard(guest, settings), (isVm ? cloudInitCard : dnsCard)(guest, settings),
     ]);

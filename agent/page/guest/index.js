@@ -14,6 +14,7 @@ import { lifecycleItems } from "./lifecycle.js";
 import { permissionsTab } from "./permissions.js";
 import { snapshotsTab } from "./snapshots.js";
 import { summaryTab } from "./summary.js";
+import { tasksTab, workCard, workLabel } from "./work.js";
 
 const KINDS = { vm: "VM", container: "container" };
 
@@ -35,9 +36,10 @@ export function view([kind, name, tab]) {
     return [
         header({
             title: name, parent: ["Guests", ["guests"]],
-            status: [guest.template ? label("blue", "template") : stateLabel(guest.state), guest.ha && label("blue", "HA")],
+            status: [guest.template ? label("blue", "template") : stateLabel(guest.state), guest.ha && label("blue", "HA"), workLabel(guest)],
             actions: guestActions(guest, settings.value ? lifecycleItems(guest, settings.value) : []),
         }),
+        workCard(guest),
         tabs(["guests", kind, name], tab, [
             item("summary", "Summary", summaryTab),
             !guest.template && mayOnGuest("administrator", guest) && item("console", "Console", () => consoleTab(guest)),
@@ -47,6 +49,7 @@ export function view([kind, name, tab]) {
             !guest.template && item("ha", "HA and replication", haTab),
             may("viewer") && item("firewall", "Firewall", firewallTab),
             item("permissions", "Permissions", permissionsTab),
+            item("tasks", "Tasks", tasksTab),
         ]),
     ];
 }

@@ -1,8 +1,11 @@
 /* Cloning, renaming and deleting a guest, and making it a template. */
 
 import { formItem } from "../cluster/controls.js";
+import { nodes } from "../core/cluster.js";
+import { listSteps } from "../core/form.js";
 import { mayOnAnyPool, mayOnGuest } from "../core/rights.js";
 import { currentLocation, go } from "../core/router.js";
+import { migrateForm, targetField } from "../guests/actions.js";
 import { guestStep, isActive, onOwnNode } from "./controls.js";
 import { listPools, newNameField, offerOf, poolField, storageField } from "./fields.js";
 
@@ -28,9 +31,12 @@ export function cloneStep(guest, { name, linked, storage, pool }) {
 
 export const cloneForm = (guest, offer, pools) => ({
     title: `Clone ${guest.name}`, submit: "Clone", success: ({ name }) => `Created ${name}`,
-    text: `The clone is created on ${guest.node} with new MAC addresses, and is not started.`,
-    fields: values => cloneFields(guest, offer(), pools(), values),
-    steps: values => [cloneStep(guest, values)],
+    text: `The clone gets new MAC addresses, and is not started.${guest.kind === "vm" ? " Change its static IP addresses before you start it." : ""}`,
+    fields: values => [
+        ...cloneFields(guest, offer(), pools(), values),
+        nodes().length > 1 && { ...targetField(guest.node), label: "Node", required: false, value: undefined, placeholder: guest.node },
+    ],
+    steps: values => [cloneStep(guest, values), values.node && listSteps(migrateForm({ ...guest, name: values.name }), { values: { node: values.node } })[0]],
     done: thenGo(({ name }) => ["guests", guest.kind, name]),
 });
 

@@ -5,6 +5,7 @@ import { buttons, card, label } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { formButton, guestStep, menuColumn } from "./controls.js";
 import { addressFields, bridgeField, offerOf, vlanField } from "./fields.js";
+import { pendingRows, readCurrentNic } from "./pending.js";
 
 const MODELS = ["virtio", "e1000e", "e1000", "rtl8139", "vmxnet3"];
 
@@ -46,16 +47,18 @@ export const removeNicForm = (guest, nic) => ({
     steps: () => [guestStep(guest, "nic.remove", { nic: nic.id })],
 });
 
-export function nicsCard(guest, { nics, cloud_init: cloudInit }) {
+export function nicsCard(guest, settings) {
+    const { nics, cloud_init: cloudInit } = settings;
+    const current = nic => ({ ...nic, ...readCurrentNic(settings, nic.id) });
     const rows = guest.kind === "vm" ? nics.map(nic => ({ ...nic, id: nic.name, ...cloudInit?.networks[nic.name] })) : nics;
     const hasAddresses = guest.kind === "container" || Boolean(cloudInit);
     const key = nic => `nic-${nic.id}`;
     const form = nic => nicForm(guest, nic, offerOf(guest), hasAddresses);
     return card({ id: "nics-card", title: "Network interfaces", actions: formButton(guest, "nics-add", "Add interface", form) }, table({
-        id: "nics", label: "Network interfaces", rows, key, empty: "There are no network interfaces.",
+        id: "nics", label: "Network interfaces", rows, key, empty: "There are no network interfaces.", below: nic => pendingRows(guest, settings, nic.id),
         columns: [
-            { title: "Interface", cell: nic => buttons(nic.id, nic.connected === false && label("orange", "disconnected")) },
-            { title: "Network", cell: nic => `${nic.bridge}${nic.vlan ? `, VLAN ${nic.vlan}` : ""}` },
+            { title: "Interface", cell: nic => buttons(nic.id, current(nic).connected === false && label("orange", "disconnected")) },
+            { title: "Network", cell: nic => [current(nic).bridge, current(nic).vlan > 0 && `, VLAN ${current(nic).vlan}`] },
             { title: "MAC address", cell: nic => nic.mac },
             hasAddresses && { title: "IP addresses", cell: nic => nic.addresses?.join(", ") || "automatic" },
             menuColumn(guest, key, nic => nic.id, nic => [

@@ -1,6 +1,6 @@
 /* A guest's pool, and the roles that apply to it. */
 
-import { grantForm, revokeForm } from "../cluster/access.js";
+import { grantForm, granteeCell, revokeForm } from "../cluster/access.js";
 import { actionColumn, adminButton, formItem } from "../cluster/controls.js";
 import { may } from "../core/rights.js";
 import { query } from "../core/store.js";
@@ -36,7 +36,7 @@ function grantsCard(guest, pool) {
                 loaded(query("acl.list", {}, { seconds: 15 }), grants => table({
                     id: "grants", label: "Roles", rows: grants.filter(applies), key, empty: "No granted role applies to this guest.",
                     columns: [
-                        { title: "User or group", cell: grantee }, { title: "Role", cell: grant => grant.role }, { title: "Granted on", cell: scope },
+                        { title: "User or group", cell: granteeCell }, { title: "Role", cell: grant => grant.role }, { title: "Granted on", cell: scope },
                         actionColumn(key, grantee, grant => [grant.guest && formItem("revoke", "Revoke", () => revokeForm(grant), true)]),
                     ],
                 })));

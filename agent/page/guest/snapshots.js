@@ -11,7 +11,7 @@ export const snapshotForm = (guest, taken) => ({
     title: `Take a snapshot of ${guest.name}`, submit: "Take snapshot", success: "Took the snapshot", operation: `${guest.kind}.snapshot.create`,
     fields: [
         nameField(taken, {
-            name: "snapshot", placeholder: "before-upgrade", help: "Letters, digits, hyphens and underscores.",
+            name: "snapshot", value: `snapshot-${new Date().toISOString().slice(0, 16).replace(/\D/g, "")}`, help: "Letters, digits, hyphens and underscores.",
         }),
         { name: "description", label: "Description" },
         guest.kind === "vm" && isActive(guest) && { name: "memory", label: "Include the RAM", type: "checkbox", help: "After a rollback, the VM then continues instead of booting." },
@@ -33,9 +33,12 @@ function listContainerSteps(guest, snapshot, start) {
 export const rollbackForm = (guest, { name: snapshot, memory }) => ({
     title: `Roll ${guest.name} back to ${snapshot}?`, submit: "Roll back", success: `Rolled ${guest.name} back to ${snapshot}`,
     danger: `${isActive(guest) ? `${guest.name} will be powered off. ` : ""}All changes to its disks${guest.kind === "vm" ? " and settings" : ""} since the snapshot will be lost.`,
-    fields: [!memory && !guest.template && { name: "start", label: "Start the guest afterwards", type: "checkbox", value: isActive(guest) }],
-    steps: ({ start }) => guest.kind === "vm"
-        ? [guestStep(guest, "rollback", { snapshot, start })]
+    fields: ({ disks_only: isDisksOnly }) => [
+        (!memory || isDisksOnly) && !guest.template && { name: "start", label: "Start the guest afterwards", type: "checkbox", value: isActive(guest) },
+        guest.kind === "vm" && { name: "disks_only", label: "Restore only the disks", type: "checkbox", advanced: true },
+    ],
+    steps: ({ start, ...more }) => guest.kind === "vm"
+        ? [guestStep(guest, "rollback", { snapshot, start, ...more })]
         : listContainerSteps(guest, snapshot, start),
 });
 

@@ -4,8 +4,9 @@ import { usageCharts } from "../charts/usage.js";
 import { h } from "../core/dom.js";
 import { bytes, count, duration, percent } from "../core/format.js";
 import { href } from "../core/router.js";
-import { alert, bar, buttons, card, cards, facts, label, link, loaded, quiet } from "../widgets/basic.js";
+import { bar, buttons, card, cards, facts, label, link, loaded, quiet } from "../widgets/basic.js";
 import { formButton } from "./controls.js";
+import { pendingAlert } from "./pending.js";
 
 export const notesForm = ({ kind, name }, metadata) => ({
     title: `Edit the tags and notes of ${name}`, edit: true, success: `Saved ${name}`, operation: `${kind}.set`,
@@ -15,14 +16,6 @@ export const notesForm = ({ kind, name }, metadata) => ({
     ],
     request: (_values, changed) => ({ name, ...changed }),
 });
-
-/* The changes that wait for a reboot, or null. */
-export function pendingAlert({ pending }) {
-    const describe = one => one.setting ? `${one.setting}: ${one.current} → ${one.next}` : one;
-    return pending.length
-        ? h("div", { id: "pending" }, alert("info", "These changes take effect when you next choose Reboot or Start", h("p", { class: "slipway-lines" }, pending.map(describe).join("\n"))))
-        : null;
-}
 
 function usageBars({ usage, cores, memory_bytes: memory }) {
     const share = usage.busy_cores / (usage.cores || cores);
@@ -56,7 +49,7 @@ function notesCard(guest, settings) {
 
 export function summaryTab(guest, settings) {
     return [
-        settings.value && pendingAlert(settings.value),
+        settings.value && pendingAlert(guest, settings.value),
         cards(statusCard(guest, settings.value), notesCard(guest, settings)),
         !guest.template && usageCharts({ guest }),
     ];

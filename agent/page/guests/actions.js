@@ -3,10 +3,12 @@
 import { nodes } from "../core/cluster.js";
 import { listSteps } from "../core/form.js";
 import { count } from "../core/format.js";
+import { explain } from "../core/hints.js";
 import { mayOnGuest } from "../core/rights.js";
 import { ServiceError, call } from "../core/service.js";
-import { redraw, refresh } from "../core/store.js";
+import { query, redraw, refresh } from "../core/store.js";
 import { isActive } from "../guest/controls.js";
+import { queryOffer, storageField } from "../guest/fields.js";
 import { button, spinner } from "../widgets/basic.js";
 import { openForm, perform } from "../widgets/form.js";
 import { menu } from "../widgets/menu.js";
@@ -34,7 +36,7 @@ export const resumeForm = guest => powerForm(guest, "resume", "Resume", { succes
 
 export const stopForm = guest => powerForm(guest, "stop", "Stop", {
     text: `The guest will be shut down on ${guest.node}.${guest.ha ? " HA will not restart it until you start it." : ""}`,
-    fields: [!guest.ha && FORCE],
+    fields: [FORCE],
     danger: ({ force }) => force && `Unsaved data in ${guest.name} is lost.`,
     success: `Stopped ${guest.name}`,
 });
@@ -46,26 +48,40 @@ export const rebootForm = guest => powerForm(guest, "reboot", "Reboot", {
     success: `Rebooted ${guest.name}`,
 });
 
-function targetField(source) {
-    const options = nodes().filter(node => node.online && node.name !== source).map(node => node.name);
-    return { name: "node", type: "select", label: "Target node", required: true, options };
+/* findObstacle(node) returns why that node cannot be the target, if that is known. */
+export function targetField(source, findObstacle = () => "") {
+    const options = nodes().filter(node => node.online && node.name !== source).map(({ name }) => {
+        const obstacle = findObstacle(name);
+        return { value: name, label: obstacle ? `${name} (not possible)` : name, disabled: Boolean(obstacle), obstacle };
+    });
+    const possible = options.filter(one => !one.disabled);
+    const reasons = options.filter(one => one.disabled).map(one => [one.value, ": ", explain(one.obstacle.message, one.obstacle.hint), "\n"]);
+    return {
+        name: "node", type: "select", label: "Target node", required: true, options, follow: true,
+        value: possible.length === 1 ? possible[0].value : undefined, help: reasons.length > 0 && reasons,
+    };
 }
 
-export function migrateForm(guest) {
+export function migrateForm(guest, offerOn = node => queryOffer(node).value) {
     const isVm = guest.kind === "vm";
     const how = guest.state === "stopped" ? "" : isVm ? " It keeps running." : " It is restarted there.";
+    const operation = isVm ? "migrate" : "container.migrate";
+    const request = values => ({ [isVm ? "guest" : "name"]: guest.name, ...values });
+    const tryTarget = (values, node) => query(operation, request({ ...values, node, dry_run: true }), { seconds: 0 }).error;
     return {
-        title: `Migrate ${guest.name}`, submit: "Migrate", operation: isVm ? "migrate" : "container.migrate",
-        text: `The guest will be moved from ${guest.node}, with its local disks.${how}`,
-        fields: () => [
-            targetField(guest.node),
-            !isVm && { name: "storage", label: "Storage for local disks", placeholder: "The same as now", advanced: true },
+        title: `Migrate ${guest.name}`, submit: "Migrate", operation,
+        text: `The guest will be moved from ${guest.node}. Disks that are not on shared storage are copied.${how}`,
+        fields: values => [
+            targetField(guest.node, node => tryTarget(values, node)),
+            !isVm && storageField(values.node && offerOn(values.node), "container", {
+                label: "Storage for local disks", required: false, placeholder: "The same as now", advanced: true,
+            }),
             !isVm && {
                 name: "delete_snapshots", type: "checkbox", label: "Delete the snapshots of copied disks",
             },
         ],
         danger: values => values.delete_snapshots && `The snapshots of the local disks of ${guest.name} are deleted.`,
-        request: values => ({ [isVm ? "guest" : "name"]: guest.name, ...values }),
+        request,
         command: ({ node }) => [`${guest.kind} migrate`, { name: [guest.name, node] }],
         success: ({ node }) => `Migrated ${guest.name} to ${node}`,
     };
@@ -107,10 +123,16 @@ async function act(verb, guest) {
     }
 }
 
+/** The actions that the user has for a guest in its present state.
+ * @returns {MenuItem[]} */
+export function listActions(guest) {
+    return Object.keys(ACTIONS).filter(verb => isOffered(verb, guest)).map(
+        verb => ({ id: `${guest.id}-${verb}`, title: ACTIONS[verb].title, run: () => act(verb, guest) }));
+}
+
 /* A button for the usual action, and a menu with the others and with `more` items. */
 export function guestActions(guest, more = []) {
-    const [first, ...rest] = Object.keys(ACTIONS).filter(verb => isOffered(verb, guest)).map(
-        verb => ({ id: `${guest.id}-${verb}`, title: ACTIONS[verb].title, run: () => act(verb, guest) }));
+    const [first, ...rest] = listActions(guest);
     return [
         busy.has(guest.id) && spinner(""),
         first && button(first.title, first.run, { id: first.id, title: `${first.title} ${guest.name}` }),
@@ -123,14 +145,14 @@ export function bulkForm(verb, guests) {
     const { title, form } = ACTIONS[verb];
     const finished = new Set();
     const isConcerned = (guest, values) => !finished.has(guest) && guest.node !== values.node;
-    const stepOf = (guest, values) => listSteps(form(guest), { values: guest.ha ? { node: values.node } : values })[0];
+    const stepOf = (guest, values) => listSteps(form(guest), { values })[0];
     const names = guests.slice(0, 20).map(guest => guest.name).join(", ");
     return {
         title: `${title} ${count(guests.length, "guest")}`, submit: title,
         text: guests.length > 20 ? `${names} and ${guests.length - 20} more` : names,
         fields: () => [
             verb === "migrate" && { ...targetField(), help: "Running containers are restarted there." },
-            verb === "stop" && { ...FORCE, help: "HA-managed guests are always shut down." },
+            verb === "stop" && FORCE,
         ],
         danger: ({ force }) => force && "Unsaved data in these guests is lost.",
         steps: values => guests.filter(guest => isConcerned(guest, values)).map(guest => stepOf(guest, values)),

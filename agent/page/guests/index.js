@@ -1,12 +1,17 @@
 /* The table of all guests, with search, filters and bulk actions. The filters are options of the URL. */
 
+import { grantForm, guestWords } from "../cluster/access.js";
+import { adminButton } from "../cluster/controls.js";
 import { areGuestsLoading, guests, nodes, overview } from "../core/cluster.js";
 import { h } from "../core/dom.js";
 import { bytes, compareText, count, duration, percent } from "../core/format.js";
 import { hasRole, mayOnAnyPool, mayOnGuest } from "../core/rights.js";
 import { href, setOptions } from "../core/router.js";
 import { redraw } from "../core/store.js";
-import { button, buttons, card, emptyState, failure, header, label, link, spinner, stateLabel } from "../widgets/basic.js";
+import { listPools } from "../frame/tree.js";
+import { isActive } from "../guest/controls.js";
+import { workLabel } from "../guest/work.js";
+import { button, buttons, card, emptyState, failure, header, icon, label, link, spinner, stateLabel } from "../widgets/basic.js";
 import { checkbox, select, textInput } from "../widgets/fields.js";
 import { showFirstPage, table } from "../widgets/table.js";
 import { bulkActions, guestActions } from "./actions.js";
@@ -14,11 +19,14 @@ import { bulkActions, guestActions } from "./actions.js";
 const TABLE = "guest-table";
 const TYPES = { vm: "VM", container: "Container", template: "Template" };
 const typeOf = guest => guest.template ? "template" : guest.kind;
+/* The pool of each guest, as of the last redraw. */
+let pools = new Map();
 /* The values that a guest has for each filter. */
 const FILTERS = {
     type: { all: "All types", of: guest => [typeOf(guest)], label: value => TYPES[value] ?? value },
     state: { all: "All states", of: guest => [guest.state] },
     node: { all: "All nodes", of: guest => [guest.node] },
+    pool: { all: "All pools", of: guest => [pools.get(`${guest.kind}/${guest.name}`)] },
     tag: { all: "All tags", of: guest => guest.tags },
 };
 const selectedIds = new Set();
@@ -73,6 +81,11 @@ function nameCell(guest) {
     return buttons(hasRole() ? link(guest.name, ["guests", guest.kind, guest.name]) : guest.name, guest.tags.map(tag));
 }
 
+function consoleLink(guest) {
+    return isActive(guest) && mayOnGuest("administrator", guest) && link(
+        icon("console"), ["guests", guest.kind, guest.name, "console"], { kind: "plain", id: `${guest.id}-console`, title: `Console of ${guest.name}` });
+}
+
 function describeHa({ ha }) {
     return ha && `HA: ${ha.group ?? "any node"}, ${ha.wanted}${ha.failback ? ", failback" : ""}`;
 }
@@ -96,7 +109,7 @@ const COLUMNS = [
     { title: "Name", cell: nameCell, sort: guest => guest.name },
     {
         title: "State", sort: guest => guest.state,
-        cell: guest => buttons(stateLabel(guest.state), guest.ha && h("span", { title: describeHa(guest) }, label("blue", "HA"))),
+        cell: guest => buttons(stateLabel(guest.state), guest.ha && h("span", { title: describeHa(guest) }, label("blue", "HA")), workLabel(guest)),
     },
     { title: "Type", cell: guest => TYPES[typeOf(guest)], sort: typeOf, kind: "optional" },
     { title: "Node", cell: guest => guest.node, sort: guest => guest.node },
@@ -122,21 +135,26 @@ function guestTable(all, options) {
             id: TABLE, label: "Guests", rows, key: guest => guest.id, sort: "Name",
             columns: [
                 mayAct && selectionColumn(selectable), ...COLUMNS,
-                mayAct && { title: "Actions", kind: "actions", cell: guest => buttons(guestActions(guest)) },
+                mayAct && { title: "Actions", kind: "actions", cell: guest => buttons(consoleLink(guest), guestActions(guest)) },
             ],
             empty: emptyState("No guest matches the filters", "", button("Clear the filters", clear, { kind: "link" })),
         }),
     ];
 }
 
+function grantButton(pool) {
+    return adminButton("pool-grant", `Grant a role on ${pool}`, () => grantForm({ pools: listPools().map(one => one.name), guests: guestWords(), pool }));
+}
+
 export function view(_path, options) {
     const all = guests();
+    pools = new Map((hasRole() ? listPools() : []).flatMap(pool => pool.guests.map(word => [word, pool.name])));
     const create = id => mayOnAnyPool("administrator") && link("Create guest", ["create"], { kind: "primary", id });
     const silent = nodes().filter(node => node.report.error).map(node => node.name);
     const { value } = overview();
     const empty = () => areGuestsLoading() ? spinner() : emptyState("There are no guests", "VMs and containers of all nodes appear here.");
     return [
-        header({ title: "Guests", actions: create("create") }),
+        header({ title: "Guests", actions: [options.pool && grantButton(options.pool), create("create")] }),
         card({ id: "guests" },
              silent.length > 0 && failure(`The state of the guests on ${silent.join(", ")} is unknown.`, "warning"),
              value && !value.alone && failure(value.cluster.parts.ha?.error, "warning"),

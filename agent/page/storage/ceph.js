@@ -2,7 +2,9 @@
 
 import { actionColumn, adminButton, formItem, nodeNames } from "../cluster/controls.js";
 import { overview } from "../core/cluster.js";
+import { h } from "../core/dom.js";
 import { bytes, compareText } from "../core/format.js";
+import { explain } from "../core/hints.js";
 import { may } from "../core/rights.js";
 import { query } from "../core/store.js";
 import { alert, bar, card, cards, emptyState, facts, label, link, loaded, quiet, stack } from "../widgets/basic.js";
@@ -26,7 +28,7 @@ function absentCard() {
 
 function problemAlerts(problems) {
     return Object.entries(ALERT_LEVELS).flatMap(([stored, level]) => problems.filter(one => one.level === stored).map(
-        ({ what, todo }) => alert(level, what, todo)));
+        ({ what, todo }) => alert(level, what, todo && h("p", {}, explain("", todo)))));
 }
 
 function statusCard(status) {

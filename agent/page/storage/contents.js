@@ -15,7 +15,7 @@ import { removeTemplateForm } from "./templates.js";
 
 const ITEM_KINDS = {
     "vm-disk": "VM disk", "container-disk": "Container disk", iso: "ISO image", cloud: "Cloud image", template: "Container template", backup: "Backup",
-    snippet: "Snippet", volume: "Independent volume",
+    snippet: "Snippet", volume: "Independent volume", archive: "Guest to import",
 };
 
 export const deleteBackupForm = ({ node, storage }, { guest: key, name: when }) => {
@@ -42,7 +42,7 @@ function itemsTable(place, rows) {
     const deleters = {
         iso: item => deleteImageForm(place, item.name), cloud: item => deleteImageForm(place, item.name),
         template: item => removeTemplateForm(item.name.replace(/\.tar(\.\w+)?$/, ""), [place.node]), backup: item => deleteBackupForm(place, item),
-        snippet: item => deleteSnippetForm(place, item.name), volume: item => deleteVolumeForm(place, item.name),
+        archive: item => deleteImageForm(place, item.name), snippet: item => deleteSnippetForm(place, item.name), volume: item => deleteVolumeForm(place, item.name),
     };
     return table({
         id: "items", label: "Contents", rows, key, sort: "Type", empty: "There is nothing here.",
@@ -72,7 +72,7 @@ export function contentsView(node, name, { type = "" }) {
     const offers = () => query("image.list-available", {}, { node, seconds: 0 }).value?.templates.map(one => one.names[0]) ?? [];
     const actions = [
         holdsFiles(storage.kind) && [
-            adminButton("image-upload", "Upload image", () => uploadImageForm(place, namesOf("iso", "cloud")), "primary"),
+            adminButton("image-upload", "Upload image", () => uploadImageForm(place, namesOf("iso", "cloud", "archive")), "primary"),
             adminButton("image-download", "Download image", () => downloadImageForm(place, offers)),
             adminButton("snippet-add", "Add snippet", () => snippetForm(place, namesOf("snippet"))),
         ],

@@ -1,6 +1,6 @@
 /* The forms that upload, download and delete ISOs and cloud images. A `place` is { node, storage }. */
 
-import { CHECKSUM_FIELD, parseChecksum, upload } from "./upload.js";
+import { CHECKSUM_FIELD, nameUpload, parseChecksum, upload } from "./upload.js";
 
 function checksumWord(text) {
     const parsed = parseChecksum(text);
@@ -12,9 +12,9 @@ export const uploadImageForm = ({ node, storage }, taken) => ({
     title: `Upload an image to ${storage}`, submit: "Upload", success: ({ name }) => `Uploaded ${name}`, node, operation: "image.upload",
     text: "Keep this page open until the upload has finished.",
     fields: ({ file }) => [
-        { name: "file", label: "ISO or cloud image", type: "file", required: true },
+        { name: "file", label: "ISO, cloud image, OVA file or Proxmox VE backup", type: "file", required: true },
         {
-            name: "name", label: "Name", value: file?.name.replace(/[^\w.+-]/g, "_"), follow: true, required: true, help: "The name of an ISO ends in .iso.",
+            name: "name", label: "Name", value: nameUpload(file), follow: true, required: true, help: "The name of an ISO ends in .iso.",
         },
         CHECKSUM_FIELD,
     ],
@@ -22,6 +22,17 @@ export const uploadImageForm = ({ node, storage }, taken) => ({
     request: ({ file, name, checksum }) => ({ storage, name, file: `/path/to/${file.name}`, checksum: checksumWord(checksum) }),
     run: ({ file, name, checksum }, options) => upload({ node, destination: { storage, kind: "image", name }, file, checksum }, options),
 });
+
+/* The same form with a choice of the place. Each of the `places` also has a `title`. */
+export function uploadAnywhere(places) {
+    const formOf = ({ place }) => uploadImageForm(places.find(one => one.title === place) ?? places[0], []);
+    return {
+        ...formOf({}), title: "Upload an image", node: values => formOf(values).node, danger: false,
+        fields: values => [{ name: "place", label: "Storage", type: "select", options: places.map(one => one.title), value: places[0].title, required: true }, ...formOf(values).fields(values)],
+        text: "It replaces an unused image of the same name. Keep this page open until the upload has finished.",
+        request: values => formOf(values).request(values), run: (values, options) => formOf(values).run(values, options),
+    };
+}
 
 /* listOffers returns the names of the cloud images that the node's sources offer. */
 export const downloadImageForm = ({ node, storage }, listOffers) => ({

@@ -6,14 +6,12 @@ import { header, loaded, tabs } from "../widgets/basic.js";
 import { cephTab } from "./ceph.js";
 import { contentsView } from "./contents.js";
 import { storagesTab } from "./list.js";
-import { repositoriesTab } from "./repositories.js";
 import { templatesTab } from "./templates.js";
 
 /* render receives the remaining segments of the URL. isOffered is optional. */
 const TABS = [
     { id: "storages", title: "Storages", render: storagesTab },
     { id: "ceph", title: "Ceph", render: cephTab, isOffered: () => may("viewer") },
-    { id: "repositories", title: "Backup repositories", render: repositoriesTab, isOffered: () => may("viewer") },
     { id: "templates", title: "Container templates", render: templatesTab },
 ];
 

@@ -59,3 +59,7 @@ export function kindTitle(kind) {
 export function holdsFiles(kind) {
     return ["dir", "directory", "netfs", "nfs", "smb"].includes(kind);
 }
+
+export function isShared(kind) {
+    return Boolean(KINDS[kind]?.shared);
+}

@@ -7,7 +7,8 @@ import { hasRole, may } from "../core/rights.js";
 import { query } from "../core/store.js";
 import { bar, card, failure, label, link } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
-import { KINDS, kindTitle } from "./kinds.js";
+import { uploadAnywhere } from "./images.js";
+import { KINDS, holdsFiles, isShared, kindTitle } from "./kinds.js";
 import { addStorageForm, editStorageForm, isEditable, removeStorageForm } from "./settings.js";
 
 /* Each storage of each node. `stale` means that the node no longer responds. */
@@ -55,7 +56,12 @@ export function storagesTab() {
         ];
     };
     const errors = nodes().map(({ name, report }) => [name, report.parts.storages ? report.parts.storages.error : report.error]);
-    const actions = adminButton("storages-add", "Add storage", () => addStorageForm(nodeNames(), rows.map(row => row.name)));
+    const places = rows.filter(row => holdsFiles(row.kind) && row.in_use).sort((one, other) => isShared(other.kind) - isShared(one.kind)).map(
+        ({ name, node, kind }) => ({ storage: name, node, title: isShared(kind) ? name : `${name} on ${node}` }));
+    const actions = [
+        places.length > 0 && adminButton("storages-upload", "Upload image", () => uploadAnywhere(places)),
+        adminButton("storages-add", "Add storage", () => addStorageForm(nodeNames(), rows.map(row => row.name))),
+    ];
     return card({ title: "Storages", actions }, errors.map(([name, error]) => error ? failure(`On ${name}: ${error}`, "warning") : null), table({
         id: "storages", label: "Storages", rows, key, empty: "No node has reported a storage yet.",
         columns: [

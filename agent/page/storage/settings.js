@@ -2,6 +2,7 @@
 
 import { nameField } from "../cluster/controls.js";
 import { KINDS } from "./kinds.js";
+import { withScan } from "./scan.js";
 
 function needsSecret(kind, username) {
     return Boolean(KINDS[kind]?.secret && (username || KINDS[kind].account));
@@ -17,13 +18,13 @@ function nodesField(members, kind, value) {
 
 export const addStorageForm = (members, taken) => ({
     title: "Add a storage", submit: "Add", success: "Added the storage", operation: "storage.add",
-    fields: ({ kind, username }) => [
+    fields: ({ kind, username, ...values }) => [
         nameField(taken, { half: true }),
         {
             name: "kind", label: "Type", type: "select", value: "nfs", required: true, half: true,
             options: Object.entries(KINDS).map(([value, { title }]) => ({ value, label: title })),
         },
-        ...KINDS[kind]?.fields ?? [],
+        ...KINDS[kind]?.fields.map(field => withScan(field, { kind, ...values })) ?? [],
         needsSecret(kind, username) && { name: "secret", label: KINDS[kind].secret, type: "password", required: true },
         nodesField(members, kind),
     ],

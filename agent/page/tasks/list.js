@@ -10,8 +10,8 @@ import { table } from "../widgets/table.js";
 
 /* The running tasks and each node's `last` newest ones. Returns { tasks, loading, silent }; silent names the nodes
  * whose tasks are missing. */
-export function listTasks(last) {
-    const answers = nodes().map(({ name }) => ({ name, ...query("task.list-local", { last }, { node: name }) }));
+export function listTasks(last, more = {}) {
+    const answers = nodes().map(({ name }) => ({ name, ...query("task.list-local", { last, ...more }, { node: name }) }));
     return {
         tasks: answers.flatMap(({ value, error }) => error ? [] : value ?? []),
         loading: overview().loading || (answers.length > 0 && answers.every(answer => answer.loading)),
@@ -24,10 +24,12 @@ export function taskTitle({ operation, description }) {
     const subject = /\b(?:name|guests?)=('[^']*'|\S+)/.exec(description)?.[1];
     if (!subject && !description.includes("="))
         return description.replace(/^slipway /, "");
-    return `${operation.replaceAll(".", " ")} ${subject ?? ""}`.trim();
+    return `${operation.replaceAll(".", " ")} ${subject?.replace(/^'(.*)'$/, "$1") ?? ""}`.trim();
 }
 
-export function taskState({ state }) {
+export function taskState({ state, warnings }) {
+    if (state === "succeeded" && warnings > 0)
+        return label("orange", "with warnings");
     return state === "running" ? label("blue", state) : stateLabel(state);
 }
 
@@ -41,15 +43,15 @@ export const cancelForm = task => ({
     operation: "task.cancel", request: { id: task.id },
 });
 
-export function cancelButton(task) {
+export function cancelButton(task, prefix = "task") {
     const isOwn = task.owner === rights().user && (may("operator") || rights().has_grants);
     return task.state === "running" && (may("administrator") || isOwn) &&
-        button("Cancel", () => openForm(cancelForm(task)), { id: `task-${task.id}-cancel`, title: `Cancel ${taskTitle(task)}` });
+        button("Cancel", () => openForm(cancelForm(task)), { id: `${prefix}-${task.id}-cancel`, title: `Cancel ${taskTitle(task)}` });
 }
 
 export function taskTable(id, rows, empty) {
     return table({
-        id, label: "Tasks", rows, empty, key: task => `task-${task.id}`, sort: "Started", descending: true,
+        id, label: "Tasks", rows, empty, key: task => `${id}-${task.id}`, sort: "Started", descending: true,
         below: task => task.state === "running" && task.progress && progress(task.progress),
         columns: [
             { title: "Task", cell: task => link(taskTitle(task), ["tasks", task.id]), sort: taskTitle },
@@ -58,7 +60,7 @@ export function taskTable(id, rows, empty) {
             { title: "User", cell: task => task.owner || "timer", sort: task => task.owner, kind: "optional" },
             { title: "Started", cell: task => time(task.started), sort: task => task.started },
             { title: "Duration", cell: taskDuration, kind: "optional" },
-            { title: "Actions", cell: cancelButton, kind: "actions" },
+            { title: "Actions", cell: task => cancelButton(task, id), kind: "actions" },
         ],
     });
 }

@@ -1,7 +1,8 @@
 /* PatternFly's simple components. */
 
 import { h } from "../core/dom.js";
-import { capitalize, percent } from "../core/format.js";
+import { percent } from "../core/format.js";
+import { capitalize, explain } from "../core/hints.js";
 import { href } from "../core/router.js";
 
 const ICONS = {
@@ -13,6 +14,14 @@ const ICONS = {
     more: "M10 3h4v4h-4zm0 7h4v4h-4zm0 7h4v4h-4z",
     down: "M5 9h14l-7 8z",
     up: "M5 16h14l-7-8z",
+    right: "M9 5v14l8-7z",
+    menu: "M3 5h18v2H3zm0 6h18v2H3zm0 6h18v2H3z",
+    search: "M10 3a7 7 0 1 0 4.2 12.6l5.4 5.4 1.4-1.4-5.4-5.4A7 7 0 0 0 10 3zm0 2a5 5 0 1 1 0 10 5 5 0 0 1 0-10z",
+    console: "M2 4h20v16H2zm2 2v12h16V6zm2.5 2 4 4-4 4-1.1-1.1L8.3 12 5.4 9.1zM12 14.5h6V16h-6z",
+    vm: "M2 4h20v13h-8v2h3v2H7v-2h3v-2H2z",
+    container: "M12 2l9 5v10l-9 5-9-5V7z",
+    node: "M3 4h18v7H3zm0 9h18v7H3zm2-6.5v2h2v-2zm0 9v2h2v-2z",
+    pool: "M2 5h8l2 2h10v12H2z",
 };
 const STATE_COLORS = {
     running: "green", online: "green", succeeded: "green", paused: "orange", unknown: "orange", interrupted: "orange",
@@ -27,7 +36,8 @@ export function icon(name) {
     }, h("path", { d: ICONS[name] }));
 }
 
-/* A view's title. parent: [text, path] of the view above; status follows the title. */
+/** A view's title. parent: the text and the path of the view above; status follows the title.
+ * @param {{ title: string, parent?: [string, string[]], status?: Child, actions?: Child }} options */
 export function header({ title, parent, status, actions }) {
     return h("header", { id: "header", class: "slipway-header" },
              h("div", { class: "slipway-row" },
@@ -36,7 +46,9 @@ export function header({ title, parent, status, actions }) {
              actions && buttons(actions));
 }
 
-/* The options are { id, title, actions, wide }. A wide card spans all columns of `cards`. */
+/** A wide card spans all columns of `cards`.
+ * @param {{ id?: string, title?: string, actions?: Child, wide?: boolean }} options
+ * @param {...Child} body */
 export function card({ id, title, actions, wide }, ...body) {
     return h("section", { id, class: `pf-v6-c-card${wide ? " slipway-wide" : ""}` },
              (title || actions) && h("div", { class: "pf-v6-c-card__title slipway-header" },
@@ -58,7 +70,10 @@ export function buttons(...children) {
     return h("div", { class: "slipway-row" }, children);
 }
 
-/* kind: primary, secondary, danger, link or plain. title is the name for screen readers. pressed marks the chosen one of several. */
+/** kind: primary, secondary, danger, link or plain. title is the name for screen readers. pressed marks the chosen one of several.
+ * @param {Child} text
+ * @param {() => unknown} onclick
+ * @param {{ kind?: string, id?: string, title?: string, disabled?: boolean, pressed?: boolean }} [options] */
 export function button(text, onclick, { kind = "secondary", id, title, disabled, pressed } = {}) {
     return h("button", {
         class: `pf-v6-c-button pf-m-small pf-m-${kind}`, type: "button", id, disabled, onclick, "aria-label": title,
@@ -66,9 +81,12 @@ export function button(text, onclick, { kind = "secondary", id, title, disabled,
     }, h("span", { class: "pf-v6-c-button__text" }, text));
 }
 
-/* A link to a view. With `kind`, it looks like a button. */
-export function link(text, path, { options, kind, id } = {}) {
-    return h("a", { id, href: href(path, options), class: kind && `pf-v6-c-button pf-m-small pf-m-${kind}` }, text);
+/** A link to a view. With `kind`, it looks like a button. title is the name for screen readers.
+ * @param {Child} text
+ * @param {string[]} path
+ * @param {{ options?: Record<string, string>, kind?: string, id?: string, title?: string }} [more] */
+export function link(text, path, { options, kind, id, title } = {}) {
+    return h("a", { id, "aria-label": title, href: href(path, options), class: kind && `pf-v6-c-button pf-m-small pf-m-${kind}` }, text);
 }
 
 export function externalLink(text, url) {
@@ -83,7 +101,11 @@ export function label(color, text) {
 
 /* The state of a guest, node or task. */
 export function stateLabel(state) {
-    return label(STATE_COLORS[state] ?? "grey", state);
+    return label(stateColor(state), state);
+}
+
+export function stateColor(state) {
+    return STATE_COLORS[state] ?? "grey";
 }
 
 /* The display name of a stored alert level or event kind. */
@@ -100,16 +122,21 @@ export function alert(level, title, ...description) {
              description.some(Boolean) && h("div", { class: "pf-v6-c-alert__description" }, description.filter(Boolean)));
 }
 
-/* A ServiceError or the error text of a report's section; null if there is none. */
-export function failure(error, level = "danger") {
+/** A ServiceError or the error text of a report's section; null if there is none.
+ * @param {Field[]} [fields] Those of the form that has failed. */
+export function failure(error, level = "danger", fields = []) {
     if (!error)
         return null;
     const [first, ...rest] = (error.message ?? error).split("\n");
-    const details = [error.where, ...rest, error.hint].filter(Boolean).join("\n").trim();
-    return alert(level, capitalize(first), details && h("p", { class: "slipway-lines" }, details));
+    const details = explain([error.where, ...rest].filter(Boolean).join("\n"), error.hint, fields);
+    return alert(level, explain(capitalize(first), "", fields), details.length > 0 && h("p", { class: "slipway-lines" }, details));
 }
 
-/* Draw a query's value with render, after a spinner while it loads and below its error if it fails. */
+/** Draw a query's value with render, after a spinner while it loads and below its error if it fails.
+ * @template Value
+ * @param {State<Value>} state
+ * @param {(value: Value) => Child} render
+ * @returns {Child} */
 export function loaded({ value, error, loading }, render) {
     if (loading)
         return spinner();

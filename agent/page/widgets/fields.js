@@ -1,7 +1,7 @@
 /* The controls of forms and filters. */
 
 import { h } from "../core/dom.js";
-import { describeSize, listOptions } from "../core/form.js";
+import { listOptions } from "../core/form.js";
 import { isLoading } from "../core/store.js";
 
 export function checkbox(text, checked, onChange, attributes = {}) {
@@ -38,6 +38,8 @@ function control(field, input, onChange, attributes) {
         return checkboxes(field, input, onChange, attributes);
     case "select":
         return select(field, input, onChange, attributes);
+    case "size":
+        return sizeInput(field, input, onChange, attributes);
     case "file":
         return h("input", { ...attributes, type, accept: field.accept, onchange: event => onChange(event.target.files[0]) });
     case "textarea":
@@ -56,6 +58,18 @@ function control(field, input, onChange, attributes) {
     }
 }
 
+/* The unit may also be typed after the number. */
+function sizeInput(field, input, onChange, attributes) {
+    const [, number, letter] = /^(.*?) *(?:([KMGT])(?:i?B)?)?$/is.exec(input);
+    const unit = letter?.toUpperCase() ?? field.unit ?? "G";
+    const options = [...new Set([...unit === "K" ? "K" : "", ..."MGT"])].map(value => ({ value, label: `${value}iB` }));
+    // The user may have typed since the last redraw.
+    const typed = () => document.getElementById(attributes.id).value.replace(/[KMGT](i?B)?$/i, "");
+    return h("div", { class: "slipway-size" },
+             textInput(number, text => onChange(/[KMGT](i?B)?$/i.test(text) ? text : text + unit), { ...attributes, placeholder: field.placeholder, inputmode: "decimal" }),
+             select({ options, required: true }, unit, chosen => onChange(typed() + chosen), { id: `${attributes.id}-unit`, "aria-label": `Unit of: ${field.label}` }));
+}
+
 /* A selected item that is no longer offered stays visible, so that the user can clear it. */
 function checkboxes(field, chosen, onChange, { id, disabled, "data-name": name }) {
     const options = listOptions(field);
@@ -68,7 +82,7 @@ function checkboxes(field, chosen, onChange, { id, disabled, "data-name": name }
 
 /* A field with its label, and its help or error. */
 export function formField(id, field, input, error, onChange) {
-    const note = error || [field.type === "size" && describeSize(field, input), field.help].filter(Boolean).join("\n");
+    const note = error || field.help;
     const attributes = {
         id, "data-name": field.name, disabled: field.disabled, "aria-invalid": error && "true",
         "aria-required": field.required && "true", "aria-describedby": note && `${id}-note`,

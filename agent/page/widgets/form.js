@@ -3,7 +3,8 @@
 import { formatCommands } from "../core/command.js";
 import { h } from "../core/dom.js";
 import { FormState, findErrorField, listSteps, resolve } from "../core/form.js";
-import { bytes, capitalize } from "../core/format.js";
+import { bytes } from "../core/format.js";
+import { capitalize, explain } from "../core/hints.js";
 import { call } from "../core/service.js";
 import { redraw, refresh } from "../core/store.js";
 import { alert, bar, button, buttons, codeBlock, details, failure, spinner } from "./basic.js";
@@ -13,8 +14,10 @@ import { toast, toastError } from "./toasts.js";
 const CONFIRMATION = "confirmation";
 let dialog = null;
 const inline = new Map();
+const submitted = new Set();
 
-/* A task's latest message. */
+/** A task's latest message.
+ * @param {{ text: string, done?: number, total?: number }} message */
 export function progress({ text, done, total }) {
     if (total)
         return bar(text, done / total, `${bytes(done)} of ${bytes(total)}`, { neutral: true });
@@ -69,6 +72,9 @@ class Session {
             return false;
         }
         const warnings = [];
+        // Only a single call is certain to finish without this page.
+        const warnOfLeaving = event => (form.run || listSteps(form, reading).length > 1) && event.preventDefault();
+        window.addEventListener("beforeunload", warnOfLeaving);
         try {
             const result = await this.#run(reading, warnings);
             if (warnings.length || !form.result)
@@ -83,13 +89,16 @@ class Session {
             this.#fail(reading, error);
             return false;
         } finally {
+            window.removeEventListener("beforeunload", warnOfLeaving);
             this.running = null;
+            submitted.delete(this);
             refresh();
         }
     }
 
     async #run(reading, warnings) {
         const running = this.running = { reading, message: { text: "Working…" }, task: null, controller: new AbortController() };
+        submitted.add(this);
         const options = {
             onMessage: message => {
                 if (message.kind === "warning")
@@ -139,13 +148,13 @@ class Session {
             controller.abort();
     }
 
-    #field(field, { inputs, errors }) {
+    #field(field, { fields, inputs, errors }) {
         const { name } = field;
         if (!name)
             return h("div", { class: "slipway-field" }, field.content);
         const cause = this.error?.field === name && this.error.cause;
         const isStale = field.type === "select" && inputs[name] !== "" && field.options?.length > 0;
-        const error = cause ? [capitalize(cause.message), cause.hint].join("\n").trim() : (this.showsErrors || isStale) && errors[name];
+        const error = cause ? explain(capitalize(cause.message), cause.hint, fields) : (this.showsErrors || isStale) && errors[name];
         return formField(`${this.id}-input-${name}`, field, inputs[name], error, input => {
             this.state.enter(name, input);
             if (cause)
@@ -202,13 +211,20 @@ class Session {
         const isAtField = reading.fields.some(field => field.name && field.name === error?.field);
         return h("form", { id: `${id}-form`, class: "slipway-form slipway-stack", novalidate: true, onsubmit },
                  this.#body(reading),
-                 error && !isAtField && h("div", { id: `${id}-error`, role: "alert", tabindex: -1 }, failure(error.cause)),
+                 error && !isAtField && h("div", { id: `${id}-error`, role: "alert", tabindex: -1 }, failure(error.cause, "danger", reading.fields)),
                  running && h("div", { id: `${id}-progress`, role: "status" }, progress(running.message)),
                  h("div", { id: `${id}-buttons`, class: "slipway-row" }, this.#buttons(reading, isDialog)));
     }
 }
 
-/* Open a form in a dialog. */
+/** The work of this page that is no task of a node, such as an upload, and whose form is closed.
+ * @returns {{ title: string, message: Message }[]} */
+export function listBackgroundWork() {
+    return [...submitted].filter(one => !one.isVisible && !one.running.task).map(one => ({ title: one.form.title, message: one.running.message }));
+}
+
+/** Open a form in a dialog.
+ * @param {Form} form */
 export function openForm(form) {
     const opener = document.activeElement;
     dialog?.close();
@@ -220,7 +236,8 @@ export function openForm(form) {
     redraw();
 }
 
-/* Submit a form that needs no input, and report its outcome in a notification. Resolves with true after success. */
+/** Submit a form that needs no input, and report its outcome in a notification. Resolves with true after success.
+ * @param {Form} form */
 export function perform(form) {
     return Object.assign(new Session("", form), { isVisible: false }).submit();
 }

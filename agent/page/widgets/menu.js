@@ -7,8 +7,9 @@ import { icon } from "./basic.js";
 /* The open menu: its ID, and the directions in which the window has room for it. */
 let opened = null;
 
-/* items: { title, run, id, danger }; false is skipped. Without `text`, the button has three dots and the name `title`.
- * Returns null if there are no items. */
+/** items: { title, run, id, danger }; false is skipped. Without `text`, the button has three dots and the name `title`.
+ * Returns null if there are no items.
+ * @param {{ id: string, text?: string, title?: string, items: (MenuItem | false)[] }} options */
 export function menu({ id, text, title, items }) {
     const offered = items.filter(Boolean);
     if (!offered.length)

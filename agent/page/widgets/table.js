@@ -10,11 +10,14 @@ const PAGE_SIZE = 25;
 /* The order and page that the user has chosen, by table ID. */
 const states = new Map();
 
-/* columns: { title, cell(row), sort(row), heading, kind }; false is skipped. `sort` returns a string or number, and
+/** columns: { title, cell(row), sort(row), heading, kind }; false is skipped. `sort` returns a string or number, and
  * `heading` replaces the title's text. The kind "actions" or "select" is a narrow column with a hidden title, and an
  * "optional" column is left out in a narrow window.
  * key(row): the row's element ID; below(row): content under the row; sort: the title of the initial sort column;
- * empty: the text or element that replaces a table without rows. */
+ * empty: the text or element that replaces a table without rows.
+ * @template Row
+ * @param {{ id: string, label: string, rows: Row[], columns: (Column<Row> | false)[], key?: (row: Row) => string,
+ *           below?: (row: Row) => Child, sort?: string, descending?: boolean, empty?: Child }} options */
 export function table({ id, label, columns: all, rows, key, below, sort, descending = false, empty = "There are none." }) {
     if (!rows.length)
         return typeof empty === "string" ? emptyState(empty) : empty;

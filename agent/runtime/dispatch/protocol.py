@@ -18,6 +18,8 @@ SOCKET = Path("/run/slipway/api.socket")
 ROUTE = "/v1/operations/{name}"
 # After its one Reply, the connection carries a console; see agent.guests.consoles.session.
 CONSOLE_ROUTE = "/v1/console"
+# After its first Reply, the client sends a file; see agent.service.uploads.
+UPLOAD_ROUTE = "/v1/upload"
 MAX_CALL_BYTES = 2**20
 KEEPALIVE_SECONDS = 5.0
 

@@ -34,6 +34,8 @@ class Task(LenientModel):
         label: The text by which the client that started it identifies it.
         progress: The latest reading of a running transfer.
         result: The operation's result in JSON form.
+        guests, warnings: Once it has ended, the guests that it has changed, and how often it has
+            warned.
     """
 
     schema_version: Literal[1] = 1
@@ -50,6 +52,8 @@ class Task(LenientModel):
     progress: Message | None = None
     result: Any = None
     error: Failure | None = None
+    guests: tuple[str, ...] = ()
+    warnings: int = 0
 
 
 def generate_task_id(node: str) -> str:

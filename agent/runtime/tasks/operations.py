@@ -42,9 +42,13 @@ class TaskLogRequest(TaskRequest):
 
 
 class TaskListRequest(Request):
-    """Requests the running tasks and the `last` newest ones; 0 requests all."""
+    """Requests the running tasks and the `last` newest ones; 0 requests all.
+
+    With `guest`, a name, only the ended tasks that have changed that guest count.
+    """
 
     last: Open[NonNegativeInt] = 0
+    guest: Open[str] = ""
 
 
 def _locate_task(request: TaskRequest) -> str:
@@ -70,7 +74,8 @@ def select_tasks(tasks: list[Task], last: int) -> tuple[Task, ...]:
 @operation("task.list-local", role=Role.VIEWER, changes=False, scope=OWN_TASKS)
 def list_local_tasks(request: TaskListRequest) -> tuple[Task, ...]:
     """List this node's tasks."""
-    return select_tasks(list(filter(_is_visible, load_tasks())), request.last)
+    tasks = (x for x in load_tasks() if not request.guest or request.guest in x.guests)
+    return select_tasks(list(filter(_is_visible, tasks)), request.last)
 
 
 @operation("task.show", role=Role.VIEWER, changes=False, locate=_locate_task, scope=OWN_TASKS)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections import Counter
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -17,6 +18,7 @@ from agent.core.model import Model
 from agent.core.operation import Operation, Request, RequestT, ResultT, load_operations
 from agent.core.process import run
 from agent.core.progress import Message, current_listener, listening
+from agent.node.guest_lock import noting_locked_guests
 from agent.runtime.tasks.files import TaskFiles, delete_expired_tasks
 from agent.runtime.tasks.model import Task, generate_task_id
 
@@ -132,9 +134,10 @@ def make_task(operation: Operation[Any, Any], request: Request, caller: Caller) 
 def _run_and_record(
     task: Task, operation: Operation[RequestT, ResultT], request: RequestT, caller: Caller
 ) -> ResultT:
-    outer = current_listener()
+    outer, kinds = current_listener(), Counter[str]()
 
     def store(message: Message) -> None:
+        kinds[message.kind] += 1
         TaskFiles(task.id).append_message(message)
         outer(message)
 
@@ -142,14 +145,18 @@ def _run_and_record(
         with cancellable():
             return operation(request)
 
-    try:
-        with listening(store):
-            result = run_audited(replace(operation, function=function), request, caller)
-    except KeyboardInterrupt:
-        end_task(task, state="cancelled")
-        raise
-    except Exception as error:
-        end_task(task, state="failed", error=Failure.from_exception(error))
-        raise
-    end_task(task, state="succeeded", result=operation.dump_result(result))
+    def end(**outcome: object) -> None:
+        end_task(task, guests=tuple(sorted(guests)), warnings=kinds["warning"], **outcome)
+
+    with noting_locked_guests() as guests:
+        try:
+            with listening(store):
+                result = run_audited(replace(operation, function=function), request, caller)
+        except KeyboardInterrupt:
+            end(state="cancelled")
+            raise
+        except Exception as error:
+            end(state="failed", error=Failure.from_exception(error))
+            raise
+    end(state="succeeded", result=operation.dump_result(result))
     return result

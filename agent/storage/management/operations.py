@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 import time
 from collections.abc import Iterable
 from contextlib import AbstractContextManager, nullcontext
@@ -25,6 +26,7 @@ from agent.core.node_entries import remove_nodes, select_by_name, select_for_nod
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import format_bytes, report_note, warn
 from agent.core.request_fields import Option
+from agent.node.storage import Zfs
 from agent.node.systemd import Systemd
 from agent.runtime.dispatch import router
 from agent.storage import connection, registry, usage
@@ -196,6 +198,13 @@ def list_connected_luns(_request: Request) -> tuple[str, ...]:
     return tuple(wwid for wwid, path in pairs if Path(path).is_block_device())
 
 
+def _require_tools(request: AddStorageRequest) -> None:
+    """libvirt would only say that it lacks a backend."""
+    if isinstance(request.storage, Zfs) and not shutil.which("zfs"):
+        message = f"ZFS is not installed on {local_node_name()}"
+        raise SlipwayError(message, code=ErrorCode.UNAVAILABLE, field="kind")
+
+
 @operation("storage.add", role=Role.ADMINISTRATOR, changes=True)
 def register_storage(request: AddStorageRequest) -> Plan:
     """Connect a storage, and add it to the configuration. Nothing changes if either fails."""
@@ -228,6 +237,7 @@ def register_storage(request: AddStorageRequest) -> Plan:
             return Plan(commands=commit(dry_run=request.dry_run).commands)
         if not request.dry_run:
             read_snapshot(for_change=True)
+            _require_tools(request)
         with nullcontext() if request.dry_run else local.lock_files():
             old = _read_replaceable(request, new)
             preview = commit(dry_run=True)

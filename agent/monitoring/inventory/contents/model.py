@@ -8,12 +8,20 @@ from agent.backup.labels import BackupLabel
 from agent.core.model import LenientModel
 
 ItemKind = Literal[
-    "vm-disk", "container-disk", "iso", "cloud", "template", "backup", "snippet", "volume"
+    "vm-disk",
+    "container-disk",
+    "iso",
+    "cloud",
+    "template",
+    "backup",
+    "snippet",
+    "volume",
+    "archive",
 ]
 
 
 class StoredItem(LenientModel):
-    """A disk, image, template, backup, snippet or independent volume.
+    """A disk, image, archive, template, backup, snippet or independent volume.
 
     Attributes:
         name: The name of the volume or file; for a backup, its time.

@@ -40,7 +40,7 @@ def _keep_own_items(items: tuple[StoredItem, ...], visible: Visibility) -> tuple
                 visible.caller, item.guest_now or item.guest, item.label, _identify(item)
             )
             return role >= Role.VIEWER
-        if item.kind in ("snippet", "volume"):
+        if item.kind in ("snippet", "volume", "archive"):
             return False
         return not item.guest or visible.has_key(item.guest)
 

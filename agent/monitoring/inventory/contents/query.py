@@ -47,7 +47,7 @@ def list_items(storage: str, kinds: Collection[ItemKind], guest: str = "") -> It
         yield from _list_vm_disks(storages, storage, guest)
     if "container-disk" in kinds:
         yield from _list_container_disks(storage, guest)
-    if has_files and ("iso" in kinds or "cloud" in kinds):
+    if has_files and {"iso", "cloud", "archive"} & {*kinds}:
         yield from (item for item in _list_images(storage) if item.kind in kinds)
     if storage == DEFAULT_STORAGE and "template" in kinds:
         yield from _list_templates()
@@ -144,7 +144,7 @@ def _list_images(storage: str) -> Iterator[StoredItem]:
             yield StoredItem(
                 kind=image.kind,
                 name=image.name,
-                format="iso" if image.kind == "iso" else read_format(image.path),
+                format=read_format(image.path) if image.kind == "cloud" else image.kind,
                 size_bytes=image.size_bytes,
                 path=str(image.path),
                 created=int(image.path.stat().st_mtime),

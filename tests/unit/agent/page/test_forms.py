@@ -112,14 +112,9 @@ def test_every_operation_that_the_page_names_exists():
     assert names - OPERATIONS.keys() == set()
 
 
-def test_a_size_shows_its_unit_and_more_memory_than_the_node_has_is_questioned():
-    script = f"""import {{ describeSize }} from "{TOP}/agent/page/core/form.js";
-import {{ memoryField }} from "{TOP}/agent/page/guest/fields.js";
+def test_more_memory_than_the_node_has_is_questioned():
+    script = f"""import {{ memoryField }} from "{TOP}/agent/page/guest/fields.js";
 const field = memoryField({{ node: "node1", memory_bytes: 2 ** 36 }}, {{ value: 2 ** 37 }});
-console.log(JSON.stringify([
-    ["", "2048", "2048M"].map(text => describeSize(field, text)),
-    [2 ** 31, 2 ** 37, 2 ** 41].map(field.validate),
-]));"""
-    sizes, errors = json.loads(run(["node", "--input-type=module"], input=script).stdout)
-    assert sizes == ["In GiB, or with a unit: 512M, 4G", "= 2.0 TiB", "= 2.0 GiB"]
+console.log(JSON.stringify([2 ** 31, 2 ** 37, 2 ** 41].map(field.validate)));"""
+    errors = json.loads(run(["node", "--input-type=module"], input=script).stdout)
     assert errors[:2] == [False, False] and "2.0 TiB, but node1 has 64" in errors[2]

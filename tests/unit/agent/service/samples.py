@@ -74,6 +74,7 @@ def serve(*descriptors):
     from agent.service.application import make_application
     from agent.service.server import NodeServer
 
+    load_operations("agent.monitoring.activity")
     operations = load_operations("agent.runtime.tasks.operations")
     application = make_application(operations, lambda subject: f'"{subject}"'.encode())
     NodeServer(application).run([socket.socket(fileno=each) for each in descriptors])

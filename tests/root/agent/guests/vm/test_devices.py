@@ -9,10 +9,12 @@ import pytest
 
 from agent.__main__ import main
 from agent.backup.definition import list_saved_disks
+from agent.core.operation import load_operations
 from agent.core.process import run
 from agent.definitions.guest_model.host_devices import SHARES_FOLDER
 from agent.definitions.guest_model.vm import Vm, get_seed_path
 from agent.guests.vm.host_devices import reconcile_addresses
+from agent.guests.vm.operations import VmQuery
 from agent.storage.mounts import read_mount_sources
 from tests.root.agent.guests.vm.real_node import POOL, SMALL, node, vm  # noqa: F401
 from tests.unit.agent.guests.devices.sysfs import sysfs  # noqa: F401
@@ -118,3 +120,28 @@ def test_an_independent_volume_is_in_no_snapshot_clone_or_backup(vm, tmp_path): 
     assert list_saved_disks(Vm(read_xml())) == ["vda"]
     vm("disk", "detach", "web", "vdb")
     assert "independent volume" in vm("rollback", "web", "before", status=1)
+
+
+def test_every_pending_change_has_both_values_and_can_be_reverted(vm):  # noqa: F811
+    def read_pending():
+        return load_operations()["vm.show"](VmQuery(name="web")).pending
+
+    vm("create", "web", *SMALL, "--start")
+    before = read_pending()
+    vm("set", "web", "--memory", "192M", "--cores", "3", "--boot", "cdrom,disk")
+    pending = read_pending()
+    assert ("cores", "2", "3") in [(x.setting, x.current, x.next) for x in pending]
+    for change in pending:
+        operation = load_operations()[change.undo.operation]
+        operation(operation.parse_request({"name": "web", **change.undo.request}))
+    assert read_pending() == before == ()
+
+
+def test_no_change_is_reverted_to_something_else(vm):  # noqa: F811
+    vm("create", "web", *SMALL, "--cpu", "x86-64-v2-AES", "--start")
+    stored = read_xml()
+    mac = re.search("mac address='(.+?)'", stored)[1]
+    changed = stored.replace(mac, "52:54:00:00:00:09").replace(">qemu64<", ">Nehalem<")
+    run(["virsh", "define", "/dev/stdin"], input=changed)
+    pending = load_operations()["vm.show"](VmQuery(name="web")).pending
+    assert {x.setting: x.undo for x in pending} == dict.fromkeys(("cpu", "net0", f"NIC {mac}"))

@@ -124,3 +124,20 @@ def test_simplestreams_offers_only_disks_with_cloud_init():
     products["cloud"]["variant"] = "cloud+zfs"
     document = json.dumps({"products": products}).encode()
     assert len(simplestreams.parse_cloud_images(document, "https://example.org", "list")) == 1
+
+
+@pytest.mark.parametrize("name", ["web.ova", "vzdump-qemu-100.vma.zst", "vzdump-lxc-100.tar.gz"])
+def test_a_guest_to_import_is_stored_as_it_is_and_for_root_alone(node, tmp_path, name):
+    (tmp_path / name).write_bytes(b"a guest's data")
+    operations.upload_image(operations.UploadRequest(file=tmp_path / name))
+    (stored,) = store.list_importable_files()
+    assert (stored.name, stored.read_bytes()) == (name, b"a guest's data")
+    assert stored.stat().st_mode & 0o777 == 0o600
+    with pytest.raises(SlipwayError, match="whole guest"):
+        lookup.obtain_cloud_image(name)
+
+
+def test_an_archive_that_was_stored_as_a_cloud_image_is_still_listed(node):
+    (node.local / "cloud-images").mkdir()
+    (node.local / "cloud-images/old.ova").touch()
+    assert [(x.name, x.kind) for x in store.list_images()] == [("old.ova", "cloud")]

@@ -1,6 +1,7 @@
+import { addToJobForm } from "../../../../../agent/page/backups/coverage.js";
+import * as backup from "../../../../../agent/page/backups/jobs.js";
 import * as access from "../../../../../agent/page/cluster/access.js";
 import * as alerts from "../../../../../agent/page/cluster/alerts.js";
-import * as backup from "../../../../../agent/page/cluster/backup-jobs.js";
 import * as rules from "../../../../../agent/page/cluster/firewall-rules.js";
 import * as firewall from "../../../../../agent/page/cluster/firewall.js";
 import * as ha from "../../../../../agent/page/cluster/ha.js";
@@ -18,7 +19,7 @@ const RULE = {
     action: "accept", group: null, direction: "in", protocol: "tcp", ports: ["80", "443"], source_ports: ["1024-2048"], source: ["@admins"],
     destination: [], interface: "net0", log: true, enabled: false, comment: "The shop's site",
 };
-const CHOICES = { repositories: ["vault"], guests: ["db", "web"], targets: ["nas"], taken: [] };
+const CHOICES = () => ({ repositories: ["vault"], guests: ["db", "web"], targets: ["nas"], taken: [] });
 const JOB = { name: "old", job: { on: "Sat 03:00", to: "/srv/backups", keep: 3, guests: ["web"] } };
 const NAT = { name: "lab", nat: "10.10.0.1/24", dhcp: true, nodes: ["node1"] };
 const ALERTS = { mail: ["root"], sender: "a@example.org", webhook_format: "auto", heartbeat: "********" };
@@ -32,7 +33,7 @@ export default [
     [ha.haGroupForm, [NODES, []], { name: "left", "node-node2": "5", restricted: true }],
     [ha.haGroupForm, [NODES, [], { name: "left", nodes: { node1: 2 }, restricted: true }], { "node-node2": "1" }],
     [ha.removeHaGroupForm, [{ name: "left" }], {}],
-    [replication.replicationForm, [["web"], NODES], { guest: "web", nodes: ["node2"] }],
+    [replication.replicationForm, [[{ name: "web", node: "node1" }], NODES], { guest: "web", nodes: ["node2"] }],
     [replication.replicationForm, [[], NODES, { guest: "web", nodes: ["node2"], every: 3600 }], { nodes: NODES }],
     [replication.replicateNowForm, ["web"], {}],
     [replication.removeReplicationForm, ["web"], {}],
@@ -43,6 +44,7 @@ export default [
     [backup.runBackupJobForm, [JOB, NODES], {}],
     [backup.runBackupJobForm, [{ ...JOB, job: { ...JOB.job, guests: [] } }, NODES], {}],
     [backup.removeBackupJobForm, [JOB], {}],
+    [addToJobForm, ["db", [JOB]], {}],
     [rules.addRuleForm, [CLUSTER, FIREWALL], { protocol: "tcp", ports: "22, 80", position: "1" }],
     [rules.addRuleForm, [GUEST, FIREWALL], { action: "group:web" }],
     [rules.editRuleForm, [GUEST, FIREWALL, RULE, 2], { direction: "out" }],

@@ -31,6 +31,6 @@ export default [
     [containerForm, [CHOICES], { ...FULL, ...LOGIN }],
     [fromTemplateForm, [CHOICES], { template: "vm-base", name: "web", linked: true, pool: "shop" }],
     [fromTemplateForm, [CHOICES], { template: "container-base", name: "web", storage: "nas" }],
-    [importForm, [CHOICES], { file: "/srv/web.ova" }],
-    [importForm, [CHOICES], { file: "/srv/web.ova", name: "web2", new_identity: true, bridge: "vmbr1", disk_bus: "sata", firmware: "uefi", system: "web" }],
+    [importForm, [CHOICES], { source: "other", file: "/srv/web.ova" }],
+    [importForm, [CHOICES], { source: "other", file: "/srv/web.ova", name: "web2", new_identity: true, bridge: "vmbr1", disk_bus: "sata", firmware: "uefi", system: "web" }],
 ];

@@ -1,4 +1,5 @@
 import { bulkForm, hibernateForm, migrateForm, rebootForm, resumeForm, startForm, stopForm, suspendForm } from "../../../../../agent/page/guests/actions.js";
+import { OFFER } from "./create.js";
 
 const VM = { id: "vm-web", kind: "vm", name: "web", node: "node1", state: "running", ha: null };
 const CONTAINER = { ...VM, id: "container-db", kind: "container", name: "db" };
@@ -11,7 +12,7 @@ export default [
     ]),
     [hibernateForm, [VM], {}],
     [rebootForm, [VM], { force: true }],
-    [migrateForm, [CONTAINER], { node: "node2", storage: "nas", delete_snapshots: true }],
+    [migrateForm, [CONTAINER, () => OFFER], { node: "node2", storage: "nas", delete_snapshots: true }],
     [bulkForm, ["start", [VM, CONTAINER]], {}],
     [bulkForm, ["stop", [VM, { ...CONTAINER, ha: {} }]], { force: true }],
     [bulkForm, ["migrate", [VM, CONTAINER]], { node: "node2" }],

@@ -1,7 +1,7 @@
 import { deleteBackupForm } from "../../../../../agent/page/storage/contents.js";
 import { deleteImageForm, downloadImageForm, uploadImageForm } from "../../../../../agent/page/storage/images.js";
-import { editBackupForm, restoreBackupForm, testBackupForm } from "../../../../../agent/page/storage/repositories.js";
-import * as repository from "../../../../../agent/page/storage/repository-forms.js";
+import { editBackupForm, restoreBackupForm, testBackupForm } from "../../../../../agent/page/backups/repositories.js";
+import * as repository from "../../../../../agent/page/backups/repository-forms.js";
 import { addStorageForm, editStorageForm, removeStorageForm } from "../../../../../agent/page/storage/settings.js";
 import { fetchTemplateForm, removeTemplateForm } from "../../../../../agent/page/storage/templates.js";
 

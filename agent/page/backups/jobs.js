@@ -1,30 +1,36 @@
-/* Backup schedules, and the age of each guest's last backup. */
+/* The backup jobs, with their last results. */
 
+import { actionColumn, adminButton, formItem, guestNames, nameField } from "../cluster/controls.js";
 import { nodes } from "../core/cluster.js";
-import { count, duration, time } from "../core/format.js";
+import { count, time } from "../core/format.js";
 import { query } from "../core/store.js";
 import { KEEP_ALL } from "../guest/backups.js";
-import { KINDS, holdsFiles } from "../storage/kinds.js";
+import { holdsFiles, isShared } from "../storage/kinds.js";
 import { listStorages } from "../storage/list.js";
-import { queryRepositories } from "../storage/repositories.js";
-import { card, failure, label, link, loaded } from "../widgets/basic.js";
+import { card, failure, label, loaded } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
-import { actionColumn, adminButton, formItem, guestNames, nameField } from "./controls.js";
+import { queryRepositories } from "./repositories.js";
 
 const CALENDARS = ["daily", "weekly", "hourly", "02:30", "Mon..Fri 22:00", "Sat 03:00"];
+const RESULT_COLORS = { ok: "green", failed: "red" };
+
+export function queryJobs() {
+    return query("backup.schedule.list", {}, { seconds: 15 });
+}
 
 function listTargets() {
-    return [...new Set(listStorages().filter(one => KINDS[one.kind] && holdsFiles(one.kind)).map(one => one.name))];
+    const usable = listStorages().filter(one => holdsFiles(one.kind)).sort((one, other) => isShared(other.kind) - isShared(one.kind));
+    return [...new Set(usable.map(one => one.name))];
 }
 
 /* The operation replaces the whole job, so an edit sends the unchanged settings too. `schedule` is undefined for a new
  * job. */
-export function backupJobForm({ guests, targets, repositories, taken }, schedule) {
+export function backupJobForm(choices, schedule) {
     const job = schedule?.job;
     return {
         title: job ? `Edit backup job ${schedule.name}` : "Add a backup job", edit: Boolean(job), success: "Saved the backup job",
         operation: "backup.schedule",
-        fields: ({ all, target }) => [
+        fields: ({ all, target }, { guests, targets, repositories, taken } = choices()) => [
             !job && nameField(taken),
             {
                 name: "calendar", label: "Schedule", value: job?.on ?? "daily", options: CALENDARS, required: true,
@@ -60,50 +66,45 @@ export const removeBackupJobForm = ({ name }) => ({
     success: `Deleted backup job ${name}`, operation: "backup.schedule.remove", request: { name }, command: ["backup job delete"],
 });
 
+/* What a job's form offers. kept: guests that stay in it although they no longer exist. */
+export function listChoices(kept = []) {
+    const namesOf = state => state.value?.map(row => row.name) ?? [];
+    return { guests: guestNames(kept), targets: listTargets(), repositories: namesOf(queryRepositories()), taken: namesOf(queryJobs()) };
+}
+
+function describeResult(status) {
+    if (status && Object.values(status.problems).includes("no backup") && status.result !== "failed")
+        return label("orange", "some guests have no backup yet");
+    return status && [label(RESULT_COLORS[status.result] ?? "orange", status.result), status.last_backup > 0 && ` ${time(status.last_backup)}`];
+}
+
 function jobsCard(rows) {
     const key = schedule => `backup-job-${schedule.name}`;
-    const repositories = queryRepositories().value?.map(row => row.name) ?? [];
-    const choices = kept => ({ guests: guestNames(kept), targets: listTargets(), repositories, taken: rows.map(row => row.name) });
+    const { repositories } = listChoices();
+    // This reads every target, so the jobs do not wait for it.
+    const statusOf = row => query("backup.job.list", {}, { seconds: 60 }).value?.find(one => one.name === row.name);
+    const listProblems = row => Object.entries(statusOf(row)?.problems ?? {}).filter(([, text]) => text !== "no backup").map(pair => pair.join(": "));
     const online = () => nodes().filter(node => node.online).map(node => node.name);
-    return card({ id: "backup", title: "Backup jobs", actions: adminButton("backup-jobs-add", "Add job", () => backupJobForm(choices())) }, table({
+    return card({ id: "backup", title: "Backup jobs", actions: adminButton("backup-jobs-add", "Add job", () => backupJobForm(listChoices)) }, table({
         id: "backup-jobs", label: "Backup jobs", rows, key, empty: "There are no backup jobs.",
+        below: row => listProblems(row).length > 0 && failure({ message: "Some backups are missing", hint: listProblems(row).slice(0, 10).join("\n") }, "warning"),
         columns: [
             { title: "Name", cell: row => row.name },
             { title: "Schedule", cell: row => row.job.on },
-            { title: "Next run", cell: row => row.next_run ? time(row.next_run) : "never" },
+            { title: "Last result", cell: row => describeResult(statusOf(row)) },
+            { title: "Next run", kind: "optional", cell: row => row.next_run ? time(row.next_run) : "never" },
             { title: "Target", cell: row => row.job.to },
-            { title: "Retention", cell: row => repositories.includes(row.job.to) ? "as in the repository" : count(row.job.keep, "backup") },
+            { title: "Retention", kind: "optional", cell: row => repositories.includes(row.job.to) ? "as in the repository" : count(row.job.keep, "backup") },
             { title: "Guests", cell: row => row.job.guests.join(", ") || "all" },
             actionColumn(key, row => row.name, row => [
                 formItem("run", "Run now", () => runBackupJobForm(row, online(), repositories)),
-                formItem("edit", "Edit", () => backupJobForm(choices(row.job.guests), row)),
+                formItem("edit", "Edit", () => backupJobForm(() => listChoices(row.job.guests), row)),
                 formItem("delete", "Delete", () => removeBackupJobForm(row), true),
             ]),
         ],
     }));
 }
 
-function lastBackup({ schedules, age, late, very_late: veryLate }) {
-    if (age === null)
-        return schedules.length ? label("orange", "never") : "";
-    return label(veryLate ? "red" : late ? "orange" : "green", `${duration(age)} ago`);
-}
-
-function coverageCard() {
-    const reports = nodes().map(node => [node.name, node.report.parts.backups]);
-    const rows = reports.flatMap(([node, part]) => (part?.value?.guests ?? []).map(row => ({ ...row, node, kind: row.kind === "machine" ? "vm" : row.kind })));
-    return card({ id: "coverage", title: "Last backups" }, reports.map(([node, part]) => failure(part?.error ? `on ${node}: ${part.error}` : null, "warning")), table({
-        id: "last-backups", label: "Last backups", rows, sort: "Guest", empty: "There are no guests to back up.",
-        below: row => failure(row.failure || row.error, "warning"),
-        columns: [
-            { title: "Guest", cell: row => link(row.guest, ["guests", row.kind, row.guest]), sort: row => row.guest },
-            { title: "Node", cell: row => row.node, sort: row => row.node },
-            { title: "Jobs", cell: row => row.schedules.join(", ") || label("orange", "none"), sort: row => row.schedules.join() },
-            { title: "Last backup", cell: lastBackup, sort: row => row.age ?? Number.MAX_VALUE },
-        ],
-    }));
-}
-
-export function backupJobsTab() {
-    return [loaded(query("backup.schedule.list", {}, { seconds: 15 }), jobsCard), coverageCard()];
+export function jobsTab() {
+    return loaded(queryJobs(), jobsCard);
 }

@@ -7,7 +7,9 @@ import { query } from "../core/store.js";
 import { listPools, newNameField, poolField, queryOffer, storageField } from "../guest/fields.js";
 import { card, emptyState, failure, label, link, loaded, stack } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
-import { deleteBackupForm, parseGuestKey } from "./contents.js";
+import { deleteBackupForm, parseGuestKey } from "../storage/contents.js";
+import { isolationField, restoreCopy } from "./copies.js";
+import { browseFiles } from "./files.js";
 import {
     PERIODS, addRepositoryForm, editRepositoryForm, maintainRepositoryForm, removeRepositoryForm, repairRepositoryForm, verifyRepositoryForm,
 } from "./repository-forms.js";
@@ -32,16 +34,17 @@ export function editBackupForm({ node, storage, guest: key, name: when, ...backu
 /* This also restores a guest that no longer exists. */
 export function restoreBackupForm(backup, members, offerOn, pools, isTaken) {
     const { kind, name: guest } = parseGuestKey(backup.guest);
+    const request = ({ node: _node, isolate: _isolate, ...values }) => ({ guest, target: backup.storage, time: backup.name, ...values });
     return {
-        title: `Restore ${guest}`, submit: "Restore", success: ({ name }) => `Restored ${name}`, operation: "backup.restore", node: ({ node }) => node,
+        title: `Restore ${guest}`, submit: "Restore", success: ({ name }) => `Restored ${name}`, operation: "backup.restore", node: ({ node = backup.node }) => node,
         text: `The backup of ${time(backup.created)} is restored, and is not started. Under another name, the guest gets new MAC addresses.`,
         fields: ({ node = backup.node }) => [
             { ...newNameField(), value: isTaken ? `${guest}-restored` : guest },
             members.length > 1 && { name: "node", label: "Node", type: "select", options: members, value: backup.node, required: true, half: true },
             storageField(offerOn(node), kind, { required: false, placeholder: "Default", half: true }),
-            poolField(pools()),
+            poolField(pools()), isTaken && isolationField(kind),
         ],
-        request: ({ node: _node, ...values }) => ({ guest, target: backup.storage, time: backup.name, ...values }),
+        request, run: (values, options) => restoreCopy(kind, request(values), values.isolate, { ...options, node: values.node ?? backup.node }),
     };
 }
 
@@ -58,31 +61,39 @@ export function describeBackup(backup) {
     return [backup.protected && [label("blue", "protected"), " "], backup.label.notes];
 }
 
-function backupsCard({ name: storage, node }) {
-    const key = backup => `backup-${backup.guest}-${backup.name}`;
+/* Each row also has the `title` of its target, and `isRepository`. */
+export function backupsTable(rows, empty) {
+    const key = backup => `backup-${backup.title.replaceAll(" ", "-")}-${backup.guest}-${backup.name}`;
     const guestOf = backup => parseGuestKey(backup.guest);
     const exists = backup => Boolean(findGuest(guestOf(backup).kind, guestOf(backup).name));
-    const online = () => nodes().filter(one => one.online).map(one => one.name);
-    const contents = query("storage.contents", { storage, kinds: ["backup"] }, { node, seconds: 60 });
-    return card({ id: "repository-backups", title: `Backups in ${storage}` }, loaded(contents, items => table({
-        id: "backups", label: "Backups", rows: items.map(item => ({ ...item, node, storage })), key, sort: "Time", descending: true,
-        empty: "The repository has no backups.",
+    // Only its own node reads a local storage.
+    const readers = backup => nodes().filter(one => one.online && (backup.title === backup.storage || one.name === backup.node)).map(one => one.name);
+    return table({
+        id: "backups", label: "Backups", rows, key, sort: "Time", descending: true, empty,
         columns: [
             {
                 title: "Guest", sort: backup => guestOf(backup).name,
                 cell: backup => exists(backup) ? link(guestOf(backup).name, ["guests", guestOf(backup).kind, guestOf(backup).name, "backups"]) : guestOf(backup).name,
             },
             { title: "Time", cell: backup => time(backup.created), sort: backup => backup.created },
+            { title: "Target", cell: backup => backup.title, sort: backup => backup.title },
             { title: "Size", cell: backup => bytes(backup.size_bytes), sort: backup => backup.size_bytes },
             { title: "Notes", cell: describeBackup },
             actionColumn(key, backup => `the backup of ${guestOf(backup).name} from ${time(backup.created)}`, backup => [
-                formItem("restore", "Restore", () => restoreBackupForm(backup, online(), on => queryOffer(on).value, listPools, exists(backup))),
+                formItem("restore", "Restore", () => restoreBackupForm(backup, readers(backup), on => queryOffer(on).value, listPools, exists(backup))),
+                backup.isRepository && formItem("files", "Single files", () => browseFiles(guestOf(backup).name, backup)),
                 guestOf(backup).kind === "vm" && formItem("test", "Test restore", () => testBackupForm(backup)),
-                formItem("edit", "Edit", () => editBackupForm(backup)),
+                backup.isRepository && formItem("edit", "Edit", () => editBackupForm(backup)),
                 !backup.protected && formItem("delete", "Delete", () => deleteBackupForm(backup, backup), true),
             ]),
         ],
-    })));
+    });
+}
+
+function backupsCard({ name: storage, node }) {
+    const contents = query("storage.contents", { storage, kinds: ["backup"] }, { node, seconds: 60 });
+    return card({ id: "repository-backups", title: `Backups in ${storage}` }, loaded(contents, items => backupsTable(
+        items.map(item => ({ ...item, node, storage, title: storage, isRepository: true })), "The repository has no backups.")));
 }
 
 function describeRetention({ settings }) {
@@ -112,7 +123,7 @@ function repositoriesCard(rows, shown) {
         empty: "There are no repositories. A repository stores backups incrementally, deduplicated and encrypted.",
         below: describeFailure,
         columns: [
-            { title: "Name", cell: row => link(row.name, ["storage", "repositories", row.name]) },
+            { title: "Name", cell: row => link(row.name, ["backups", "repositories", row.name]) },
             { title: "Location", cell: row => row.settings.location },
             { title: "Retention", cell: describeRetention },
             { title: "Off-site copy", kind: "optional", cell: row => row.settings.copy_to },
@@ -128,11 +139,11 @@ function repositoriesCard(rows, shown) {
     }));
 }
 
-export function repositoriesTab([name]) {
+export function repositoriesTab(name) {
     return loaded(queryRepositories(), rows => {
         const chosen = rows.find(row => row.name === name);
         if (name && !chosen)
-            return emptyState(`There is no repository ${name}`, "", link("Show all repositories", ["storage", "repositories"]));
+            return emptyState(`There is no repository ${name}`, "", link("Show all repositories", ["backups", "repositories"]));
         return stack(repositoriesCard(rows, chosen ? [chosen] : rows), chosen && backupsCard(chosen));
     });
 }

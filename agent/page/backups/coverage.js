@@ -1,0 +1,66 @@
+/* The age of each guest's last backup. Guests that no job protects come first. */
+
+import { actionColumn, adminButton, formItem } from "../cluster/controls.js";
+import { guests, nodes } from "../core/cluster.js";
+import { count, duration } from "../core/format.js";
+import { query } from "../core/store.js";
+import { backupForm } from "../guest/backups.js";
+import { offerOf } from "../guest/fields.js";
+import { alert, card, failure, label, link, spinner } from "../widgets/basic.js";
+import { table } from "../widgets/table.js";
+import { backupJobForm, listChoices, queryJobs } from "./jobs.js";
+
+/** @typedef {Omit<GuestBackupStatus, "kind"> & { kind: string, name: string, node: string }} Row */
+
+/** @param {string} guest
+ * @param {Result<"backup.schedule.list">} jobs
+ * @returns {Form} */
+export const addToJobForm = (guest, jobs) => ({
+    title: `Add ${guest} to a backup job`, submit: "Add", success: `Added ${guest} to the job`, operation: "backup.schedule", command: ["backup job set"],
+    fields: [{ name: "name", label: "Job", type: "select", options: jobs.map(one => one.name), value: jobs[0]?.name, required: true }],
+    request({ name }) {
+        const { job } = jobs.filter(one => one.name === name)[0];
+        return { name, calendar: job.on, target: job.to, keep: job.keep, guests: [...job.guests, guest] };
+    },
+});
+
+/** @param {Row} row */
+function describeAge({ schedules, age, late, very_late: veryLate }) {
+    if (age === null)
+        return schedules.length > 0 && label("orange", "never");
+    return label(veryLate ? "red" : late ? "orange" : "green", `${duration(age)} ago`);
+}
+
+/** @param {Row} row */
+function listItems(row) {
+    const jobs = queryJobs().value?.filter(one => !row.schedules.includes(one.name) && one.job.guests.length > 0) ?? [];
+    return [formItem("run", "Back up now", () => backupForm(row, offerOf(row))), jobs.length > 0 && formItem("add", "Add to a job", () => addToJobForm(row.name, jobs))];
+}
+
+export function coverageTab() {
+    const answers = nodes().map(({ name }) => ({ node: name, ...query("backup.status", {}, { node: name, seconds: 60 }) }));
+    const places = new Map(guests().map(guest => [guest.id, guest.node]));
+    /** @type {Row[]} */
+    const rows = answers.flatMap(({ node, value }) => (value?.guests ?? []).map(
+        row => ({ ...row, name: row.guest, node, kind: row.kind === "machine" ? "vm" : row.kind })))
+            // The previous node of a guest may not have been asked again yet.
+            .filter(row => (places.get(`${row.kind}-${row.name}`) ?? row.node) === row.node);
+    const unprotected = rows.filter(row => !row.schedules.length).length;
+    /** @param {Row} row */
+    const key = row => `coverage-${row.kind}-${row.name}`;
+    return card(
+        { id: "coverage", title: "Last backups", actions: adminButton("backup-jobs-add", "Add job", () => backupJobForm(listChoices)) },
+        answers.map(({ node, error }) => error && failure(`The backups on ${node} are unknown: ${error.message}`, "warning")),
+        unprotected > 0 && alert("warning", `${count(unprotected, "guest is", "guests are")} in no backup job`),
+        table({
+            id: "last-backups", label: "Last backups", rows, key, sort: "Jobs", below: row => failure(row.failure || row.error, "warning"),
+            empty: answers.some(answer => answer.loading) ? spinner() : "There are no guests to back up.",
+            columns: [
+                { title: "Guest", cell: row => link(row.name, ["guests", row.kind, row.name, "backups"]), sort: row => row.name },
+                { title: "Node", cell: row => row.node, sort: row => row.node },
+                { title: "Jobs", cell: row => row.schedules.join(", ") || label("orange", "in no job"), sort: row => `${row.schedules.length} ${row.name}` },
+                { title: "Last backup in a job's target", cell: describeAge, sort: row => row.age ?? Number.MAX_VALUE },
+                actionColumn(key, row => row.name, listItems),
+            ],
+        }));
+}
