@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from pydantic import ValidationError
+
 from agent.core.errors import SlipwayError
 from agent.definitions.guest_model.cloud_init import OWN_FILES, CloudInit, read_cloud_init
 from agent.definitions.guest_model.device_change import DeviceChange
@@ -77,7 +79,7 @@ def _restore_hardware(
     fields = {key: value, **related.get(key, {})}
     try:
         HardwareChange(**fields)
-    except SlipwayError:
+    except (SlipwayError, ValidationError):
         return None
     return {"hardware": fields}
 
