@@ -90,5 +90,5 @@ def submit(page, node, submission, files=None):
                 page.fill(form, **{name: value})
         page.settle()
         page.submit(form)
-    wait_until(has_effect, page.limit, submission.check, where=node.name, interval=0.2)
+    wait_until(has_effect, page.limit, submission.check, where=node.name, interval=0.5)
     assert page.complaints() == []

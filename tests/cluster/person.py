@@ -5,11 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from agent.core.lock import file_lock
 from agent.core.process import run
 from tests.cluster.network import Switch
 from tests.cluster.node import Node
+from tests.cluster.tree import CACHE
 
 PASSWORD = "let me in"
+# All laboratories have the same addresses, so this machine can reach only one at a time.
+CABLE_LOCK = CACHE.parent / "cable.lock"
 
 
 @contextmanager
@@ -17,14 +21,15 @@ def cable(switch: Switch) -> Iterator[None]:
     """This machine's own network reaches the nodes' first link while the context lasts."""
     name = f"{switch.name}-man"
     peer = ["peer", "name", "person", "netns", switch.name]
-    run(["ip", "link", "add", name, "type", "veth", *peer])
-    try:
-        run(["ip", "-n", switch.name, "link", "set", "person", "master", "br0", "up"])
-        run(["ip", "addr", "add", f"{switch.address(254, 0)}/24", "dev", name])
-        run(["ip", "link", "set", name, "up"])
-        yield
-    finally:
-        run(["ip", "link", "del", name])
+    with file_lock(CABLE_LOCK):
+        run(["ip", "link", "add", name, "type", "veth", *peer])
+        try:
+            run(["ip", "-n", switch.name, "link", "set", "person", "master", "br0", "up"])
+            run(["ip", "addr", "add", f"{switch.address(254, 0)}/24", "dev", name])
+            run(["ip", "link", "set", name, "up"])
+            yield
+        finally:
+            run(["ip", "link", "del", name])
 
 
 def open_page(node: Node) -> None:

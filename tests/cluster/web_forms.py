@@ -93,7 +93,7 @@ def list_cluster_forms():
     return [
         *on(
             "cluster/status",
-            use("ha-enable", has(CIB, 'stonith-enabled" value="true')),
+            use("ha-enable", has("slipway ha list --json", '"enabled": true')),
             use("join-create", has("slipway token list", "node4"), node="node4"),
             use("join-* revoke", lacks("slipway token list", "node4.*(valid|unused|open)")),
             use("address-edit", has(CIB, "10.99.0.200"), address="10.99.0.200/24"),
@@ -171,8 +171,8 @@ def list_cluster_forms():
                 smarthost="10.99.0.253:25",
             ),
             use("alerts-test", f"grep -rqi test {NAS}/mail"),
-            use("silences-add", has(alerts, "node3"), name="node3"),
-            use("silence-node3 end", lacks(alerts, "node3")),
+            use("silences-add", has(alerts, '"silences": . *"node3'), name="node3"),
+            use("silence-node3 end", lacks(alerts, '"silences": . *"node3')),
         ),
         *on(
             "cluster/pools",

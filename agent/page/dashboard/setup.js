@@ -15,6 +15,7 @@ const HIDDEN = "slipway:setup-hidden";
  * @returns {{ id: string, title: string, text: string, isDone?: boolean, actions: [string, string[], string][] }[]} */
 function listSetupSteps() {
     const jobs = query("backup.schedule.list", {}, { seconds: 15 }).value;
+    /** @type {{ mail: string[], webhook: unknown } | undefined} */
     const alerts = query("alerts.show", {}, { seconds: 15 }).value?.settings;
     /** @type {{ kind: string }[]} */
     const storages = listStorages();

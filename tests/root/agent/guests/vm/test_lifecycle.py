@@ -200,9 +200,8 @@ def test_a_running_vm_of_virsh_changes_live_and_keeps_foreign_xml(vm, isos):
     assert "two.iso" in xml and xml.count("bridge='vmbr1'") == 2 and '"tags": ["a"]' in xml
 
     assert "wait for a restart: memory_bytes" in vm("set", "old", "--memory", "96M")
-    assert vm.show("old")["pending"] == [
-        {"setting": "memory_bytes", "current": str(64 << 20), "next": str(96 << 20)}
-    ]
+    pending = [(x["setting"], x["current"], x["next"]) for x in vm.show("old")["pending"]]
+    assert pending == [("memory_bytes", str(64 << 20), str(96 << 20))]
     assert "virsh --connect qemu:///system start" in vm("reboot", "old", "--dry-run")
     vm("suspend", "old")
     assert vm.show("old")["state"] == "paused" and "suspended" in vm("stop", "old", status=1)
