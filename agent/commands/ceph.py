@@ -6,6 +6,7 @@ import argparse
 import logging
 import sys
 from pathlib import Path
+from typing import Any
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
@@ -13,10 +14,11 @@ from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
-from agent.core.operation import Request
+from agent.core.operation import Operation, Plan, Request
 from agent.core.progress import format_bytes
 from agent.node.ceph import STORAGE
-from agent.storage.ceph import operations
+from agent.storage.ceph import cluster_operations as changes
+from agent.storage.ceph import operations, osd_operations
 from agent.storage.ceph.model import DEFAULT_NETWORK, CephStatus, Osd
 
 
@@ -32,6 +34,8 @@ def add_parser(commands: Subcommands) -> None:
     )
     _add_init(actions)
     _add_disk_commands(actions)
+    _add_osd_commands(actions)
+    _add_cluster_commands(actions)
     parser = add_command(
         actions,
         "status",
@@ -89,6 +93,7 @@ def _add_disk_commands(actions: Subcommands) -> None:
         "give a disk to Ceph",
         "Erase a disk and give it to Ceph. A disk that has an OSD of this cluster keeps its data.",
         "slipway ceph add-disk /dev/sdc --node node2",
+        "slipway ceph add-disk /dev/sdd --database /dev/nvme1n1",
     )
     parser.add_argument("disk", metavar="DISK", help="a whole disk, such as /dev/sdc")
     add_node_option(parser)
@@ -108,12 +113,66 @@ def _add_disk_commands(actions: Subcommands) -> None:
     set_handler(parser, remove_disk)
 
 
-def _add_change_options(parser: argparse.ArgumentParser, request: type[Request]) -> None:
+def _add_osd_commands(actions: Subcommands) -> None:
+    verbs = add_command_group(
+        actions,
+        "osd",
+        "start or stop a disk's daemon, or move its data",
+        "Control the daemon (OSD) of one of Ceph's disks. `slipway ceph status` lists them.",
+        "slipway ceph osd stop osd.3",
+    )
+    operation: Operation[Any, Plan]
+    for operation, summary, example in (
+        (osd_operations.start_osd, "start an OSD that was stopped or has failed", ""),
+        (osd_operations.stop_osd, "stop an OSD, also across reboots", ""),
+        (osd_operations.mark_out, "move an OSD's data to the other disks", ""),
+        (osd_operations.mark_in, "place data on an OSD again", ""),
+        (osd_operations.set_class, "correct an OSD's device class", " --class ssd"),
+    ):
+        parser = _add_operation(verbs, operation, summary, f" osd.3{example}")
+        parser.add_argument("osd", metavar="OSD", help="osd.NUMBER")
+
+
+def _add_cluster_commands(actions: Subcommands) -> None:
+    operation: Operation[Any, Plan]
+    for operation, summary, example in (
+        (
+            changes.change_settings,
+            "change the profile, monitors, class or network",
+            " --profile fast",
+        ),
+        (changes.add_file_system, "add the shared storage `cephfs` for files", ""),
+        (changes.rotate_keys, "replace the keys of Ceph's daemons", ""),
+    ):
+        _add_operation(actions, operation, summary, example)
+    summary = "replace a monitor's damaged store"
+    add_node_option(_add_operation(actions, changes.rebuild_monitor, summary, " --node node2"))
+
+
+def _add_operation(
+    actions: Subcommands, operation: Operation[Any, Plan], summary: str, example: str
+) -> argparse.ArgumentParser:
+    def run(options: argparse.Namespace) -> int:
+        named = {"osd": options.osd} if "osd" in options else {}
+        request = read_request(operation.request_type, options, **named)
+        return call_change(options, operation, request)
+
+    words, about = operation.name.split("."), str(operation.function.__doc__)
+    parser = add_command(actions, words[-1], summary, about, f"slipway {' '.join(words)}{example}")
+    _add_change_options(parser, operation.request_type, is_task=operation.task)
+    set_handler(parser, run)
+    return parser
+
+
+def _add_change_options(
+    parser: argparse.ArgumentParser, request: type[Request], *, is_task: bool = True
+) -> None:
     add_request_options(parser, request)
     parser.add_argument(
         "--dry-run", "--explain", action="store_true", help="only show what would happen"
     )
-    add_no_wait_option(parser)
+    if is_task:
+        add_no_wait_option(parser)
 
 
 def _parse_node_disk(text: str) -> operations.NodeDisk:
@@ -171,11 +230,18 @@ def format_status(status: CephStatus) -> str:
     if status.recovering_percent:
         rows["recovery"] = f"{status.recovering_percent} % of the copies are missing or moving"
     rows["network"] = status.network or DEFAULT_NETWORK
+    rows |= {"version": status.version, "profile": status.profile}
     rows["RAM"] = ", ".join(f"{k} {format_bytes(x)}" for k, x in status.reserved_bytes.items())
     rows["blocked"] = ", ".join(status.blocked)
     parts = ["\n".join(f"{name + ':':10}{value}" for name, value in rows.items() if value)]
+    if len(status.pools) > 1:
+        pools = (
+            (x.storage, x.device_class, format_bytes(x.used_bytes), format_bytes(x.available_bytes))
+            for x in status.pools
+        )
+        parts.append(format_table(("STORAGE", "CLASS", "USED", "AVAILABLE"), pools))
     if status.disks:
-        header = ("OSD", "NODE", "DEVICE", "STATE", "USED", "SIZE")
+        header = ("OSD", "NODE", "DEVICE", "STATE", "USED", "SIZE", "CLASS", "LATENCY")
         parts.append(format_table(header, map(_format_disk, status.disks)))
     parts += [f"{each.level}: {each.what}\n  {each.todo}" for each in status.problems]
     return "\n\n".join(parts)
@@ -185,7 +251,16 @@ def _format_disk(osd: Osd) -> tuple[str, ...]:
     state = "up" if osd.is_up else "down"
     state += ", draining" if osd.is_retiring else "" if osd.is_in else ", out"
     sizes = (format_bytes(x) if osd.size_bytes else "-" for x in (osd.used_bytes, osd.size_bytes))
-    return osd.name, osd.node or "-", osd.device or "-", state, *sizes
+    latency = f"{osd.latency_ms} ms" if osd.is_up and osd.latency_ms is not None else "-"
+    return (
+        osd.name,
+        osd.node or "-",
+        osd.device or "-",
+        state,
+        *sizes,
+        osd.device_class or "-",
+        latency,
+    )
 
 
 def write_monitor_script(options: argparse.Namespace) -> int:

@@ -46,6 +46,7 @@ _EXAMPLES = {
     "smb": "nas --server nas.example.org --share guests --username slipway --secret-file -",
     "iscsi": "san --portal 192.0.2.5 --target iqn.2026-01.org.example:guests",
     "rbd": "ceph --monitor 192.0.2.5 --monitor 192.0.2.6 --pool guests --secret-file ceph.key",
+    "cephfs": "files --monitor 192.0.2.5 --username slipway --secret-file ceph.key",
     "gluster": "shared --server 192.0.2.5 --server 192.0.2.6 --volume guests",
     "shared-lvm": "san --volume-group san --wwid 36001405a1b2c3d4e5f60718293a4b5c6 --portal "
     "192.0.2.5 --portal 198.51.100.5 --target iqn.2026-01.org.example:guests",

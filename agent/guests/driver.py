@@ -63,6 +63,10 @@ class Driver(ABC):
     def plan_start(self, name: str) -> Sequence[Command]:
         """Plan to start a stopped guest."""
 
+    def check_ha_stop(self, _name: str) -> None:
+        """Refuse a stop that would not end, because Pacemaker would then fence the node."""
+        return
+
     @abstractmethod
     def plan_power_off(self, name: str) -> Command:
         """Plan to stop an active guest at once."""

@@ -105,6 +105,7 @@ def plan_stop(kind: GuestKind, name: str, how: Shutdown = Shutdown()) -> tuple[C
         steps = driver.plan_shutdown(name, how, is_paused=state == "paused")
     if not resource:
         return tuple(steps)
+    driver.check_ha_stop(name)
     disable, wait = plan_ha_state(kind, name, resource, "stopped")
     # The guest may have shut down already, at Pacemaker's request.
     return disable, *(replace(x, may_fail=True) for x in steps), *([wait] if how.wait else [])

@@ -8,6 +8,7 @@ from __future__ import annotations
 import tomllib
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Literal
 from uuid import UUID
 
 from pydantic import IPvAnyAddress, IPvAnyNetwork, ValidationError
@@ -32,7 +33,10 @@ MIN_MEMORY_BYTES = 3 * GIB
 # The range of `osd_memory_target`: the least that Ceph accepts, and its default.
 OSD_MEMORY_RANGE = (896 * MIB, 4 * GIB)
 SMALL_OSD_BYTES = 512 * MIB
-MONITOR_AND_MANAGER_BYTES = 512 * MIB
+# Ceph's hardware guide advises against less.
+LOW_OSD_BYTES = 2 * GIB
+# The least and the most that a monitor and a manager get. The monitor's cache grows to 2 GiB.
+MONITOR_AND_MANAGER_BYTES, LARGE_MONITOR_BYTES = 512 * MIB, 3 * GIB
 
 
 class CephConfig(Model):
@@ -42,13 +46,15 @@ class CephConfig(Model):
         disks: The UUIDs of the partitions that belong to Ceph.
         network: The network for all of Ceph's traffic; by default that of Corosync's link 0.
         monitor: The address of the third monitor of a cluster with two nodes.
+        cephfs: The cluster gets a file system.
 
-    The last two apply only when Ceph is set up. Afterwards, the cluster's record holds them.
+    All but the disks are read once. Afterwards, the cluster's records hold them.
     """
 
     disks: tuple[UUID, ...] = ()
     network: IPvAnyNetwork | None = None
     monitor: IPvAnyAddress | None = None
+    cephfs: Literal[True] | None = None
 
 
 @dataclass(frozen=True)
@@ -66,11 +72,25 @@ class MemoryPlan:
 
 
 def plan_memory(memory: int, disks: int) -> MemoryPlan:
-    """Divide an eighth of the node's RAM among its OSDs."""
-    share = memory // 8 // max(disks, 1) // MIB * MIB
+    """Give each OSD the RAM that Ceph recommends, within half of the node's for all daemons."""
+    return _divide_memory(memory // 2 - plan_monitor_memory(memory), memory, disks)
+
+
+def plan_former_memory(memory: int, disks: int) -> MemoryPlan:
+    """Return what 0.3.0 gave the OSDs. A node's guests may depend on the rest."""
+    return _divide_memory(memory // 8, memory, disks)
+
+
+def plan_monitor_memory(memory: int) -> int:
+    """Return the RAM of a monitor and a manager."""
+    return min(max(memory // 16 // MIB * MIB, MONITOR_AND_MANAGER_BYTES), LARGE_MONITOR_BYTES)
+
+
+def _divide_memory(total: int, memory: int, disks: int) -> MemoryPlan:
+    share = total // max(disks, 1) // MIB * MIB
     is_small = share < OSD_MEMORY_RANGE[0]
     per_osd = SMALL_OSD_BYTES if is_small else min(share, OSD_MEMORY_RANGE[1])
-    return MemoryPlan(per_osd, is_small, per_osd * disks + MONITOR_AND_MANAGER_BYTES)
+    return MemoryPlan(per_osd, is_small, per_osd * disks + plan_monitor_memory(memory))
 
 
 def check_memory(memory: int, disks: int) -> str:

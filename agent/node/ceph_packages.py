@@ -17,6 +17,9 @@ from agent.core.progress import report_note
 
 METAPACKAGE = "slipway-ceph"
 PACKAGES = ("ceph-common", "ceph-mgr", "ceph-mon", "ceph-osd")
+# CephFS's daemon. A node that got its packages from Debian's archive with 0.3.0 lacks it.
+METADATA_SERVER = "ceph-mds"
+ALL_PACKAGES = (*PACKAGES, METADATA_SERVER)
 # `slipway upgrade` writes this file, and disables the source when the upgrade has ended.
 RELEASE_SOURCES = Path("/etc/apt/sources.list.d/slipway.sources")
 DISABLED = "Enabled: no\n"
@@ -30,15 +33,15 @@ RELEASE_OPTIONS = (
 )
 
 
-def is_installed() -> bool:
+def is_installed(packages: Sequence[str] = PACKAGES) -> bool:
     """Return whether Ceph's daemons and commands are installed and configured."""
-    query = ["dpkg-query", "--show", "--showformat=${db:Status-Status}\n", *PACKAGES]
-    return run(query, check=False).stdout.split() == ["installed"] * len(PACKAGES)
+    query = ["dpkg-query", "--show", "--showformat=${db:Status-Status}\n", *packages]
+    return run(query, check=False).stdout.split() == ["installed"] * len(packages)
 
 
-def install() -> None:
+def install(packages: Sequence[str] = PACKAGES) -> None:
     """Install Ceph unless it is installed. This starts no daemon. Raises SlipwayError."""
-    if is_installed():
+    if is_installed(packages):
         return
     with TemporaryDirectory() as name:
         folder = Path(name)
@@ -74,7 +77,7 @@ def _download_from_debian(folder: Path) -> Sequence[str]:
     """Return the command that installs the downloaded packages. Raises SlipwayError."""
     report_note("downloading Ceph from Debian's archive")
     try:
-        return _download(folder, (), *PACKAGES)
+        return _download(folder, (), *ALL_PACKAGES)
     except CommandFailed as error:
         raise SlipwayError(
             f"Ceph's packages could not be downloaded: {_summarize(error)}",

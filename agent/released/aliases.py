@@ -2529,12 +2529,20 @@ NAMES = {
     "agent.runtime.dispatch.ssh_sessions": {
         "run_in_foreground": "agent.core.foreground.run_in_foreground",
     },
+    "agent.service.application": {
+        "ConsoleResponse": "agent.released.service.ConsoleResponse",
+    },
     "agent.service.server": {
         "serve": "agent.released.service.serve",
     },
     "agent.storage.activation": {
         "activate_for_vm": "agent.guests.vm.disks.activation.activate_for_vm",
         "plan_activate_disks": "agent.guests.vm.disks.activation.plan_activate_disks",
+    },
+    "agent.storage.ceph.coordination": {
+        "GUEST_CAPS": "agent.released.constants.GUEST_CAPS",
+        "INITIAL_GROUPS": "agent.released.constants.INITIAL_GROUPS",
+        "MANAGER_POOL": "agent.storage.ceph.pools.MANAGER_POOL",
     },
     "agent.storage.ceph.disks": {
         "MISSING_DATA": "agent.released.constants.DISKS_MISSING_DATA",

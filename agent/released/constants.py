@@ -12,6 +12,8 @@ from agent.commands.parsers import Subcommands
 from agent.core import entry_point
 from agent.core.ports import RESERVED
 from agent.core.sizes import SIZE_UNITS
+from agent.storage.ceph.model import POOL
+from agent.storage.ceph.pools import format_guest_caps
 from agent.storage.model import Gluster, Iscsi, Nfs, Rbd, Smb
 
 # Until 0.1.0.
@@ -168,3 +170,5 @@ UsbIds = Annotated[
 ]
 PCI_DEVICES = Path("/sys/bus/pci/devices")
 AUTOMATIC = ("dhcp", "dhcp6", "slaac")
+INITIAL_GROUPS = 32
+GUEST_CAPS = format_guest_caps([POOL])

@@ -17,6 +17,7 @@ from pydantic.fields import FieldInfo
 
 from agent.core.command_plan import Command
 from agent.core.field_types import Host, Port, check_absolute, invalid_value_error
+from agent.core.ports import CEPH_MONITOR
 from agent.node.storage import (
     CredentialField,
     Dataset,
@@ -27,6 +28,7 @@ from agent.node.storage import (
     libvirt_uuid,
     xml_element,
 )
+from agent.storage.ceph_kernel import mount_cephfs
 
 
 def _word(value: str) -> str:
@@ -169,6 +171,30 @@ class Smb(MountedShare):
             options.append(f"domain={self.domain}")
         argv = ("mount", "-t", "cifs", "-o", ",".join(options), str(self), str(self.folder(name)))
         return Command(argv, env={"PASSWD_FILE": str(secret)} if self.username else {})
+
+
+class CephFs(MountedShare):
+    """A file system of an existing Ceph cluster."""
+
+    SECRET = CredentialField("key", "Key of the client, as in its keyring", plain=False)
+
+    kind: Literal["cephfs"] = "cephfs"
+    monitors: Hosts = Field(description="Addresses of the monitors")
+    file_system: SafeName = Field("cephfs", description="Name of the file system")
+    username: SafeName = Field("admin", description="Ceph client, without `client.`")
+
+    def __str__(self) -> str:
+        return f"{','.join(self.monitors)} {self.file_system}"
+
+    def endpoints(self) -> Sequence[tuple[str, int]]:
+        return [(host, CEPH_MONITOR) for host in self.monitors]
+
+    def mount(self, name: str, secret: Path) -> Command:
+        # After its node was blocked, the client logs in again instead of failing for good.
+        options = f"name={self.username},mds_namespace={self.file_system},recover_session=clean"
+        folder = str(self.folder(name))
+        argv = ("mount", "-t", "ceph", "-o", options, f"{','.join(self.monitors)}:/", folder)
+        return Command(argv, call=lambda: mount_cephfs(self.monitors, folder, options, secret))
 
 
 class Iscsi(RemoteStorage):
@@ -358,7 +384,18 @@ class ZfsIscsi(PoollessStorage):
 
 
 Storage = Annotated[
-    Directory | Lvm | ThinPool | Zfs | Nfs | Smb | Iscsi | Rbd | Gluster | SharedLvm | ZfsIscsi,
+    Directory
+    | Lvm
+    | ThinPool
+    | Zfs
+    | Nfs
+    | Smb
+    | Iscsi
+    | Rbd
+    | Gluster
+    | SharedLvm
+    | ZfsIscsi
+    | CephFs,
     Field(discriminator="kind"),
 ]
 # The storage types by name, in the order in which they are shown.

@@ -15,7 +15,7 @@ from pathlib import Path
 from agent import __version__
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.node.ceph_packages import METAPACKAGE, PACKAGES
+from agent.node.ceph_packages import ALL_PACKAGES, METAPACKAGE
 from agent.node.stack import CLUSTER, HYPERVISOR, SoftwareStack
 from image.core.chroot import (
     PACKAGING_LEFTOVERS,
@@ -31,11 +31,9 @@ from image.packaging.metapackage import Metapackage, build_metapackage
 from image.rootfs import zfs
 from installer.core.medium import CEPH_IMAGE, ZFS_CEPH_IMAGE, ZFS_IMAGE
 
-# Large files for Ceph's file system and object gateway, which a node does not run. An upgrade of
-# their package brings them back.
+# Large files that a node does not run. An upgrade of their package brings them back.
 UNUSED_PATHS = (
     "usr/bin/ceph-syn",
-    "usr/bin/cephfs-*",
     "usr/bin/radosgw-admin",
     "usr/lib/x86_64-linux-gnu/librgw.so.*",
 )
@@ -43,13 +41,13 @@ UNUSED_PATHS = (
 
 def list_ceph_packages(stack: SoftwareStack) -> list[str]:
     """Return Ceph's packages, or none if the stack's nodes run no guests in a cluster."""
-    return list(PACKAGES) if stack.has_role(HYPERVISOR) and stack.has_role(CLUSTER) else []
+    return list(ALL_PACKAGES) if stack.has_role(HYPERVISOR) and stack.has_role(CLUSTER) else []
 
 
 def build_ceph_deb(top: Path, folder: Path) -> None:
     """Build the metapackage for Ceph's daemons and commands."""
     about = Metapackage(METAPACKAGE, __version__, "Ceph of a Slipway node")
-    build_metapackage(about, PACKAGES, top, folder)
+    build_metapackage(about, ALL_PACKAGES, top, folder)
 
 
 def build_ceph_layer(

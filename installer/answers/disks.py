@@ -314,6 +314,11 @@ class DataPool(DiskLayout):
         description="IP address of the third monitor, on the quorum device's host; only with "
         "`ceph`, and required for a cluster of two nodes",
     )
+    cephfs: bool | None = Field(
+        None,
+        description="Also create the shared storage `cephfs`, for ISO images, snippets and other "
+        "files; only with `ceph`. Default: `false`",
+    )
 
     @property
     def pool_name(self) -> str:
@@ -331,7 +336,7 @@ class DataPool(DiskLayout):
         if self.layout != "ceph":
             if self.name is None:
                 raise conflict_error(f'layout "{self.layout}" needs name')
-            for key in ("network", "monitor"):
+            for key in ("network", "monitor", "cephfs"):
                 if getattr(self, key) is not None:
                     raise conflict_error(f'{key} has no meaning with layout "{self.layout}"')
         elif self.pool_name != CEPH_STORAGE:

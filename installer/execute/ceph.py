@@ -14,7 +14,9 @@ from installer.plan.model import PlannedFile, WriteCephConfig
 def write_ceph_config(action: WriteCephConfig, target: Path) -> None:
     """Write /etc/slipway/ceph.toml into the target. Raises SlipwayError."""
     disks = tuple(map(_read_partition_uuid, action.disks))
-    config = ceph.CephConfig(disks=disks, network=action.network, monitor=action.monitor)
+    config = ceph.CephConfig(
+        disks=disks, network=action.network, monitor=action.monitor, cephfs=action.cephfs or None
+    )
     text = ceph.render_config(config)
     ceph.parse(text)
     write_files([PlannedFile(path=str(ceph.PATH), content=text)], target)

@@ -90,7 +90,10 @@ def plan_ceph_config(answer: Answer, storage: StoragePlan) -> Iterator[WriteCeph
     """Yield the action that writes the node's settings for Ceph, if it has disks for Ceph."""
     if entry := answer.disk_setup.ceph:
         yield WriteCephConfig(
-            disks=list_ceph_disks(storage), network=entry.network, monitor=entry.monitor
+            disks=list_ceph_disks(storage),
+            network=entry.network,
+            monitor=entry.monitor,
+            cephfs=bool(entry.cephfs),
         )
 
 

@@ -92,6 +92,7 @@ class WriteCephConfig(Model):
     disks: tuple[str, ...]
     network: IPvAnyNetwork | None = None
     monitor: IPvAnyAddress | None = None
+    cephfs: bool = False
 
 
 class WriteFirstBootProgram(Model):

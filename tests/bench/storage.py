@@ -1,7 +1,8 @@
 """`./build.sh bench storage`: writes to the storages `cluster` and `local`, and Ceph's RAM.
 
 Three nodes in namespaces share this host's CPUs and disk. `qemu-img bench` writes to a raw volume
-through QEMU's block layer, as a VM with the cache mode `none` does.
+through QEMU's block layer, as a VM with the cache mode `none` does. `rbd bench` writes the same to
+an image that Ceph's own tool has created in the same pool.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from tests.cluster import ceph
 from tests.cluster.guests import IMAGES
 from tests.cluster.node import Node
 
-ROUNDS = 3
+ROUNDS = 5
 KIB, MIB = 1 << 10, 1 << 20
 VOLUME_MIB = 256
 TARGETS = {"local": f"{IMAGES}/bench", "cluster": f"rbd:{POOL}/bench"}
@@ -29,25 +30,34 @@ class Load:
     title: str
     size: int
     count: int
-    options: tuple[str, ...]
+    depth: int
+    flush_interval: int
     unit: str
 
 
 LOADS = (
-    Load("1 MiB sequential", MIB, VOLUME_MIB, ("-d", "8", "--flush-interval=256"), "MiB/s"),
-    Load("4 KiB synchronous", 4 * KIB, 1000, ("-d", "1", "--flush-interval=1"), "writes/s"),
+    Load("1 MiB sequential", MIB, VOLUME_MIB, 8, 256, "MiB/s"),
+    Load("4 KiB synchronous", 4 * KIB, 1000, 1, 1, "writes/s"),
 )
 
 
 def measure(node: Node, target: str, load: Load) -> float:
     """Return the writes per second, after checking that the data has arrived."""
-    sizes = ("-s", str(load.size), "-c", str(load.count))
+    sizes = ("-s", str(load.size), "-c", str(load.count), "-d", str(load.depth))
     pattern = str(load.size // KIB % 251)
     argv = ["qemu-img", "bench", "-w", "-f", "raw", "-t", "none", f"--pattern={pattern}"]
-    said = node.run([*argv, *sizes, *load.options, target]).stdout
+    said = node.run([*argv, *sizes, f"--flush-interval={load.flush_interval}", target]).stdout
     check = f"read -P {pattern} {load.size * (load.count - 1)} {load.size}"
     node.run(["qemu-io", "-r", "-f", "raw", "-c", check, target])
     return load.count / float(re.findall(r"completed in ([\d.]+) seconds", said)[0])
+
+
+def measure_bare(node: Node, load: Load) -> float:
+    """Return the writes per second of `rbd bench`, each of which waits for all copies."""
+    sizes = (f"--io-size={load.size}", f"--io-total={load.size * load.count}")
+    argv = ["rbd", "bench", "--rbd-cache=false", "--io-type=write", f"--io-threads={load.depth}"]
+    said = node.run([*argv, *sizes, f"{POOL}/bare"]).stdout
+    return float(re.findall(r"ops/sec:\s+([\d.]+)", said)[-1])
 
 
 def read_memory(node: Node, daemon: str) -> str:
@@ -62,12 +72,17 @@ def report(nodes: list[Node]) -> None:
     first, rows = nodes[0], []
     for storage in TARGETS:
         first.run(["virsh", "vol-create-as", storage, "bench", f"{VOLUME_MIB}M", "--format=raw"])
+    first.run(["rbd", "create", f"--size={VOLUME_MIB}M", f"{POOL}/bare"])
     for load in LOADS:
-        rounds = [[measure(first, x, load) for x in TARGETS.values()] for _ in range(ROUNDS)]
-        local, cluster = (statistics.median(each) for each in zip(*rounds, strict=True))
-        figures = (f"{each:.0f} {load.unit}" for each in (local, cluster))
-        rows.append((load.title, *figures, f"{cluster / local:.2f}"))
-    print(format_table(("writes", *TARGETS, "cluster / local"), rows), end="\n\n")
+        rounds = [
+            [*(measure(first, x, load) for x in TARGETS.values()), measure_bare(first, load)]
+            for _ in range(ROUNDS)
+        ]
+        local, cluster, bare = (statistics.median(each) for each in zip(*rounds, strict=True))
+        figures = (f"{each:.0f} {load.unit}" for each in (local, cluster, bare))
+        rows.append((load.title, *figures, f"{cluster / local:.2f}", f"{cluster / bare:.2f}"))
+    header = ("writes", *TARGETS, "rbd bench", "cluster / local", "cluster / rbd bench")
+    print(format_table(header, rows), end="\n\n")
     daemons = ("ceph-mon", "ceph-mgr", "ceph-osd")
     memory = [(node.name, *(read_memory(node, each) for each in daemons)) for node in nodes]
     print(format_table(("MiB of RAM", *daemons), memory))

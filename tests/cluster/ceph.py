@@ -36,13 +36,16 @@ create() {
 }
 for disk in $(cat /root/disks); do
     create "$disk"
-    uuid=$(sfdisk --part-uuid "/dev/$disk" 1 2>/dev/null | tr A-Z a-z)
-    [ -n "$uuid" ] || continue
-    [ -e "/sys/class/block/${disk}p1" ] || partx --add "/dev/$disk"
-    rm -f "/dev/${disk}p1"
-    create "${disk}p1"
-    chown ceph:ceph "/dev/${disk}p1"
-    ln -sfn "/dev/${disk}p1" "/dev/disk/by-partuuid/$uuid"
+    for number in 1 2; do
+        uuid=$(sfdisk --part-uuid "/dev/$disk" $number 2>/dev/null | tr A-Z a-z)
+        [ -n "$uuid" ] || continue
+        part=${disk}p$number
+        [ -e "/sys/class/block/$part" ] || partx --add --nr $number "/dev/$disk"
+        rm -f "/dev/$part"
+        create "$part"
+        chown ceph:ceph "/dev/$part"
+        ln -sfn "/dev/$part" "/dev/disk/by-partuuid/$uuid"
+    done
 done
 """
 LSBLK = """#!/bin/sh
@@ -71,6 +74,7 @@ class Rack:
 
     lab: Laboratory
     stack: ExitStack
+    released: Path | None = None
     disks: dict[int, list[str]] = field(default_factory=dict)
 
     def __getitem__(self, number: int) -> Node:
@@ -96,6 +100,10 @@ class Rack:
         """Install a node, and start it with libvirt."""
         node = self.install(number, ceph=ceph)
         node.boot()
+        # Ceph's layer has a package database, which names today's version of Slipway.
+        for deb in self.released.parent.glob("slipway_*.deb") if self.released else ():
+            shutil.copy(deb, node.root / "root")
+            node.run(["dpkg", "--install", f"/root/{deb.name}"])
         start_hosts([node])
         start_bridge(node)
         node.run(["mknod", "/dev/net/tun", "c", "10", "200"])
@@ -153,10 +161,10 @@ class Rack:
 
 
 @contextmanager
-def open_rack(name: str) -> Iterator[Rack]:
+def open_rack(name: str, released: Path | None = None) -> Iterator[Rack]:
     """The loop devices are detached after the nodes have ended."""
-    with ExitStack() as stack, laboratory(name, ceph=True) as lab:
-        yield Rack(lab, stack)
+    with ExitStack() as stack, laboratory(name, released=released, ceph=True) as lab:
+        yield Rack(lab, stack, released)
 
 
 def wait_for_status(node: Node, what: str, is_reached) -> dict:

@@ -6,8 +6,6 @@ The tests share one cluster, and each leaves it healthy.
 from __future__ import annotations
 
 import json
-import shutil
-import time
 from pathlib import Path
 
 import pytest
@@ -15,10 +13,11 @@ import pytest
 from agent.core.process import run
 from agent.storage.ceph.model import POOL
 from image.tryout.wait import wait_until
-from tests.cluster import api, ceph, upgrades
-from tests.cluster.ceph import Writer, find_osd, refuse, wait_for_problem, wait_until_healthy
+from tests.cluster import api, ceph
+from tests.cluster.ceph import Writer, find_osd, refuse, wait_for_problem
+from tests.cluster.ceph_steps import recover, start_cluster, upgrade
 from tests.cluster.cockpit import browsing
-from tests.cluster.laboratory import record, wait_online
+from tests.cluster.laboratory import record
 from tests.cluster.members import running, said, wait_for_ha, wait_for_owner, wait_running
 from tests.cluster.person import add_account, cable, open_page
 from tests.places import TOP
@@ -40,21 +39,6 @@ def writer(rack):
     return start_cluster(rack)
 
 
-def start_cluster(rack):
-    nodes = ceph.form(rack, (1, 2, 3))
-    formed = time.monotonic()
-    for node in nodes:
-        ceph.wait_for_storage(node)
-    record(test="ceph", seconds_to_storage=round(time.monotonic() - formed))
-    wait_until_healthy(nodes[0], 3)
-    writer = Writer(rack, "writer")
-    writer.start_on(nodes[0])
-    wait_for_owner(nodes[1], writer.name, "node1")
-    nodes[0].run(["slipway", "ha", "add", writer.name])
-    wait_for_ha(nodes[0], writer.name, "node1")
-    return writer
-
-
 def find_host(rack, writer):
     """Return the writer's node, and the other running nodes."""
     nodes = [node for node in rack.lab.nodes.values() if node.life]
@@ -64,16 +48,6 @@ def find_host(rack, writer):
 
     host = wait_until(look, ceph.SECONDS, "the writer to run", where="the cluster")
     return host, [node for node in nodes if node is not host]
-
-
-def recover(rack, writer, disks=3):
-    nodes = list(rack.lab.nodes.values())
-    wait_online(nodes[0], {node.name for node in nodes}, ceph.SECONDS)
-    status = wait_until_healthy(nodes[0], disks)
-    for node in nodes:
-        ceph.wait_for_storage(node)
-    writer.check_writes()
-    return status
 
 
 def test_the_pool_forms_from_the_installers_files(rack, writer):
@@ -353,6 +327,7 @@ def test_a_full_pool(rack, writer):
         return "ceph/OSD_FULL" in first.run(["slipway", "problems", "--json"], check=False).stdout
 
     wait_until(lambda: is_alerted() or None, ceph.SECONDS, "the alert", where=first.name)
+    assert "Ceph is full" in refuse(first, "maintenance", "on", "node1")
     stalled = writer.list_numbers()
     wait_for_problem(first, "OSD_FULL")
     assert writer.list_numbers() == stalled
@@ -367,20 +342,7 @@ def test_a_full_pool(rack, writer):
 
 
 def test_a_rolling_upgrade(rack, writer, tmp_path):
-    members = _, second, _ = tuple(rack.lab.nodes.values())
-    version = upgrades.publish_build(tmp_path, int(time.time()))
-    for node in members:
-        upgrades.start_agent(node)
-    shutil.copytree(tmp_path / "repository", second.root / "srv/repository")
-    lives = {node.life for node in members}
-    with writer.timing() as pause:
-        second.run(["slipway", "upgrade", "start", "--from=/srv/repository", "--accept=space"])
-        upgrades.wait_for_steps(members, ["done"] * 3)
-    record(test="ceph", upgrade=True, seconds_without_write=pause[0])
-    shown = ["dpkg-query", "--show", "--showformat=${Version}", "slipway"]
-    assert [node.run(shown).stdout for node in members] == [version] * 3
-    assert not lives & {node.life for node in members}
-    recover(rack, writer)
+    upgrade(rack, writer, tmp_path)
 
 
 def join(rack, number, *options, has_ceph=True):

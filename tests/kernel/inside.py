@@ -1,7 +1,9 @@
 """The pytest plugin in the VM: runs the tests that the host names, and sends their reports."""
 
 import json
-from functools import cache
+import traceback
+from functools import cache, partial
+from importlib import import_module
 from pathlib import Path
 
 from _pytest.runner import runtestprotocol
@@ -26,10 +28,26 @@ def ask(**message):
     return json.loads(reader.readline() or "null")
 
 
+def on_node2(function, *arguments):
+    """Call a module's function in a second VM, and return its result."""
+    answer = ask(call=[function.__module__, function.__name__, *arguments])
+    assert "error" not in answer, answer["error"]
+    return answer["value"]
+
+
+def call(module, name, *arguments):
+    try:
+        return {"value": getattr(import_module(module), name)(*arguments)}
+    except Exception:  # noqa: BLE001 - the first VM's test reports it
+        return {"error": traceback.format_exc()}
+
+
 def pytest_runtestloop(session):
-    items, reports = {item.nodeid: item for item in session.items}, []
-    while name := ask(reports=reports):
-        serialize = session.config.hook.pytest_report_to_serializable
-        done = runtestprotocol(items[name], nextitem=None)
-        reports = [serialize(config=session.config, report=each) for each in done]
+    items, result = {item.nodeid: item for item in session.items}, None
+    serialize = partial(session.config.hook.pytest_report_to_serializable, config=session.config)
+    while order := ask(result=result):
+        if isinstance(order, list):
+            result = call(*order)
+        else:
+            result = [serialize(report=x) for x in runtestprotocol(items[order], nextitem=None)]
     return True

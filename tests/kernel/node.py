@@ -2,6 +2,7 @@
 
 import io
 import shlex
+import socket
 from contextlib import redirect_stdout
 from functools import cache
 from pathlib import Path
@@ -14,6 +15,7 @@ from agent.core.wait import wait_until
 from agent.node import config, hypervisor
 from agent.node.storage import Directory
 from agent.storage import thin
+from agent.storage.ceph.model import FILE_SYSTEM
 from agent.storage.images import POOL_PATH, VmImageDirectoryMount
 from tests.kernel import DISKS, HOST, OTHER_HOST, SAN_TARGET, SAN_WWIDS
 from tests.kernel.inside import ask
@@ -22,14 +24,14 @@ from tests.root.agent.guests.container.real_node import add_template
 from tests.unit.agent.own_node import QEMU
 
 BTRFS = Path("/var/lib/slipway/pools/btrfs")
-SETTINGS = f"""fqdn = "node1.example.org"
+SETTINGS = f"""fqdn = "{socket.gethostname()}.example.org"
 storage = {{ kind = "lvm-thin", volume_group = "slipway", thin_pool = "data" }}
 data_pools.btrfs = {{ kind = "directory", path = "{BTRFS}" }}
 boot = {{ esps = [], kernel_parameters = [] }}
 """
 # A plain run tests these. `local` is the thin pool, and the others are named after their type.
 COMMON = ("local", "zfs", "nfs")
-FOR_CONTAINERS = (*COMMON, "directory", "btrfs", "lvm", "smb", "rbd")
+FOR_CONTAINERS = (*COMMON, "directory", "btrfs", "lvm", "smb", "rbd", "cephfs")
 FOR_VMS = (*FOR_CONTAINERS, "shared-lvm", "zfs-iscsi")
 SECRET = Path("/run/secret")
 BLANK = (f"/dev/disk/by-id/nvme-QEMU_NVMe_Ctrl_blank{number}" for number in range(DISKS))
@@ -120,6 +122,11 @@ def prepare(kind):
             return f"--server {HOST} --share {SHARE} {log_in_to('smb')}"
         case "rbd":
             return f"--monitor {OTHER_HOST} --pool {SHARE} {log_in_to('ceph')}"
+        case "cephfs":
+            start_server("ceph")
+            SECRET.write_text(start_server("cephfs"))
+            names = f"--file-system {FILE_SYSTEM} --username {FILE_SYSTEM}"
+            return f"--monitor {OTHER_HOST} {names} --secret-file {SECRET}"
         case "iscsi":
             start_server("iscsi")
             sh("systemctl start iscsid.service")

@@ -19,49 +19,60 @@ from tests.lab import storage_servers as servers
 from tests.unit.agent.own_node import own_network
 
 FOLDER = OUT / "lab/kernel"
+WORK = FOLDER / "work"
 PARAMETERS = "console=ttyS0 quiet panic=-1 mitigations=off init_on_alloc=0 net.ifnames=0"
 SECONDS, LUN_BYTES = 1800, 512 << 20
 MACHINE = pytest.StashKey()
 
 
 class Machine:
-    """The VM and its servers, in a network namespace of their own."""
+    """The VMs and their servers, in a network namespace of their own."""
 
     def __init__(self):
-        self.stack = ExitStack()
+        self.stack, self.ports, self.secrets = ExitStack(), {}, {}
 
     def boot(self):
         shutil.rmtree(FOLDER, ignore_errors=True)
-        work = FOLDER / "work"
-        work.mkdir(parents=True)
-        self.stack.callback(shutil.rmtree, work)
+        WORK.mkdir(parents=True)
+        self.stack.callback(shutil.rmtree, WORK)
         self.stack.enter_context(own_network())
         run(["ip", "link", "set", "lo", "up"])
         run(["ip", "address", "add", OTHER_HOST, "dev", "lo"])
-        listener = self.stack.enter_context(socket.socket(socket.AF_UNIX))
-        listener.bind(f"\0{PORT}")
-        listener.listen()
-        accelerator = detect_accelerator(boot_files.KERNEL_IMAGE)
-        self.stack.enter_context(QemuVm(describe_vm(work), work, FOLDER, accelerator))
-        connection = self.stack.enter_context(listener.accept()[0])
+        self.listener = self.stack.enter_context(socket.socket(socket.AF_UNIX))
+        self.listener.bind(f"\0{PORT}")
+        self.listener.listen()
+        self.files = boot_files.build_layer(WORK), boot_files.build_initrd(WORK)
+
+    def start_vm(self, node):
+        accelerator, enter = detect_accelerator(boot_files.KERNEL_IMAGE), self.stack.enter_context
+        enter(QemuVm(describe_vm(node, *self.files), WORK / node, FOLDER / node, accelerator))
+        connection = enter(self.listener.accept()[0])
         connection.settimeout(SECONDS)
-        self.port = self.stack.enter_context(connection.makefile("rw"))
-        self.receive_reports()
+        self.ports[node] = enter(connection.makefile("rw"))
+        self.receive_result(node)
 
-    def run(self, name):
-        print(json.dumps(name), file=self.port, flush=True)
-        return self.receive_reports()
+    def run(self, node, order):
+        """Have a VM run a test or call a function. It is started when it is first needed."""
+        if node not in self.ports:
+            self.start_vm(node)
+        print(json.dumps(order), file=self.ports[node], flush=True)
+        return self.receive_result(node)
 
-    def receive_reports(self):
-        while "server" in (message := json.loads(self.port.readline())):
-            print(json.dumps(self.start_server(message["server"])), file=self.port, flush=True)
-        return message["reports"]
+    def receive_result(self, node):
+        while "result" not in (message := json.loads(self.ports[node].readline())):
+            if (kind := message.get("server")) and kind not in self.secrets:
+                self.secrets[kind] = self.start_server(kind)
+            answer = self.secrets[kind] if kind else self.run("node2", message["call"])
+            print(json.dumps(answer), file=self.ports[node], flush=True)
+        return message["result"]
 
     def start_server(self, kind):
         """Return the secret of its account."""
-        folder, enter = FOLDER / "work" / kind, self.stack.enter_context
+        folder, enter = WORK / kind, self.stack.enter_context
         if kind == "ceph":
             return enter(servers.ceph(folder, OTHER_HOST))
+        if kind == "cephfs":
+            return enter(servers.cephfs(WORK / "ceph"))
         if kind == "iscsi":
             enter(servers.iscsi(folder, LUN_BYTES))
             add_san_target(folder)
@@ -81,16 +92,16 @@ def add_san_target(folder):
     run(["tgtadm", "--lld", "iscsi", "--op", "new", "--mode", "portal", "--param", portal])
 
 
-def describe_vm(work):
-    layers = (*boot_files.LAYERS, boot_files.build_layer(work))
+def describe_vm(node, layer, initrd):
+    layers = (*boot_files.LAYERS, layer)
     drives = (f"file={each},if=virtio,format=raw,readonly=on" for each in layers)
     return VmSpec(
-        "kernel",
+        node,
         memory_mib=3072,
         # The layers are the only virtio disks, so they keep their names.
         disks=tuple(DiskSpec(f"blank{x}", 1 << 30, bus="nvme") for x in range(DISKS)),
         nics=(NicSpec("52:54:00:00:00:01", UserNetwork()),),
-        kernel=DirectKernel(boot_files.KERNEL_IMAGE, PARAMETERS, boot_files.build_initrd(work)),
+        kernel=DirectKernel(boot_files.KERNEL_IMAGE, f"{PARAMETERS} node={node}", initrd),
         extra=(
             *(word for drive in drives for word in ("-drive", drive)),
             *("-chardev", f"socket,id=port,path={PORT},abstract=on"),
@@ -110,7 +121,7 @@ def run_inside(item):
     if MACHINE not in config.stash:
         config.stash[MACHINE] = Machine()
         config.stash[MACHINE].boot()
-    for data in config.stash[MACHINE].run(f"{item.parent.nodeid}::{item.name}"):
+    for data in config.stash[MACHINE].run("node1", f"{item.parent.nodeid}::{item.name}"):
         data |= {"nodeid": item.nodeid, "location": item.location}
         yield config.hook.pytest_report_from_serializable(config=config, data=data)
 

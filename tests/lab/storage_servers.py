@@ -12,6 +12,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from agent.core.process import run
+from agent.storage.ceph.file_system import CAPS, SERVER_CAPS
+from agent.storage.ceph.model import FILE_SYSTEM
+from agent.storage.ceph.pools import FILE_POOLS
 from image.tryout.dilation import SlowedVmClock, wrap_with_slowed_clock
 from image.tryout.wait import wait_until
 
@@ -71,6 +74,9 @@ admin socket = {folder}/$name.socket
 osd pool default size = 1
 osd crush chooseleaf type = 0
 mon allow pool size one = true
+# The cluster's own Ceph accepts only encrypted connections too.
+ms service mode = secure
+ms mon service mode = secure
 [mon]
 mon data = {folder}/mon
 [osd]
@@ -184,6 +190,26 @@ def ceph(folder: Path, address: str) -> Iterator[str]:
             yield run(
                 ["ceph-authtool", keyring, "--print-key", "--name", f"client.{ACCOUNT}"]
             ).stdout
+
+
+@contextmanager
+def cephfs(folder: Path) -> Iterator[str]:
+    """Add the cluster's file system to the Ceph in `folder`, and yield its account's key."""
+    here = ("--conf", str(folder / "ceph.conf"))
+
+    def ask(*words: str) -> str:
+        return run(["ceph", *here, *words], timeout=START_LIMIT).stdout
+
+    for pool in FILE_POOLS:
+        ask("osd", "pool", "create", pool, "8")
+    ask("fs", "new", FILE_SYSTEM, *FILE_POOLS)
+    (folder / "mds.keyring").write_text(ask("auth", "get-or-create", "mds.a", *SERVER_CAPS))
+    server = ["ceph-mds", *here, "--id", "a", "--keyring", folder / "mds.keyring", "--foreground"]
+    with _running(server, folder / "mds.log"):
+        wait_until(
+            lambda: "up:active" in ask("mds", "stat") or None, START_LIMIT, "it", where="MDS"
+        )
+        yield ask("auth", "get-or-create-key", f"client.{FILE_SYSTEM}", *CAPS)
 
 
 @contextmanager

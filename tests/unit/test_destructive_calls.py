@@ -23,6 +23,8 @@ SAFE = {"destructive_command", "plan_create_with_undo"}
 # Where else something is destroyed, and what proves that it is the right thing.
 PROVEN = {
     "agent/storage/ceph/blocklist.py": "`rm` removes an entry of the blocklist",
+    "agent/storage/ceph/crashes.py": "a dump that the manager writes at each start",
+    "agent/storage/ceph/databases.py": "`create_partition` checks the disk again, and only appends",
     "agent/storage/ceph/disks.py": (
         "reads the table; `_partition` proves the disk before it is erased"
     ),

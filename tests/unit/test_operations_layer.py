@@ -88,6 +88,7 @@ def find_operations(function, seen=()):
         names |= set(code.co_names)
         codes += [each for each in code.co_consts if isinstance(each, type(code))]
     values = [function.__globals__[name] for name in names if name in function.__globals__]
+    values += [cell.cell_contents for cell in function.__closure__ or ()]
     modules = [vars(each) for each in values if isinstance(each, type(ast))]
     values += [module[name] for module in modules for name in names if name in module]
     found = {each.name for each in values if isinstance(each, Operation)}

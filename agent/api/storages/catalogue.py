@@ -34,6 +34,7 @@ TYPES: dict[str, tuple[str, tuple[str, ...]]] = {
     "directory": ("dir", FILES),
     "nfs": ("nfs", FILES),
     "smb": ("cifs", FILES),
+    "cephfs": ("cephfs", FILES),
     "lvm-thin": ("lvmthin", FILES),
     "lvm": ("lvm", DISKS),
     "zfs": ("zfspool", DISKS),

@@ -151,6 +151,8 @@ VOLUME_GROUP_LOCKS = _declare_family("lvm-lock-", TEXT)
 # Ceph's identity and monitors, and ceph-node-NODE: a member's address and disks.
 CEPH_CLUSTER = _declare("ceph-cluster", TEXT, Watcher.CEPH)
 CEPH_NODES = _declare_family("ceph-node-", TEXT, Watcher.CEPH)
+# What the administrator has asked of Ceph. A member with 0.3.0 would drop it from ceph-cluster.
+CEPH_SETTINGS = _declare("ceph-settings", TEXT, Watcher.CEPH)
 # ceph-admitted-NODE: the time at which a fenced member last asked to leave Ceph's blocklist.
 CEPH_ADMISSIONS = _declare_family("ceph-admitted-", NUMBER)
 # ceph-error-NODE: why the member cannot set up its part of Ceph.

@@ -33,6 +33,8 @@ from agent.guests.model import GuestPowerState
 from agent.guests.query import CONTAINER_STATES
 from agent.guests.registration import find_registration
 from agent.guests.vm.definition import plan_publish
+from agent.storage.ceph.availability import check_disks_can_close
+from agent.storage.ceph.model import FILE_FOLDER, POOL
 
 
 class _ContainerDriver(Driver):
@@ -64,6 +66,11 @@ class _ContainerDriver(Driver):
         words = ("guest", "may-start", "container", name, "--from", str(source))
         check = plan_call(partial(_check_start, name, source), *words)
         return check, config.plan_lxc_start(name)
+
+    def check_ha_stop(self, name: str) -> None:
+        copy = definition_copy_path(make_guest_key("container", name))
+        if copy.exists() and any(f'"{x}' in copy.read_text() for x in (POOL, FILE_FOLDER)):
+            check_disks_can_close(name)
 
     def plan_power_off(self, name: str) -> Command:
         return config.plan_lxc_stop(name, force=True)

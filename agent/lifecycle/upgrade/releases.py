@@ -30,6 +30,7 @@ from agent.core.template import render
 from agent.lifecycle.upgrade.installed import is_older, read_versions, run_after_dpkg_lock_wait
 from agent.node import config, stack
 from agent.node.config import read_proxy
+from agent.storage.ceph.node_files import RULES
 
 INDEX, REPOSITORY = "releases.json", "repository"
 SITE_KEY = Path("/usr/share/keyrings/slipway-site.asc")
@@ -57,6 +58,7 @@ APT = (
 DIST_UPGRADE_ARGUMENTS = ("--yes", "--ignore-hold", "--allow-change-held-packages", "dist-upgrade")
 ADDRESS = re.compile(r"^URIs: (\S+)$", re.MULTILINE)
 REMOVED = re.compile(r"^Remv (\S+)", re.MULTILINE)
+CEPH_VERSIONS = re.compile(r"^Inst ceph-mon \[(?:\d+:)?(\d+)\S* \((?:\d+:)?(\d+)", re.MULTILINE)
 INSTALLED = re.compile(r"^Inst (\S+)", re.MULTILINE)
 SUITE = re.compile(rf"^{DEBIAN_SUITE}: (\S+)$", re.MULTILINE)
 ROLES = re.compile(rf"^{STACK_ROLES}: (.+)$", re.MULTILINE)
@@ -91,7 +93,8 @@ class UpgradeDryRunResult:
 
     offered, present: the versions of slipway-node in the release and on the node, or empty;
     debian: the Debian release of its packages, or empty; changed, removed: package names;
-    lost_roles: the node's roles that the release's stack lacks.
+    lost_roles: the node's roles that the release's stack lacks; ceph: the major versions of
+    Ceph's monitor before and after it, if the node uses Ceph and the release changes that package.
     """
 
     offered: str
@@ -100,6 +103,7 @@ class UpgradeDryRunResult:
     changed: Sequence[str]
     removed: Sequence[str]
     lost_roles: Sequence[str] = ()
+    ceph: Sequence[str] = ()
 
 
 class NodeVersionAndKey(LenientModel):
@@ -248,6 +252,7 @@ def simulate(name: str, source: str, *, zfs: bool) -> UpgradeDryRunResult:
         changed=INSTALLED.findall(said),
         removed=_list_lost_packages(said),
         lost_roles=_list_lost_roles(signed),
+        ceph=found.groups() if (found := CEPH_VERSIONS.search(said)) and RULES.exists() else (),
     )
 
 
@@ -280,6 +285,13 @@ def refuse_unsupported(release: UpgradeDryRunResult, own: str) -> None:
         raise SlipwayError(
             f"the release is built on Debian {release.debian}, and {own} runs {debian}",
             hint="This version of Slipway cannot upgrade a node to another Debian release.",
+            code=ErrorCode.INVALID,
+        )
+    if len(set(release.ceph)) > 1:
+        raise SlipwayError(
+            f"the release has Ceph {release.ceph[1]}, and {own} runs Ceph {release.ceph[0]}",
+            hint="Ceph must upgrade all monitors before any OSD, and cannot be rolled back. This "
+            "version of Slipway upgrades whole nodes; see docs/ceph.md.",
             code=ErrorCode.INVALID,
         )
     if is_older(release.offered, release.present):

@@ -87,7 +87,7 @@ def _check_addresses_unused(lost: set[str], own: str) -> None:
             raise _conflict(f"the cluster reaches {own} at {address}", hint)
     published = ceph.read_members().nodes.get(own) if availability.is_set_up() else None
     if published and published.is_server and published.address in lost:
-        raise _conflict(f"Ceph's daemons use {published.address}", "Keep this address.")
+        raise _conflict(f"Ceph's daemons use {published.address}", "See: slipway ceph set --help")
 
 
 def _conflict(message: str, hint: str) -> SlipwayError:

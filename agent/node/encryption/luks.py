@@ -61,6 +61,21 @@ def add_keys(device: str, keys: Keyring) -> tuple[str, str]:
     return node_slot, recovery_slot
 
 
+def take_over(device: str, recovery_key: str, label: str, keys: Keyring) -> None:
+    """Replace the keys and the label of another installation's container with this node's.
+
+    It can be interrupted and repeated. Raises SlipwayError if no key opens the container.
+    """
+    if not any(find_slot(device, key) for key in keys.node_keys):
+        if not find_slot(device, recovery_key):
+            message = "the recovery key does not open the container"
+            raise SlipwayError(message, where=device, code=ErrorCode.INVALID)
+        _add_key(device, recovery_key, keys.node_keys[0], RANDOM_KEY_OPTIONS)
+    slots = add_keys(device, keys)
+    run(["cryptsetup", "config", f"--label={label}", device])
+    remove_other_keys(device, keys, slots)
+
+
 def _add_key(device: str, known: str, new: str, options: tuple[str, ...]) -> str:
     if slot := find_slot(device, new):
         return slot

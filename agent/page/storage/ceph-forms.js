@@ -56,8 +56,9 @@ export const addCephDiskForm = members => ({
         { name: "node", label: "Node", type: "select", options: members, required: true },
         { name: "disk", label: "Disk", options: suggestDisks(values.node), required: true, help: DISK_HELP },
         ...wipeFields(values, "Erase the disk if it contains data"),
+        { name: "database", label: "Faster disk for its database", options: suggestDisks(values.node), placeholder: "None", advanced: true },
     ],
-    request: ({ disk, wipe }) => ({ disk, wipe }),
+    request: ({ disk, wipe, database }) => ({ disk, wipe, database }),
 });
 
 export const removeCephDiskForm = ({ name }) => ({

@@ -9,6 +9,7 @@ import { may } from "../core/rights.js";
 import { query } from "../core/store.js";
 import { alert, bar, card, cards, emptyState, facts, label, link, loaded, quiet, stack } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
+import { OSD_ACTIONS, addCephFsForm, cephSettingsForm, osdForm, rebuildMonitorForm } from "./ceph-changes.js";
 import { addCephDiskForm, initCephForm, removeCephDiskForm, replaceCephDiskForm } from "./ceph-forms.js";
 
 const HEALTH = { ok: ["green", "healthy"], warning: ["orange", "warning"], critical: ["red", "critical"] };
@@ -34,11 +35,20 @@ function problemAlerts(problems) {
 function statusCard(status) {
     const { used_bytes: used, available_bytes: available, recovering_percent: recovering } = status;
     const reserved = Object.entries(status.reserved_bytes).sort(([one], [other]) => compareText(one, other));
+    const actions = status.state === "ready"
+        ? [
+            adminButton("ceph-edit", "Edit", () => cephSettingsForm(status, Object.keys(status.reserved_bytes))),
+            !status.cephfs && adminButton("ceph-add-cephfs", "Add CephFS", addCephFsForm),
+        ]
+        : !status.fsid && initButton();
     return card(
-        { id: "ceph-status", title: "Status", actions: !status.fsid && initButton() },
+        { id: "ceph-status", title: "Status", actions },
         used + available > 0 && bar("Guests' data", used / (used + available), `${bytes(used)} of ${bytes(used + available)}`),
+        status.pools.slice(1).map(pool => bar(pool.storage, pool.used_bytes / (pool.used_bytes + pool.available_bytes),
+                                              `${bytes(pool.used_bytes)} of ${bytes(pool.used_bytes + pool.available_bytes)}`)),
         facts([
             ["Health", [label(...HEALTH[status.health]), status.state === "forming" && [" ", label("blue", "being set up")]]],
+            status.version && ["Version", status.version],
             status.copies > 0 && ["Copies", String(status.copies)],
             recovering > 0 && ["Recovery", `${recovering}% of the copies are missing or moving`],
             status.fsid && ["Network", status.network || "Corosync's link 0"],
@@ -54,6 +64,9 @@ function monitorsCard(monitors) {
             { title: "Name", cell: monitor => monitor.name },
             { title: "Address", cell: monitor => monitor.address },
             { title: "State", cell: monitor => monitor.in_quorum ? label("green", "in quorum") : label("red", "down") },
+            actionColumn(monitor => `ceph-monitor-${monitor.name}`, monitor => monitor.name, ({ name }) => [
+                nodeNames().includes(name) && formItem("rebuild", "Rebuild", () => rebuildMonitorForm(name)),
+            ]),
         ],
     }));
 }
@@ -70,6 +83,7 @@ function diskUsage({ name, used_bytes: used, size_bytes: size }) {
 function disksCard({ disks, monitors }) {
     const key = disk => `ceph-disk-${disk.id}`;
     const listActions = disk => [
+        ...[disk.is_up ? "stop" : "start", disk.is_in ? "out" : "in"].map(verb => formItem(verb, OSD_ACTIONS[verb].title, () => osdForm(disk.name, verb))),
         disk.node && formItem("replace", "Replace", () => replaceCephDiskForm(disk)),
         formItem("remove", "Remove", () => removeCephDiskForm(disk), true),
     ];
@@ -80,7 +94,9 @@ function disksCard({ disks, monitors }) {
             { title: "Name", cell: disk => disk.name, sort: disk => disk.id },
             { title: "Node", cell: disk => disk.node, sort: disk => disk.node },
             { title: "Device", cell: disk => disk.device },
+            { title: "Class", cell: disk => disk.device_class, sort: disk => disk.device_class },
             { title: "State", cell: diskState },
+            { title: "Latency", cell: disk => disk.is_up && disk.latency_ms !== null && `${disk.latency_ms} ms`, sort: disk => disk.latency_ms ?? -1 },
             { title: "Usage", cell: diskUsage, sort: disk => disk.used_bytes / disk.size_bytes || 0 },
             actionColumn(key, disk => disk.name, listActions),
         ],

@@ -33,6 +33,13 @@ export const KINDS = {
         title: "Ceph RBD (external)", shared: true, secret: "Key", account: "admin",
         fields: [text("monitors", "Monitors", "192.0.2.5, 192.0.2.6", { type: "list" }), text("pool", "Pool"), optional("username", "Client", { placeholder: "admin" })],
     },
+    cephfs: {
+        title: "CephFS", shared: true, secret: "Key", account: "admin",
+        fields: [
+            text("monitors", "Monitors", "192.0.2.5, 192.0.2.6", { type: "list" }), optional("file_system", "File system", { placeholder: "cephfs" }),
+            optional("username", "Client", { placeholder: "admin" }),
+        ],
+    },
     gluster: { title: "GlusterFS", shared: true, fields: [text("servers", "Servers", "192.0.2.5, 192.0.2.6", { type: "list" }), text("volume", "Volume")] },
     "shared-lvm": {
         title: "Shared LVM on a SAN", shared: true, secret: "CHAP secret",
@@ -57,7 +64,7 @@ export function kindTitle(kind) {
 }
 
 export function holdsFiles(kind) {
-    return ["dir", "directory", "netfs", "nfs", "smb"].includes(kind);
+    return ["dir", "directory", "netfs", "nfs", "smb", "cephfs"].includes(kind);
 }
 
 export function isShared(kind) {

@@ -21,12 +21,13 @@ from agent.storage.ceph import blocklist
 from agent.storage.ceph import member_operations as servers
 from agent.storage.ceph import query
 from agent.storage.ceph.member_calls import call_server
-from agent.storage.ceph.model import CLUSTER, MONITOR_HOSTS, POOL
+from agent.storage.ceph.model import CLUSTER, FILE_FOLDER, MONITOR_HOSTS, POOL
 
 # The fenced members at this boot's last admission. While they are the same, nothing is to be done.
 ADMITTED = Path("/run/slipway/ceph/admitted")
 LOCK = Path("/run/slipway/ceph/admission.lock")
 MAPPED_IMAGES = Path("/sys/bus/rbd/devices")
+BLOCK_DEVICES = Path("/sys/block")
 
 
 def admit_this_node() -> None:
@@ -56,10 +57,15 @@ def has_open_images() -> bool:
     for pid_file in RUNNING_VMS.glob("*.pid"):
         # Any guest may stop meanwhile.
         with suppress(FileNotFoundError):
-            if f"'{MONITOR_HOSTS[0]}'" in pid_file.with_suffix(".xml").read_text():
+            xml = pid_file.with_suffix(".xml").read_text()
+            if f"'{MONITOR_HOSTS[0]}'" in xml or f"'{FILE_FOLDER}/" in xml:
+                return True
+    for backing_file in BLOCK_DEVICES.glob("loop*/loop/backing_file"):
+        with suppress(FileNotFoundError):
+            if backing_file.read_text().startswith(f"{FILE_FOLDER}/"):
                 return True
     for device in MAPPED_IMAGES.glob("*"):
         with suppress(FileNotFoundError):
-            if (device / "pool").read_text().strip() == POOL:
+            if (device / "pool").read_text().startswith(POOL):
                 return True
     return False

@@ -12,6 +12,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.storage.ceph import member_operations as servers
 from agent.storage.ceph import query, status
+from agent.storage.ceph.health import FULL
 from agent.storage.ceph.member_calls import call_server
 from agent.storage.ceph.model import CLUSTER, NODES, STATUS_HINT, CephStatus
 from agent.storage.ceph.node_files import RULES
@@ -59,6 +60,19 @@ def check_node_may_stop(node: str) -> None:
         raise SlipwayError(
             f"{node} must not stop now: {reason}",
             hint=f"End the maintenance of other nodes, and wait for the recovery. {STATUS_HINT}",
+            code=ErrorCode.CONFLICT,
+        )
+
+
+def check_disks_can_close(guest: str) -> None:
+    """Raise SlipwayError if Ceph is full, so that the guest's last writes would wait.
+
+    Pacemaker fences a node on which a guest does not stop.
+    """
+    if RULES.exists() and any(x.name in ("OSD_FULL", "POOL_FULL") for x in read_status().problems):
+        raise SlipwayError(
+            f"{guest} cannot stop while Ceph is full, and its node would be fenced",
+            hint=FULL,
             code=ErrorCode.CONFLICT,
         )
 
@@ -115,7 +129,7 @@ def check_addresses_may_change(node: str, addresses: tuple[str, ...]) -> None:
         link = members.links[node].index(published.address)
         if published.address not in addresses[link : link + 1]:
             raise SlipwayError(
-                f"Ceph's daemons on {node} use {published.address}, which cannot change",
-                hint="Remove the node from the cluster, and let it join with the new address.",
+                f"Ceph's daemons on {node} use {published.address}",
+                hint="First move Ceph to another network: slipway ceph set --network CIDR",
                 code=ErrorCode.CONFLICT,
             )

@@ -42,12 +42,12 @@ class Ceph:
         """Send a command, and return its JSON; None if it prints nothing."""
         return json.loads(self.read(command, format="json", **arguments).strip() or "null")
 
-    def read(self, command: str, /, **arguments: object) -> bytes:
-        """Like `ask`, for a command with plain output."""
+    def read(self, command: str, data: bytes = b"", /, **arguments: object) -> bytes:
+        """Like `ask`, for a command with plain output, or with input."""
         # The monitors forward the manager's commands. librados's own call for them can corrupt
         # memory if a reply arrives after its timeout.
         request = json.dumps({"prefix": command, **arguments})
-        status, output, reason = self._rados.mon_command(request, b"")
+        status, output, reason = self._rados.mon_command(request, data)
         if status == -errno.ETIMEDOUT:
             raise CephUnavailableError(f"Ceph did not respond to `{command}`", hint=STATUS_HINT)
         if status:

@@ -3,36 +3,32 @@
 from __future__ import annotations
 
 import logging
+import time
 from collections.abc import Callable, Sequence
 
 from agent.cluster.pacemaker.cib import Cib
-from agent.configuration import change_section, read_section
-from agent.core.errors import ErrorCode, SlipwayError, TransientError
-from agent.core.node_entries import select_by_name
+from agent.core.errors import TransientError
 from agent.core.process import run
 from agent.core.template import render
 from agent.core.wait import poll_until
 from agent.node.ceph import STORAGE
-from agent.storage.ceph import osds, plan, query
+from agent.storage.ceph import file_system, osds, plan, pools, query
 from agent.storage.ceph.client import Ceph
 from agent.storage.ceph.model import (
     CLUSTER,
     EXTERNAL_MONITOR,
     GUEST_STORAGE,
     POOL,
+    SETTINGS,
     CephCluster,
+    CephSettings,
     Members,
     Osd,
 )
-from agent.storage.entries import make_entry
-from agent.storage.management.section import SECTION as STORAGES
 
-# The autoscaler adds placement groups as the pool grows.
-INITIAL_GROUPS = 32
-MANAGER_POOL = ".mgr"
 START_SECONDS = 30.0
-GUEST_CAPS = ["mon", "profile rbd", "osd", f"profile rbd pool={POOL}"]
-GUEST_CAPS += ["mgr", f"profile rbd pool={POOL}"]
+# A monitor that has been down for so long is replaced, if another server can run one.
+DEAD_SECONDS = 1800
 log = logging.getLogger(__name__)
 
 
@@ -48,6 +44,11 @@ def update_cluster(change: Callable[[CephCluster], dict[str, object]]) -> CephCl
     return current if current and apply(current) == current else CLUSTER.update(Cib(), apply)
 
 
+def update_settings(**changes: object) -> CephSettings:
+    """Change fields of the administrator's settings, and return them. Raises SlipwayError."""
+    return SETTINGS.update(Cib(), lambda old: (old or CephSettings()).model_copy(update=changes))
+
+
 def coordinate(ceph: Ceph, members: Members) -> list[str]:
     """Bring Ceph into line with the members, and return what is being waited for."""
     cluster = members.require_cluster()
@@ -55,16 +56,18 @@ def coordinate(ceph: Ceph, members: Members) -> list[str]:
     waiting = [*_place_monitors(ceph, members), *_retire_disks(ceph, members, cluster)]
     if not cluster.is_ready and (reason := _wait_for_daemons(ceph, cluster)):
         return [*waiting, reason]
-    _configure_pool(ceph, cluster)
-    _add_storage(ceph)
+    _configure_pools(ceph, members, cluster)
+    pools.add_storages(ceph)
     if not cluster.is_ready:
         alert = render("agent/ceph/alert.xml")
         run(["cibadmin", "--modify", "--allow-create", "--scope=configuration", "-X", alert])
         update_cluster(lambda _: {"is_ready": True})
-    # Each new disk's first start may allow a third copy, and changes no record.
+    if members.settings.cephfs and not members.list_outdated():
+        waiting += file_system.create_file_system(ceph)
+    # Each new disk's first start may allow a third copy or another pool, and changes no record.
     started = {each.uuid for each in query.read_osds(ceph) if each.has_run}
     online = (node for name, node in members.nodes.items() if name in members.online)
-    if cluster.copies < plan.FULL_COPIES and any(set(node.disks) - started for node in online):
+    if any(set(node.disks) - started for node in online):
         waiting.append("new disks to start")
     return waiting
 
@@ -81,9 +84,20 @@ def _hold_nodes_in_maintenance(ceph: Ceph, members: Members, cluster: CephCluste
 
 
 def _place_monitors(ceph: Ceph, members: Members) -> list[str]:
-    wanted = update_cluster(
-        lambda old: {"monitors": plan.choose_monitors(old.monitors, members.nodes, members.online)}
-    ).monitors
+    monitors, now = query.read_monitors(ceph), int(time.time())
+
+    def place(old: CephCluster) -> dict[str, object]:
+        absent = plan.track_absence(old.absent, monitors, members.in_maintenance, now)
+        dead = [name for name, since in absent.items() if now - since > DEAD_SECONDS]
+        # The members may have published other addresses since this run began.
+        current = query.read_members()
+        chosen = plan.choose_monitors(
+            old.monitors, current.nodes, current.online, dead=dead, placed=current.settings.monitors
+        )
+        # A member with 0.3.0 would delete the times.
+        return {"monitors": chosen, "absent": {} if members.list_outdated() else absent}
+
+    wanted = update_cluster(place).monitors
     monitors = query.read_monitors(ceph)
     obsolete = plan.select_obsolete_monitors(wanted, monitors)
     for name in obsolete:
@@ -125,44 +139,28 @@ def _wait_for_daemons(ceph: Ceph, cluster: CephCluster) -> str:
     return f"the monitor {', '.join(absent)}" if absent else ""
 
 
-def _configure_pool(ceph: Ceph, cluster: CephCluster) -> None:
+def _configure_pools(ceph: Ceph, members: Members, cluster: CephCluster) -> None:
     """The number of copies only grows, so that a lost node never lowers it."""
-    copies = max(cluster.copies, min(plan.count_hosts(query.read_osds(ceph)), plan.FULL_COPIES))
-    if cluster.is_ready and copies == cluster.copies:
-        return
-    log.info("configuring the pool with %d copies", copies)
-    settings = {
-        "osd_pool_default_size": copies,
-        "osd_pool_default_min_size": copies - 1,
-        # Of two nodes, the survivor alone must be able to report the other.
-        "mon_osd_min_down_reporters": copies - 1,
-    }
-    for name, value in settings.items():
-        ceph.ask("config set", who="global", name=name, value=str(value))
-    ceph.ask("osd pool create", pool=POOL, pg_num=INITIAL_GROUPS, size=copies)
-    ceph.ask("osd pool application enable", pool=POOL, app="rbd")
-    for pool in {POOL, MANAGER_POOL}.intersection(ceph.ask("osd pool ls")):
-        ceph.ask("osd pool set", pool=pool, var="size", val=str(copies))
-        ceph.ask("osd pool set", pool=pool, var="min_size", val=str(copies - 1))
-    update_cluster(lambda _: {"copies": copies})
+    found, known = query.read_osds(ceph), pools.read_pools(ceph)
+    if not cluster.is_ready:
+        (main, *_) = (*plan.list_usable_classes(found, cluster.copies), "")
+        disks = sum(main in ("", each.device_class) for each in found)
+        pools.create_pool(ceph, POOL, cluster.copies, disks, main)
+        if main:
+            pools.limit_to_class(ceph, main)
+        known = pools.read_pools(ceph)
+    hosts = min((plan.count_hosts(each.select_disks(found)) for each in known), default=0)
+    copies = max(cluster.copies, min(hosts, plan.FULL_COPIES))
+    if not cluster.is_ready or copies != cluster.copies:
+        log.info("configuring the pools with %d copies", copies)
+        pools.set_copies(ceph, copies)
+        update_cluster(lambda _: {"copies": copies})
+    if not members.list_outdated():
+        if not all(each.device_class for each in known):
+            pools.classify_in_place(ceph, found)
+        pools.add_class_pools(ceph, found, copies)
 
 
 def check_storage_name() -> bool:
     """Return whether the storage exists. Raises SlipwayError if another one has its name."""
-    configured = read_section(STORAGES)
-    entries = select_by_name(configured, STORAGE).values()
-    if any(each.to_storage() != GUEST_STORAGE for each in entries):
-        raise SlipwayError(
-            f"Ceph's storage is named {STORAGE}, and another storage has that name",
-            hint=f"Move its disks, and run: slipway storage delete {STORAGE}",
-            code=ErrorCode.CONFLICT,
-        )
-    return bool(entries)
-
-
-def _add_storage(ceph: Ceph) -> None:
-    if not check_storage_name():
-        account = f"client.{GUEST_STORAGE.username}"
-        key = ceph.ask("auth get-or-create-key", entity=account, caps=GUEST_CAPS)["key"]
-        entry = {STORAGE: make_entry(GUEST_STORAGE, key)}
-        change_section(STORAGES, lambda old: entry | old, summary=f"add the storage {STORAGE}")
+    return pools.check_storage(STORAGE, GUEST_STORAGE)

@@ -15,7 +15,7 @@ from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.host import read_ram_bytes
 from agent.core.process import run
-from agent.core.progress import report_note, report_output
+from agent.core.progress import report_note, report_output, warn
 from agent.core.wait import poll_until
 from agent.node import ceph as node_ceph
 from agent.node import ceph_packages
@@ -23,7 +23,7 @@ from agent.node.disk import query as disk_query
 from agent.node.disk.arrays import list_arrays
 from agent.node.disk.execute import wipe_and_partition_disk
 from agent.node.disk.model import Disk, PartitionEntry, WriteTable
-from agent.storage.ceph import client, node_files, osds, plan, query, sync
+from agent.storage.ceph import client, databases, node_files, osds, plan, query, sync
 from agent.storage.ceph.availability import explain_unsafe_loss, read_status
 from agent.storage.ceph.coordination import update_cluster
 from agent.storage.ceph.model import STATUS_HINT, CephCluster, CephStatus, Osd
@@ -41,12 +41,14 @@ class NewDisk:
     disk: Disk
     diskseq: str
     kept: str = ""
+    database: databases.NewDatabase | None = None
 
     def describe(self) -> str:
         """Say what happens to it."""
         if self.kept:
             return f"start the OSD on {self.disk.path} with the data that it has"
-        return f"erase {self.disk.path}, and create an OSD on it"
+        database = f"; {self.database.describe()}" if self.database else ""
+        return f"erase {self.disk.path}, and create an OSD on it{database}"
 
 
 def read_partition_uuid(disk: str) -> str:
@@ -77,6 +79,7 @@ def check_new_disk(
     if users := (*disk.used_by, *arrays):
         raise _refuse(path, f"the disk is in use: {', '.join(users)}")
     load_users().check_unused(path)
+    _check_has_no_database(path)
     node_files.check_config_is_managed()
     uuid, own = read_partition_uuid(path), set(map(str, node_ceph.load().disks))
     if reason := node_ceph.check_memory(read_ram_bytes(), len(own - {uuid, replaces}) + 1):
@@ -101,6 +104,14 @@ def check_new_disk(
         what = f"the disk contains data: {', '.join(disk.contents)}"
         raise _refuse(path, what, "To erase it, add --wipe.")
     return NewDisk(disk, diskseq)
+
+
+def _check_has_no_database(path: str) -> None:
+    held = databases.list_databases(path)
+    for osd in read_known_disks() if held else ():
+        if osds.derive_database_uuid(osd.uuid) in held:
+            hint = f"Run first: slipway ceph remove-disk {osd.name}"
+            raise _refuse(path, f"the disk has the database of {osd.name}", hint)
 
 
 def _refuse(path: str, reason: str, hint: str | None = None) -> SlipwayError:
@@ -133,6 +144,8 @@ def add_disk(new: NewDisk, settings: dict[str, object]) -> str:
         report_output(new.describe())
         old = read_partition_uuid(new.disk.path)
         uuid = new.kept or _partition(new)
+        if new.database:
+            databases.create_partition(new.database, uuid)
         config = node_ceph.load()
         disks = (*(each for each in config.disks if str(each) != old), UUID(uuid))
         node_ceph.save(config.model_copy(update={**settings, "disks": disks}))
@@ -172,6 +185,9 @@ def start_disk(uuid: str) -> None:
         # The manager learns the size a few seconds later.
         poll_until(lambda x: bool(x and x.size_bytes), find, START_SECONDS, POLL_SECONDS)
         report_output(f"{osd.name} runs")
+        for each in read_status().problems:
+            if each.name.startswith(("CLASS", "OSD_MEMORY")):
+                warn(f"{each.what}. {each.todo}")
         return
     raise TransientError("the disk's OSD has not started", hint=STATUS_HINT)
 
@@ -190,12 +206,19 @@ def find_disk(name: str, known: Iterable[Osd]) -> Osd:
     raise SlipwayError(f"{name} is no disk of Ceph", hint=STATUS_HINT, code=ErrorCode.NOT_FOUND)
 
 
+def check_data_fits_without(osd: Osd, status: CephStatus) -> None:
+    """Raise SlipwayError unless the other disks of each of its pools can hold all copies."""
+    groups = [pool.select_disks(status.disks) for pool in status.pools] or [list(status.disks)]
+    for disks in groups:
+        if any(each.id == osd.id for each in disks):
+            plan.check_disk_removal(osd, disks, status.copies)
+
+
 def remove_disk(name: str, *, dry_run: bool = False) -> Osd:
     """Have the members drain and remove a disk, and wait for that. Raises SlipwayError."""
     seen = query.read_members().require_cluster()
-    known = read_known_disks()
-    osd = find_disk(name, known)
-    plan.check_disk_removal(osd, known, seen.copies)
+    osd = find_disk(name, read_known_disks())
+    check_data_fits_without(osd, read_status())
     if dry_run:
         return osd
 

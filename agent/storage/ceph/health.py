@@ -6,8 +6,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, Literal
 
 from agent.cluster.store.registry import CEPH_ERRORS
-from agent.storage.ceph.model import EXTERNAL_MONITOR, CephProblem, Members, Monitor, Osd
-from agent.storage.ceph.plan import TWO_NODES
+from agent.core.progress import format_bytes
+from agent.node.ceph import LOW_OSD_BYTES, STORAGE
+from agent.storage.ceph.model import EXTERNAL_MONITOR, CephPool, CephProblem, Members, Monitor, Osd
+from agent.storage.ceph.plan import TWO_NODES, find_irreplaceable_disk
 
 DETAIL = "For details, run on a node with Ceph disks: ceph health detail"
 GROW = "Add a disk to each node with `slipway ceph add-disk`, or delete disks and snapshots."
@@ -17,9 +19,10 @@ FULL = (
 )
 START = "Start the nodes and disks that are down."
 REMEDIES = {
-    "OSD_DOWN": "Start the node. If the disk has failed, run on its node: "
-    "slipway disk replace osd.NUMBER NEW",
-    "MON_DOWN": "Start the node, or remove it with `slipway cluster remove` if it is lost.",
+    "OSD_DOWN": "Start the node, or run `slipway ceph osd start osd.NUMBER`. If the disk has "
+    "failed, run on its node: slipway disk replace osd.NUMBER NEW",
+    "MON_DOWN": "Start the node, or remove it with `slipway cluster remove` if it is lost. If the "
+    "monitor does not start, run: slipway ceph rebuild-monitor --node NODE",
     "MGR_DOWN": "On a node with a monitor, see: journalctl --unit 'ceph-mgr@*'",
     "MON_CLOCK_SKEW": "Check the time synchronization on the monitors' hosts: chronyc tracking",
     "PG_AVAILABILITY": f"Guests wait for this data. {START}",
@@ -75,13 +78,47 @@ def list_failed_disks(osds: Sequence[Osd]) -> Iterator[CephProblem]:
     """Yield the disks that Ceph has stopped using, and therefore no longer reports."""
     for each in osds:
         if each.has_run and not (each.is_in or each.is_retiring):
-            replace = f"Start it, or run on its node: slipway disk replace {each.name} NEW"
+            replace = (
+                f"Run `slipway ceph osd start {each.name}`. If the disk has failed, run on its "
+                f"node: slipway disk replace {each.name} NEW"
+            )
+            use = f"To use it again, run: slipway ceph osd in {each.name}"
             yield CephProblem(
                 name=f"OSD_OUT/{each.name}",
                 level="warning",
                 what=f"Ceph: {each.name} on {each.node} is out, and holds no data",
-                todo=f"To use it again, run: ceph osd in {each.id}" if each.is_up else replace,
+                todo=use if each.is_up else replace,
             )
+
+
+def list_risks(
+    osds: Sequence[Osd], pools: Sequence[CephPool], copies: int
+) -> Iterator[CephProblem]:
+    """Yield what Ceph's own checks do not report."""
+
+    def warning(name: str, what: str, todo: str) -> CephProblem:
+        return CephProblem(name=name, level="warning", what=f"Ceph: {what}", todo=todo)
+
+    for pool in pools:
+        if disk := find_irreplaceable_disk(pool.select_disks(osds), copies):
+            what = f"{pool.storage} has no room to restore its copies after the loss of {disk.name}"
+            yield warning(f"NO_ROOM_TO_RECOVER/{pool.storage}", what, GROW)
+    for node, size in {x.node: x.memory_bytes for x in osds if x.memory_bytes}.items():
+        if size < LOW_OSD_BYTES:
+            what = f"each OSD on {node} has {format_bytes(size)} of RAM, and needs at least 2 GiB"
+            todo = (
+                f"If {node} has the RAM, run: ceph config set osd/host:{node} osd_memory_target 4G"
+            )
+            yield warning(f"OSD_MEMORY/{node}", what, todo)
+    classes = sorted({each.device_class for each in osds if each.is_in} - {""})
+    used = {pool.device_class for pool in pools}
+    if "" in used and len(classes) > 1:
+        what = f"the storage {STORAGE} mixes {' and '.join(classes)} disks"
+        yield warning("CLASSES_MIXED", what, "Move it to one class: slipway ceph set --class CLASS")
+    for name in () if "" in used or not used else sorted(set(classes) - used):
+        what = f"the {name} disks hold no data, because no storage uses their class"
+        todo = f"Add {name} disks to {copies} nodes, or see: slipway ceph osd set --help"
+        yield warning(f"CLASS_UNUSED/{name}", what, todo)
 
 
 def list_node_problems(members: Members) -> Iterator[CephProblem]:
@@ -91,6 +128,10 @@ def list_node_problems(members: Members) -> Iterator[CephProblem]:
             todo = f"See on {node}: journalctl --unit slipway-ceph"
             what = f"Ceph on {node}: {error}"
             yield CephProblem(name=f"NODE/{node}", level="warning", what=what, todo=todo)
+    if network := members.settings.network:
+        what = f"Ceph is moving to the network {network}"
+        todo = f"If no task is doing that, run: slipway ceph set --network {network}"
+        yield CephProblem(name="NETWORK_MOVE", level="info", what=what, todo=todo)
     if members.cluster is None:
         ready = sorted(name for name, node in members.nodes.items() if node.disks)
         reason = f"; {TWO_NODES}" if len(ready) == 2 else ""

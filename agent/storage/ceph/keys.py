@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import base64
+import hashlib
 import re
 import secrets
 import struct
 import time
+from collections.abc import Sequence
 from pathlib import Path
 
 from agent.core.files import write_atomically, write_if_changed
 from agent.storage.ceph import client
+from agent.storage.ceph.daemons import DATA, Kind, give_to_ceph
 
 FOLDER = Path("/var/lib/slipway/ceph")
 MONITOR = "mon."
@@ -33,8 +36,18 @@ def read_monitor_key(fsid: str) -> str:
     """Return the monitors' keyring; empty if this node lacks it, or if it is damaged."""
     path = monitor_keyring_path(fsid)
     text = path.read_text(errors="replace") if path.exists() else ""
-    found = re.search(r"key = ([A-Za-z0-9+/]{38}==)", text)
-    return text if found and text == format_monitor_keyring(found[1]) else ""
+    return text if (key := parse_key(text)) and text == format_monitor_keyring(key) else ""
+
+
+def parse_key(keyring: str) -> str:
+    """Return the first key in a keyring, or ""."""
+    found = re.search(r"key = ([A-Za-z0-9+/]{38}==)", keyring)
+    return found[1] if found else ""
+
+
+def digest_keyring(keyring: str) -> str:
+    """Return what identifies a keyring in the cluster's records, without revealing it."""
+    return hashlib.sha256(keyring.encode()).hexdigest()[:16]
 
 
 def format_monitor_keyring(key: str) -> str:
@@ -47,8 +60,34 @@ def save_monitor_key(fsid: str, keyring: str) -> None:
     write_atomically(monitor_keyring_path(fsid), keyring, mode=0o600)
 
 
+def save_next_key(fsid: str, keyring: str) -> None:
+    """Store the keyring that a rotation is about to announce. Raises OSError."""
+    save_monitor_key(f"{fsid}-next", keyring)
+
+
+def use_next_key(fsid: str, digest: str) -> None:
+    """Make that keyring the current one, if it has been announced. Raises OSError."""
+    if digest_keyring(read_monitor_key(f"{fsid}-next")) == digest:
+        monitor_keyring_path(f"{fsid}-next").replace(monitor_keyring_path(fsid))
+
+
 def fetch_admin_key(fsid: str) -> None:
     """Store the administrator's key, which waits for the monitors' quorum. Raises SlipwayError."""
     with client.connect(MONITOR, monitor_keyring_path(fsid)) as ceph:
         keyring = ceph.read("auth get-or-create", entity=client.ADMIN, caps=ADMIN_CAPS)
     write_if_changed(client.ADMIN_KEYRING, keyring, mode=0o600)
+
+
+def fetch_daemon_key(ceph: client.Ceph, kind: Kind, name: str, caps: Sequence[str]) -> None:
+    """Store a daemon's key in its directory. Raises SlipwayError or OSError."""
+    path = DATA / kind / f"ceph-{name}" / "keyring"
+    keyring = ceph.read("auth get-or-create", entity=f"{kind}.{name}", caps=caps)
+    write_if_changed(path, keyring, mode=0o600)
+    give_to_ceph(path.parent)
+
+
+def replace_key(ceph: client.Ceph, entity: str) -> str:
+    """Give an account a new key, and return it. Its open sessions continue."""
+    ceph.ask("auth get-or-create-pending", entity=entity)
+    ceph.ask("auth commit-pending", entity=entity)
+    return str(ceph.ask("auth get-key", entity=entity)["key"])

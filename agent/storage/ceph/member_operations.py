@@ -10,7 +10,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request, operation
 from agent.runtime.dispatch.member_calls import require_member
 from agent.storage.ceph import blocklist, client, keys, plan, query, status
-from agent.storage.ceph.model import CephStatus
+from agent.storage.ceph.model import CephStatus, Osd
 
 
 class KeyRequest(Request):
@@ -65,6 +65,9 @@ def update_blocklist(request: BlocklistRequest) -> tuple[str, ...]:
 def explain_unsafe_stop(request: StopRequest) -> str:
     """Return why guests would lose access to their data without these nodes, or ""."""
     with client.connect() as ceph:
+        # A container could not unmount its disk, and Pacemaker would fence its node.
+        if any("full" in each["state"] for each in ceph.ask("osd dump")["osds"]):
+            return "Ceph is full"
         return _explain_unsafe_stop(ceph, request.nodes)
 
 
@@ -86,7 +89,12 @@ def explain_unsafe_loss(request: LossRequest) -> str:
 def _explain_unsafe_stop(ceph: client.Ceph, nodes: Collection[str]) -> str:
     if reason := plan.explain_quorum_loss(nodes, query.read_monitors(ceph)):
         return reason
-    running = [x for x in query.read_osds(ceph) if x.node in nodes and x.is_up]
+    return explain_unsafe_osd_stop(ceph, [x for x in query.read_osds(ceph) if x.node in nodes])
+
+
+def explain_unsafe_osd_stop(ceph: client.Ceph, osds: Collection[Osd]) -> str:
+    """Return why guests would lose access to their data without these disks, or ""."""
+    running = [each for each in osds if each.is_up]
     try:
         if running:
             ceph.ask("osd ok-to-stop", ids=[str(each.id) for each in running])

@@ -2,24 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Set
+from collections.abc import Iterable, Mapping, Set
 from dataclasses import dataclass, field
 from typing import Literal
 
 from agent.cluster.store import registry
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
-from agent.storage.model import Rbd
+from agent.node.storage import MOUNTS
+from agent.storage.model import CephFs, Rbd
 
 POOL = "slipway-cluster"
-MONITOR_COUNT = 3
+# A cluster has the second number of monitors once it has as many servers.
+MONITOR_COUNT, LARGE_MONITOR_COUNT = 3, 5
+# A member with 0.3.0 publishes 0. It knows one pool, three monitors and no CephSettings.
+REVISION = 1
 # The name of the monitor on the quorum device's host. No node can have it.
 EXTERNAL_MONITOR = "quorum_device"
 # /etc/hosts maps these names to the monitors, so that guests' definitions hold no addresses.
 MONITOR_HOSTS = tuple(f"slipway-ceph-{number + 1}" for number in range(MONITOR_COUNT))
 GUEST_STORAGE = Rbd(monitors=MONITOR_HOSTS, pool=POOL, username="slipway-guests")
+FILE_SYSTEM, FILE_STORAGE_NAME = "slipway-files", "cephfs"
+FILE_STORAGE = CephFs(monitors=MONITOR_HOSTS, file_system=FILE_SYSTEM, username=FILE_SYSTEM)
+FILE_FOLDER = f"{MOUNTS / FILE_STORAGE_NAME}"
 STATUS_HINT = "See: slipway ceph status"
 DEFAULT_NETWORK = "Corosync's link 0"
+
+
+def is_own_storage(storage: object) -> bool:
+    """Return whether a storage is in the cluster's own Ceph."""
+    return isinstance(storage, Rbd | CephFs) and storage.monitors == MONITOR_HOSTS
 
 
 class CephCluster(LenientModel):
@@ -34,6 +46,7 @@ class CephCluster(LenientModel):
         is_ready: The pool and the storage have been created.
         retiring: The UUIDs of the disks that are drained and then removed.
         held: The nodes in maintenance, for which Slipway has set Ceph's flag `noout`.
+        absent: The time since which each monitor has been down outside a maintenance.
     """
 
     fsid: str
@@ -46,22 +59,54 @@ class CephCluster(LenientModel):
     is_ready: bool = False
     retiring: tuple[str, ...] = ()
     held: tuple[str, ...] = ()
+    absent: dict[str, int] = {}
+
+
+class CephSettings(LenientModel):
+    """What the administrator has asked for.
+
+    Attributes:
+        monitors: The nodes that run one; empty if Slipway chooses them.
+        network, moved: The network to which Ceph is moving, and the members that use it already.
+        key: The digest of the monitors' key, once it has been rotated.
+    """
+
+    schema_version: Literal[1] = 1
+    monitors: tuple[str, ...] = ()
+    cephfs: bool = False
+    network: str = ""
+    moved: tuple[str, ...] = ()
+    key: str = ""
 
 
 class CephNode(LenientModel):
-    """What a member publishes about itself. A server has Ceph's packages; `memory` is in GiB."""
+    """What a member publishes about itself. A server has Ceph's packages; `memory` is in GiB.
+
+    `other_addresses` are its next one in a move to another network, and its previous ones, by
+    which Ceph knows the guests that have run since.
+    """
 
     address: str
     is_server: bool = False
     memory: int = 0
     disks: tuple[str, ...] = ()
     reserved_bytes: int = 0
+    other_addresses: tuple[str, ...] = ()
+    revision: int = 0
+
+    @property
+    def addresses(self) -> tuple[str, ...]:
+        """Those from which it may connect."""
+        return self.address, *self.other_addresses
 
 
 CLUSTER = registry.CEPH_CLUSTER.with_codec(
     CephCluster.model_validate_json, CephCluster.model_dump_json
 )
 NODES = registry.CEPH_NODES.with_codec(CephNode.model_validate_json, CephNode.model_dump_json)
+SETTINGS = registry.CEPH_SETTINGS.with_codec(
+    CephSettings.model_validate_json, CephSettings.model_dump_json
+)
 
 
 @dataclass(frozen=True)
@@ -77,6 +122,16 @@ class Members:
     def cluster(self) -> CephCluster | None:
         """Ceph's record; None until it is set up."""
         return CLUSTER.read(self.texts)
+
+    @property
+    def settings(self) -> CephSettings:
+        """What the administrator has asked for."""
+        return SETTINGS.read(self.texts) or CephSettings()
+
+    def list_outdated(self) -> list[str]:
+        """Return the members that run 0.3.0, or have not published anything yet."""
+        current = {name for name, node in self.nodes.items() if node.revision >= REVISION}
+        return sorted(self.links.keys() - current)
 
     def require_cluster(self) -> CephCluster:
         """Return Ceph's record. Raises SlipwayError until it is set up."""
@@ -105,7 +160,7 @@ class Members:
     def list_addresses(self, node: str) -> list[str]:
         """Return all addresses from which a member may connect to Ceph."""
         published = NODES[node].read(self.texts)
-        return sorted({*self.links.get(node, ()), *([published.address] if published else [])})
+        return sorted({*self.links.get(node, ()), *(published.addresses if published else ())})
 
     def select_blocked(self, addresses: Set[str]) -> tuple[str, ...]:
         """Return the members that have one of the blocklist's addresses."""
@@ -118,7 +173,10 @@ class Osd(LenientModel):
     Attributes:
         node: Empty until its daemon has started once.
         is_in: Ceph places data on it.
-        size_bytes: 0 if it is unknown.
+        size_bytes, memory_bytes: 0 if it is unknown. The latter is `osd_memory_target`.
+        device_class: Such as "ssd" or "hdd"; empty until its daemon has started once.
+        address: That of its last start.
+        latency_ms: The time that its disk has recently taken for a write.
     """
 
     id: int
@@ -131,11 +189,29 @@ class Osd(LenientModel):
     is_retiring: bool = False
     size_bytes: int = 0
     used_bytes: int = 0
+    device_class: str = ""
+    address: str = ""
+    latency_ms: int | None = None
+    memory_bytes: int = 0
 
     @property
     def name(self) -> str:
         """Its name in Ceph's messages and commands."""
         return f"osd.{self.id}"
+
+
+class CephPool(LenientModel):
+    """A pool for guests' disks. Without a device class, it uses all disks."""
+
+    name: str
+    storage: str
+    device_class: str = ""
+    used_bytes: int = 0
+    available_bytes: int = 0
+
+    def select_disks(self, osds: Iterable[Osd]) -> list[Osd]:
+        """Return the disks that it may use."""
+        return [each for each in osds if self.device_class in ("", each.device_class)]
 
 
 class PlacementGroup(LenientModel):
@@ -175,10 +251,11 @@ class CephStatus(LenientModel):
     Attributes:
         state: "forming" lasts from the first disk until the storage exists.
         health: The worst level of the problems; "ok" if there is none above "info".
-        used_bytes, available_bytes: The guests' data, counted once.
+        used_bytes, available_bytes: The guests' data in the storage `cluster`, counted once.
         recovering_percent: The part of the copies that is missing or in the wrong place.
         blocked: The fenced members that may not use Ceph.
         reserved_bytes: The RAM of Ceph's daemons, by node.
+        profile: "fast" while the heartbeats are shorter than Ceph's own.
     """
 
     state: Literal["absent", "forming", "ready"] = "absent"
@@ -194,3 +271,7 @@ class CephStatus(LenientModel):
     blocked: tuple[str, ...] = ()
     reserved_bytes: dict[str, int] = {}
     problems: tuple[CephProblem, ...] = ()
+    pools: tuple[CephPool, ...] = ()
+    profile: str = ""
+    version: str = ""
+    cephfs: bool = False

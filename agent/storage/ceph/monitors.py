@@ -8,10 +8,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
-from agent.core.files import write_if_changed
+from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.template import render
-from agent.node.ceph import plan_memory
 from agent.storage.ceph import client, keys, query
 from agent.storage.ceph.client import Ceph
 from agent.storage.ceph.daemons import (
@@ -26,6 +25,8 @@ from agent.storage.ceph.model import EXTERNAL_MONITOR, CephCluster
 from agent.storage.ceph.node_files import format_monitor, render_config
 
 MANAGER_CAPS = ["mon", "allow profile mgr", "osd", "allow *", "mds", "allow *"]
+# A store cannot be used at another address.
+ADDRESS_MARKER = "slipway-address"
 log = logging.getLogger(__name__)
 
 
@@ -44,13 +45,29 @@ def _is_store_of(cluster: CephCluster, name: str) -> bool:
 
 def start_monitor(cluster: CephCluster, name: str) -> None:
     """Start the monitor, after creating its store if necessary. Raises SlipwayError or OSError."""
-    if not _is_store_of(cluster, name):
-        retire_monitor(name)
+    marker = _store(name) / ADDRESS_MARKER
+    has_moved = marker.exists() and marker.read_text() != cluster.monitors[name]
+    if has_moved or not _is_store_of(cluster, name):
         _create_store(cluster, name)
+    elif not marker.exists():
+        write_atomically(marker, cluster.monitors[name])
+    keyring, own = keys.read_monitor_key(cluster.fsid), _store(name) / "keyring"
+    if keys.parse_key(keyring) != keys.parse_key(own.read_text() if own.exists() else ""):
+        log.info("giving the monitor its new key")
+        stop_daemon("mon", name)
+        write_atomically(own, keyring, mode=0o600)
+        give_to_ceph(own)
+    start_daemon("mon", name)
+
+
+def rebuild_monitor(cluster: CephCluster, name: str) -> None:
+    """Replace the monitor's store with an empty one, which copies that of the others."""
+    _create_store(cluster, name)
     start_daemon("mon", name)
 
 
 def _create_store(cluster: CephCluster, name: str) -> None:
+    """The old store is retired only when the new one exists."""
     log.info("creating the monitor")
     new = _store(name).with_name(f"new-{name}")
     shutil.rmtree(new, ignore_errors=True)
@@ -63,7 +80,9 @@ def _create_store(cluster: CephCluster, name: str) -> None:
         inputs = ("--monmap", monmap, "--keyring", keyring)
         run(["ceph-mon", "--mkfs", "--id", name, "--mon-data", new, *inputs, *AS_CEPH])
     (new / "slipway-fsid").write_text(cluster.fsid)
+    (new / ADDRESS_MARKER).write_text(cluster.monitors[name])
     flush_directory(new)
+    retire_monitor(name)
     new.rename(_store(name))
 
 
@@ -85,10 +104,7 @@ def _write_monitor_map(cluster: CephCluster, own: str, path: Path) -> None:
 
 def start_manager(ceph: Ceph, name: str) -> None:
     """Start the manager. Raises SlipwayError or OSError."""
-    path = DATA / "mgr" / f"ceph-{name}" / "keyring"
-    keyring = ceph.read("auth get-or-create", entity=f"mgr.{name}", caps=MANAGER_CAPS)
-    write_if_changed(path, keyring, mode=0o600)
-    give_to_ceph(path.parent)
+    keys.fetch_daemon_key(ceph, "mgr", name, MANAGER_CAPS)
     start_daemon("mgr", name)
 
 
@@ -118,6 +134,6 @@ def render_external_script(cluster: CephCluster) -> str:
         "agent/ceph/external-monitor.sh",
         name=EXTERNAL_MONITOR,
         fsid=cluster.fsid,
-        config=render_config(cluster, EXTERNAL_MONITOR, address, plan_memory(0, 0)),
+        config=render_config(cluster, EXTERNAL_MONITOR, address),
         keyring=keyring,
     )

@@ -11,10 +11,8 @@ from agent.cluster.network import hosts
 from agent.core import ports
 from agent.core.errors import OperatorRequiredError
 from agent.core.files import write_if_changed
-from agent.core.host import read_ram_bytes
 from agent.core.process import run
 from agent.core.template import render
-from agent.node.ceph import MemoryPlan, plan_memory
 from agent.storage.ceph import client
 from agent.storage.ceph.model import GUEST_STORAGE, MONITOR_HOSTS, CephCluster, CephNode, Members
 
@@ -23,8 +21,11 @@ HOSTS_BLOCK = hosts.Block("# Ceph's monitors, kept by slipway", "# End of Ceph's
 MANAGED = "# Managed by Slipway."
 
 
-def render_config(cluster: CephCluster, name: str, address: str, memory: MemoryPlan) -> str:
-    """Return ceph.conf for a node or for the external monitor. Pure."""
+def render_config(cluster: CephCluster, name: str, address: str, memory: object = None) -> str:
+    """Return ceph.conf for a node or for the external monitor. Pure.
+
+    `memory` is for callers of 0.3.0, and is ignored: the monitors' database has the OSDs' RAM.
+    """
     return render(
         "agent/ceph/ceph.conf",
         fsid=cluster.fsid,
@@ -32,7 +33,6 @@ def render_config(cluster: CephCluster, name: str, address: str, memory: MemoryP
         name=name,
         address=address,
         monitor=format_monitor(address),
-        memory=memory,
         guests=GUEST_STORAGE.username,
     )
 
@@ -63,15 +63,13 @@ def format_monitor_hosts(cluster: CephCluster) -> list[str]:
 def write_node_files(members: Members, cluster: CephCluster, node: CephNode) -> None:
     """Write the files, and load the rules. Raises SlipwayError or OSError."""
     check_config_is_managed()
-    peers = [each.address for each in members.nodes.values()]
+    peers = [address for each in members.nodes.values() for address in each.addresses]
     peers += [cluster.external] if cluster.external else []
     rules = render_rules(node.address, peers)
     run(["nft", "--file", "-"], input=rules)
     write_if_changed(RULES, rules)
     _write_hosts(format_monitor_hosts(cluster))
-    memory = plan_memory(read_ram_bytes(), len(node.disks))
-    text = render_config(cluster, members.own, node.address, memory)
-    write_if_changed(client.CONFIG, text)
+    write_if_changed(client.CONFIG, render_config(cluster, members.own, node.address))
 
 
 def check_config_is_managed() -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import socket
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
 
@@ -15,18 +16,21 @@ from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.files import write_atomically
 from agent.core.model import Model
-from agent.core.operation import ChangeRequest, Plan, Request, operation
+from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
 from agent.core.progress import report_note, report_output
 from agent.core.request_fields import Option
 from agent.core.wait import Backoff, poll_until, retry_with_backoff
 from agent.node.ceph import STORAGE
+from agent.node.encryption.keyring import is_encrypted
 from agent.runtime.dispatch import router
 from agent.storage.ceph import (
     admission,
     availability,
     coordination,
+    databases,
     disks,
     monitors,
+    osds,
     plan,
     query,
     sync,
@@ -59,6 +63,24 @@ class AddDiskRequest(ChangeRequest):
     wipe: Annotated[bool, _WIPE] = False
     network: IPvAnyNetwork | None = None
     monitor: IPvAnyAddress | None = None
+    database: Annotated[
+        str | None,
+        Field(min_length=1, max_length=MAX_DISK_NAME),
+        Option("a faster disk for the OSD's database; several OSDs can share it", "DISK"),
+    ] = None
+    database_bytes: Annotated[
+        Annotated[int, Field(ge=databases.MIN_BYTES)] | None,
+        Option("size of the database; default: 2 percent of DISK", "SIZE", name="database-size"),
+    ] = None
+    recovery_key: Annotated[
+        Secret | None,
+        Option(
+            "file with the recovery key of the installation that encrypted DISK",
+            "FILE",
+            name="recovery-key-file",
+            read="secret",
+        ),
+    ] = None
 
 
 class NodeDisk(Model):
@@ -186,12 +208,34 @@ def add_disk(request: AddDiskRequest) -> Plan:
             code=ErrorCode.INVALID,
         )
     disks.wait_for_monitors()
-    new = disks.check_new_disk(request.disk, wipe=request.wipe)
+    new = _plan_disk(request)
     if request.dry_run:
         return Plan(commands=(f"# {members.own}: {new.describe()}",))
+    if request.recovery_key:
+        osds.take_over_containers(new.kept, request.recovery_key.get_secret_value())
     settings = request.model_dump(include={"network", "monitor"}, exclude_none=True)
     disks.start_disk(disks.add_disk(new, settings))
     return Plan()
+
+
+def _plan_disk(request: AddDiskRequest) -> disks.NewDisk:
+    def refuse(reason: str, field: str) -> SlipwayError:
+        return SlipwayError(reason, code=ErrorCode.INVALID, field=field)
+
+    new = disks.check_new_disk(request.disk, wipe=request.wipe)
+    if request.recovery_key and not (new.kept and is_encrypted()):
+        raise refuse("a recovery key is for an existing OSD on an encrypted node", "recovery_key")
+    if not request.database:
+        if request.database_bytes:
+            raise refuse("a size needs a disk for the database", "database_bytes")
+        return new
+    if new.kept:
+        raise refuse("an existing OSD keeps its database where it is", "database")
+    size = new.disk.sectors * new.disk.sector_bytes
+    database = databases.check_new_database(request.database, request.database_bytes, size)
+    if database.disk == new.disk.path:
+        raise refuse("the database needs another disk than the data", "database")
+    return replace(new, database=database)
 
 
 @operation("ceph.remove-disk", role=Role.ADMINISTRATOR, changes=True, task=True)

@@ -8,6 +8,7 @@ import shutil
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from pathlib import Path
+from uuid import NAMESPACE_OID, uuid5
 
 from agent.core.errors import OperatorRequiredError
 from agent.core.files import write_atomically, write_if_changed
@@ -15,7 +16,7 @@ from agent.core.process import run
 from agent.core.template import render
 from agent.node import ceph as node_ceph
 from agent.node.disk.query import find_signatures
-from agent.node.encryption import devices, keyring
+from agent.node.encryption import devices, keyring, luks
 from agent.node.encryption.names import format_mapping_path, format_pool_label
 from agent.storage.ceph.client import Ceph, CephRefusalError
 from agent.storage.ceph.daemons import (
@@ -23,15 +24,18 @@ from agent.storage.ceph.daemons import (
     DATA,
     flush_directory,
     give_to_ceph,
+    restart_daemon,
     start_daemon,
     stop_daemon,
 )
+from agent.storage.ceph.keys import fetch_daemon_key
 from agent.storage.ceph.model import Osd
 
 PARTITIONS = Path("/dev/disk/by-partuuid")
 UDEV_RULES = Path("/etc/udev/rules.d/90-slipway-ceph.rules")
 # This file is written last into an OSD's directory, and holds the disk's UUID.
 MARKER = "slipway-uuid"
+STOPPED_MARKER = "slipway-stopped"
 OSD_CAPS = ["mon", "allow profile osd", "mgr", "allow profile osd", "osd", "allow *"]
 log = logging.getLogger(__name__)
 
@@ -47,9 +51,14 @@ def locate_data(uuid: str) -> Path:
     return Path(format_mapping_path(uuid)) if keyring.is_encrypted() else PARTITIONS / uuid
 
 
+def derive_database_uuid(uuid: str) -> str:
+    """Return the UUID of the partition with an OSD's database, if it has one on another disk."""
+    return str(uuid5(NAMESPACE_OID, uuid))
+
+
 def grant_access(uuids: Collection[str]) -> None:
     """Have udev give the partitions to the OSDs' account. Raises SlipwayError or OSError."""
-    rules = render("agent/ceph/disks.rules", disks=uuids)
+    rules = render("agent/ceph/disks.rules", disks=[*uuids, *map(derive_database_uuid, uuids)])
     if write_if_changed(UDEV_RULES, rules):
         run(["udevadm", "control", "--reload"])
 
@@ -69,7 +78,7 @@ def start_osd(ceph: Ceph, uuid: str, known: Osd | None) -> None:
         with suppress(CephRefusalError):
             _fetch_key(ceph, known.id)
         # Ceph reports a disk that is missing or has failed.
-        if device.exists():
+        if device.exists() and not (DATA / "osd" / f"ceph-{known.id}" / STOPPED_MARKER).exists():
             start_daemon("osd", str(known.id))
         return
     if not partition.exists():
@@ -77,8 +86,9 @@ def start_osd(ceph: Ceph, uuid: str, known: Osd | None) -> None:
             f"the disk with the partition {uuid} is missing",
             hint="Connect it, or run: slipway disk replace missing NEW",
         )
-    if keyring.is_encrypted():
-        _encrypt_partition(uuid, has_run=bool(known and known.has_run))
+    for each in (uuid, derive_database_uuid(uuid)) if keyring.is_encrypted() else ():
+        if (PARTITIONS / each).exists():
+            _encrypt_partition(each, has_run=bool(known and known.has_run))
     label = read_label(device)
     # An empty OSD with the old number would claim to have the old one's data.
     if (known is None) if label else (known and known.has_run):
@@ -112,6 +122,16 @@ def _encrypt_partition(uuid: str, *, has_run: bool) -> None:
         raise _refuse_partition(uuid, "is not encrypted with this node's key")
 
 
+def take_over_containers(uuid: str, recovery_key: str) -> None:
+    """Give the encrypted partitions of a former installation's OSD this node's keys."""
+    for each in (uuid, derive_database_uuid(uuid)):
+        if (partition := PARTITIONS / each).exists():
+            with keyring.lock_keyring() as keys:
+                label = format_pool_label(keys.label, f"osd-{each[:8]}")
+                luks.take_over(str(partition.resolve()), recovery_key, label, keys)
+            run(["udevadm", "trigger", "--settle", partition.resolve()])
+
+
 def _create_directory(ceph: Ceph, uuid: str, number: int, *, is_new: bool) -> None:
     log.info("%s osd.%d", "creating" if is_new else "taking over", number)
     device, folder = locate_data(uuid), DATA / "osd" / f"ceph-{number}"
@@ -121,10 +141,13 @@ def _create_directory(ceph: Ceph, uuid: str, number: int, *, is_new: bool) -> No
     if not is_new:
         places = ("--dev", device, "--path", folder)
         run(["ceph-bluestore-tool", "prime-osd-dir", *places, "--no-mon-config"])
-        (folder / "block").unlink(missing_ok=True)
-    (folder / "block").symlink_to(device)
+    links = {"block": device, "block.db": locate_data(derive_database_uuid(uuid))}
+    for name, target in links.items():
+        if target.exists():
+            (folder / name).unlink(missing_ok=True)
+            (folder / name).symlink_to(target)
+            give_to_ceph(target.resolve())
     _fetch_key(ceph, number)
-    give_to_ceph(folder, device.resolve())
     if is_new:
         run(["ceph-osd", "--mkfs", "--id", str(number), "--osd-uuid", uuid, *AS_CEPH])
     flush_directory(folder)
@@ -132,10 +155,18 @@ def _create_directory(ceph: Ceph, uuid: str, number: int, *, is_new: bool) -> No
 
 
 def _fetch_key(ceph: Ceph, number: int) -> None:
-    path = DATA / "osd" / f"ceph-{number}" / "keyring"
-    key = ceph.read("auth get-or-create", entity=f"osd.{number}", caps=OSD_CAPS)
-    write_if_changed(path, key, mode=0o600)
-    give_to_ceph(path)
+    fetch_daemon_key(ceph, "osd", str(number), OSD_CAPS)
+
+
+def set_stopped(number: int, *, stopped: bool) -> None:
+    """Stop an OSD of this node until it is started here again, also across reboots."""
+    marker = DATA / "osd" / f"ceph-{number}" / STOPPED_MARKER
+    if stopped:
+        write_atomically(marker, "")
+        stop_daemon("osd", str(number))
+    else:
+        marker.unlink(missing_ok=True)
+        restart_daemon("osd", str(number))
 
 
 def is_safe_to_destroy(ceph: Ceph, osd: Osd) -> bool:

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_address, ip_network
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.node.ceph import CephConfig
 from agent.storage.ceph.model import (
     EXTERNAL_MONITOR,
+    LARGE_MONITOR_COUNT,
     MONITOR_COUNT,
     CephCluster,
     CephNode,
@@ -22,7 +24,7 @@ FULL_COPIES = 3
 # Ceph stops all writes when a disk is this full.
 FULL_USAGE = 0.95
 # Ceph stops moving data to a disk at 90 %, and does not fill its disks evenly.
-MAX_USAGE_AFTER_REMOVAL = 0.85
+BACKFILL_FULL_USAGE, MAX_USAGE_AFTER_REMOVAL = 0.9, 0.85
 # In these states, an active placement group may still need a disk that is down.
 DOUBTFUL_STATES = {"stale", "inconsistent", "recovery_unfound", "backfill_unfound"}
 TWO_NODES = (
@@ -55,27 +57,58 @@ def plan_cluster(
 
 
 def choose_monitors(
-    current: Mapping[str, str], nodes: Mapping[str, CephNode], online: Collection[str]
+    current: Mapping[str, str],
+    nodes: Mapping[str, CephNode],
+    online: Collection[str],
+    *,
+    dead: Collection[str] = (),
+    placed: Sequence[str] = (),
 ) -> dict[str, str]:
     """Keep the members' monitors, and fill vacancies with the online servers that have most RAM.
 
-    A monitor on a node that was reinstalled without Ceph, or on the quorum device's host, stays
-    until a server can replace it.
+    A monitor that is `dead`, on a node that was reinstalled without Ceph, or on the quorum device's
+    host, stays until a server can replace it. `placed` is the administrator's choice.
     """
-    kept = {
-        name: nodes[name].address for name in current if name in nodes and nodes[name].is_server
-    }
+    servers = {name: node for name, node in nodes.items() if node.is_server}
+    is_large = len(servers) >= LARGE_MONITOR_COUNT and all(x.revision for x in servers.values())
+    count = len(placed) or (LARGE_MONITOR_COUNT if is_large else MONITOR_COUNT)
+    staying = placed or sorted((x for x in current if x not in dead), key=lambda x: x not in online)
+    kept = {name: servers[name].address for name in staying if name in servers}
     if EXTERNAL_MONITOR in current and not kept.keys() <= set(online):
         # The quorum depends on the external monitor now.
         kept[EXTERNAL_MONITOR] = current[EXTERNAL_MONITOR]
     spare = sorted(
-        (name for name, x in nodes.items() if x.is_server and name in online and name not in kept),
+        (name for name in servers if name in online and name not in (*kept, *dead)),
         key=lambda name: (-nodes[name].memory, name),
     )
-    last = {name: x for name, x in current.items() if name in (*nodes, EXTERNAL_MONITOR)}
+    known = (name for name in current if name in (*nodes, EXTERNAL_MONITOR))
+    last = {name: current[name] for name in sorted(known, key=lambda name: name in dead)}
     chosen = kept | {name: nodes[name].address for name in spare}
     chosen |= {name: address for name, address in last.items() if name not in chosen}
-    return dict(list(chosen.items())[:MONITOR_COUNT])
+    return dict(list(chosen.items())[:count])
+
+
+def track_absence(
+    since: Mapping[str, int], monitors: Iterable[Monitor], excused: Collection[str], now: int
+) -> dict[str, int]:
+    """Return the time since which each monitor has been down. Those of `excused` may be."""
+    down = (each.name for each in monitors if not each.in_quorum and each.name not in excused)
+    return {name: min(since.get(name, now), now) for name in down}
+
+
+def list_monitor_steps(current: Sequence[str], wanted: Sequence[str]) -> Iterator[tuple[str, ...]]:
+    """Yield sets of monitors that lead to `wanted`, each of which differs by one from the last.
+
+    A new monitor copies its state from those that the record names.
+    """
+    step = list(current)
+    leaving = [name for name in current if name not in wanted]
+    for name in (name for name in wanted if name not in current):
+        step.append(name)
+        if len(step) > len(wanted) and leaving:
+            step.remove(leaving.pop(0))
+        yield tuple(step)
+    yield tuple(wanted)
 
 
 def select_obsolete_monitors(wanted: Mapping[str, str], monitors: Sequence[Monitor]) -> list[str]:
@@ -128,7 +161,7 @@ def explain_missing_data(groups: Collection[PlacementGroup], osds: Collection[Os
 
 def check_disk_removal(disk: Osd, osds: Collection[Osd], copies: int) -> None:
     """Raise SlipwayError unless the other disks can hold all copies of the data."""
-    others = [x for x in osds if x.id != disk.id and x.is_up and x.is_in and not x.is_retiring]
+    others = _list_other_disks(disk, osds)
     hint = f"Add a disk first, or run on its node: slipway disk replace {disk.name} NEW"
     if (hosts := count_hosts(others)) < copies:
         raise SlipwayError(
@@ -136,6 +169,37 @@ def check_disk_removal(disk: Osd, osds: Collection[Osd], copies: int) -> None:
             hint=hint,
             code=ErrorCode.CONFLICT,
         )
+    if not can_hold_all_copies(others, osds, copies, MAX_USAGE_AFTER_REMOVAL):
+        raise SlipwayError(
+            f"without {disk.name}, the other disks would be more than "
+            f"{MAX_USAGE_AFTER_REMOVAL:.0%} full",
+            hint=hint,
+            code=ErrorCode.CONFLICT,
+        )
+
+
+def find_irreplaceable_disk(osds: Collection[Osd], copies: int) -> Osd | None:
+    """Return a disk whose data Ceph would move to the others after its loss, and could not.
+
+    Without enough other nodes, Ceph moves nothing, and waits for a new disk.
+    """
+    largest = {x.node: x for x in sorted(osds, key=lambda x: x.size_bytes) if x.is_in}
+    for disk in sorted(largest.values(), key=lambda each: -each.size_bytes):
+        others = _list_other_disks(disk, osds)
+        is_known = count_hosts(others) >= copies and all(each.size_bytes for each in others)
+        if is_known and not can_hold_all_copies(others, osds, copies, BACKFILL_FULL_USAGE):
+            return disk
+    return None
+
+
+def _list_other_disks(disk: Osd, osds: Collection[Osd]) -> list[Osd]:
+    return [x for x in osds if x.id != disk.id and x.is_up and x.is_in and not x.is_retiring]
+
+
+def can_hold_all_copies(
+    others: Collection[Osd], osds: Collection[Osd], copies: int, usage: float
+) -> bool:
+    """Return whether the data of `osds` fills the `others` to at most this part."""
     sizes = Counter[str]()
     for each in others:
         sizes[each.node] += each.size_bytes
@@ -144,16 +208,19 @@ def check_disk_removal(disk: Osd, osds: Collection[Osd], copies: int) -> None:
     for each in osds:
         used[each.node] += each.used_bytes
     copy = max(sum(used.values()) / copies, *used.values())
-    if (
-        sum(min(size * MAX_USAGE_AFTER_REMOVAL, copy) for size in sizes.values())
-        < copy * copies - 1
-    ):
-        raise SlipwayError(
-            f"without {disk.name}, the other disks would be more than "
-            f"{MAX_USAGE_AFTER_REMOVAL:.0%} full",
-            hint=hint,
-            code=ErrorCode.CONFLICT,
-        )
+    return sum(min(size * usage, copy) for size in sizes.values()) >= copy * copies - 1
+
+
+def list_usable_classes(osds: Collection[Osd], copies: int) -> list[str]:
+    """Return the device classes that have disks on enough nodes for a pool, the fastest first."""
+    classes = {each.device_class for each in osds if each.device_class}
+    usable = (x for x in classes if count_hosts([y for y in osds if y.device_class == x]) >= copies)
+    return sorted(usable, key=lambda name: ({"nvme": 0, "ssd": 1}.get(name, 2), name))
+
+
+def count_groups(disks: int, copies: int) -> int:
+    """Return the placement groups of a new pool: about 100 for each disk, like the autoscaler."""
+    return int(2 ** round(math.log2(max(100 * disks / copies, 1))))
 
 
 def check_initial_nodes(nodes: Collection[str], monitor: str) -> None:

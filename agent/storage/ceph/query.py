@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from ipaddress import ip_network
 from typing import Any
@@ -16,7 +16,15 @@ from agent.core.host import read_ram_bytes
 from agent.node import ceph as node_ceph
 from agent.node import ceph_packages
 from agent.storage.ceph.client import Ceph
-from agent.storage.ceph.model import STATUS_HINT, CephNode, Members, Monitor, Osd, PlacementGroup
+from agent.storage.ceph.model import (
+    REVISION,
+    STATUS_HINT,
+    CephNode,
+    Members,
+    Monitor,
+    Osd,
+    PlacementGroup,
+)
 
 
 def read_members() -> Members:
@@ -45,14 +53,27 @@ def find_own_address(members: Members, network: str) -> str:
     return min(found, key=lambda address: address not in known)
 
 
+def _find_own_addresses(members: Members, network: object) -> tuple[str, tuple[str, ...]]:
+    """Return the address that this node uses, and CephNode.other_addresses."""
+    settings, published = members.settings, members.nodes.get(members.own)
+    has_moved = members.own in settings.moved
+    address = find_own_address(members, settings.network if has_moved else str(network or ""))
+    known = {*(published.addresses if published and members.cluster else ())}
+    if settings.network:
+        known.add(find_own_address(members, settings.network))
+    return address, tuple(sorted(known - {address}))
+
+
 def describe_own_node(members: Members, config: node_ceph.CephConfig) -> CephNode:
     """Return what this node publishes. Raises OperatorRequiredError."""
     cluster, memory = members.cluster, read_ram_bytes()
-    address = find_own_address(members, cluster.network if cluster else str(config.network or ""))
+    address, other = _find_own_addresses(members, cluster.network if cluster else config.network)
     if not ceph_packages.is_installed():
-        return CephNode(address=address)
+        return CephNode(address=address, other_addresses=other, revision=REVISION)
     return CephNode(
         address=address,
+        other_addresses=other,
+        revision=REVISION,
         is_server=True,
         memory=round(memory / node_ceph.GIB),
         disks=tuple(map(str, config.disks)),
@@ -80,7 +101,9 @@ def parse_host(address: str) -> str:
 
 def read_osds(ceph: Ceph) -> list[Osd]:
     """Read the disks from the monitors alone, and therefore without their sizes."""
-    hosts = (each for each in ceph.ask("osd tree")["nodes"] if each["type"] == "host")
+    tree = ceph.ask("osd tree")["nodes"]
+    hosts = (each for each in tree if each["type"] == "host")
+    classes = {each["id"]: each.get("device_class", "") for each in tree}
     nodes = {child: host["name"] for host in hosts for child in host["children"]}
     return [
         Osd(
@@ -90,6 +113,8 @@ def read_osds(ceph: Ceph) -> list[Osd]:
             is_up=bool(each["up"]),
             is_in=bool(each["in"]),
             has_run=each["up_from"] > 0,
+            device_class=classes.get(each["osd"], ""),
+            address=parse_host(each["public_addr"]) if each["up_from"] else "",
         )
         for each in ceph.ask("osd dump")["osds"]
     ]
@@ -105,7 +130,22 @@ def read_osds_with_sizes(ceph: Ceph) -> list[Osd]:
             for each in ceph.ask("osd df")["nodes"]:
                 sizes = {"size_bytes": each["kb"] << 10, "used_bytes": each["kb_used"] << 10}
                 details.setdefault(each["id"], {}).update(sizes)
+            for each in ceph.ask("osd perf")["osdstats"].get("osd_perf_infos", ()):
+                latency = round(each["perf_stats"]["commit_latency_ms"])
+                details.setdefault(each["id"], {})["latency_ms"] = latency
     return [each.model_copy(update=details.get(each.id)) for each in read_osds(ceph)]
+
+
+def read_memory_targets(ceph: Ceph, osds: Iterable[Osd]) -> dict[str, int]:
+    """Read the RAM of each node's OSDs, as that of one of them."""
+    names = {each.node: each.name for each in osds if each.node}
+    found = {x: ceph.read("config get", who=y, key="osd_memory_target") for x, y in names.items()}
+    return {node: int(text) for node, text in found.items()}
+
+
+def read_version(ceph: Ceph) -> str:
+    """Read the version of the monitor that answers."""
+    return str(ceph.ask("version")["version"]).removeprefix("ceph version ").split()[0]
 
 
 def read_placement_groups(ceph: Ceph) -> list[PlacementGroup]:

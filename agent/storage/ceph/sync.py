@@ -18,20 +18,21 @@ from agent.cluster.store.registry import CEPH_ADMISSIONS, CEPH_ERRORS
 from agent.core.caller import acting_as
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.hints import request_run
+from agent.core.host import read_ram_bytes
 from agent.core.lock import file_lock
 from agent.core.obstacle import describe_error_with_remedy
 from agent.node import ceph as node_ceph
 from agent.node import ceph_packages
 from agent.runtime.dispatch import router
 from agent.runtime.dispatch.member_calls import THIS_MEMBER
-from agent.storage import connection
-from agent.storage.ceph import admission, client, keys
+from agent.storage import connection, registry
+from agent.storage.ceph import admission, client, crashes, file_system, keys
 from agent.storage.ceph import member_operations as servers
-from agent.storage.ceph import monitors, node_files, osds, plan, query
+from agent.storage.ceph import monitors, node_files, osds, plan, query, tuning
 from agent.storage.ceph.client import Ceph
-from agent.storage.ceph.coordination import coordinate, update_cluster
+from agent.storage.ceph.coordination import coordinate, update_cluster, update_settings
 from agent.storage.ceph.daemons import stop_daemon
-from agent.storage.ceph.model import CLUSTER, NODES, CephCluster, Members
+from agent.storage.ceph.model import CLUSTER, NODES, CephCluster, Members, is_own_storage
 
 LOCK = Path("/run/slipway/ceph/sync.lock")
 # An error must fit into a CIB attribute and a line of output.
@@ -88,6 +89,10 @@ def _synchronize_member() -> list[str]:
         # A rollback to a system from before Ceph was set up removes the packages.
         ceph_packages.install()
         return ["the next run, after the installation of Ceph's packages"]
+    if config.cephfs:
+        # The cluster's record holds it from now on.
+        update_settings(cephfs=True)
+        node_ceph.save(config.model_copy(update={"cephfs": None}))
     _found_cluster(query.read_members(), config)
     members = query.read_members()
     if (cluster := members.cluster) is None:
@@ -125,10 +130,12 @@ def _run_server(members: Members, cluster: CephCluster) -> list[str]:
     update_cluster(lambda _: {"is_formed": True})
     admission.admit_this_node()
     with client.connect() as ceph:
+        _write_tunables(ceph, members, cluster)
         if has_monitor:
             monitors.start_manager(ceph, members.own)
         elif members.own not in (each.name for each in query.read_monitors(ceph)):
             monitors.retire_monitor(members.own)
+            file_system.retire_server(members.own)
         failures: list[SlipwayError] = []
         waiting += _run_osds(ceph, cluster, failures.append)
         if (members := query.read_members()).list_online_servers()[:1] == [members.own]:
@@ -137,19 +144,36 @@ def _run_server(members: Members, cluster: CephCluster) -> list[str]:
         elif not cluster.is_ready or cluster.retiring:
             # This node takes over if the coordinator fails.
             waiting.append("the coordinating node")
+        if has_monitor and members.settings.cephfs:
+            file_system.start_server(ceph, members.own)
+        crashes.report_crashes(ceph)
     if failures:
         raise failures[0]
     return waiting
 
 
+def _write_tunables(ceph: Ceph, members: Members, cluster: CephCluster) -> None:
+    """Every server does this, because the coordinator may be the last to be upgraded."""
+    tuning.write_defaults(ceph, has_run=cluster.is_ready)
+    if disks := len(members.nodes[members.own].disks):
+        has_run = bool(osds.list_local_osds())
+        tuning.write_memory(ceph, members.own, read_ram_bytes(), disks, has_run=has_run)
+
+
 def _fetch_monitor_key(members: Members, cluster: CephCluster) -> None:
+    def is_current(keyring: str) -> bool:
+        return bool(keyring) and members.settings.key in ("", keys.digest_keyring(keyring))
+
+    keys.use_next_key(cluster.fsid, members.settings.key)
     request = servers.KeyRequest(fsid=cluster.fsid)
     for node in (cluster.founder, *members.list_online_servers()):
-        if not keys.read_monitor_key(cluster.fsid) and node in members.online - {members.own}:
+        if is_current(keys.read_monitor_key(cluster.fsid)):
+            return
+        if node in members.online - {members.own}:
             with suppress(SlipwayError), acting_as(THIS_MEMBER):
-                keyring = router.call(servers.send_monitor_key, request, node)
-                keys.save_monitor_key(cluster.fsid, keyring)
-    if not keys.read_monitor_key(cluster.fsid):
+                if is_current(keyring := router.call(servers.send_monitor_key, request, node)):
+                    keys.save_monitor_key(cluster.fsid, keyring)
+    if not is_current(keys.read_monitor_key(cluster.fsid)):
         raise TransientError("no online member has sent the key of Ceph's monitors yet")
 
 
@@ -185,11 +209,11 @@ def _delete_former_members(members: Members) -> None:
 
 
 def _connect_storage() -> list[str]:
-    """At boot, the storage cannot be connected while this node is still blocked."""
-    if node_ceph.STORAGE not in connection.list_inactive_storages():
+    """At boot, the storages cannot be connected while this node is still blocked."""
+    own = {name for name, storage in registry.load().items() if is_own_storage(storage)}
+    if own.isdisjoint(connection.list_inactive_storages()):
         return []
-    reason = connection.connect_all().get(node_ceph.STORAGE)
-    return [f"the storage: {reason}"] if reason else []
+    return [f"the storage {x}: {why}" for x, why in connection.connect_all().items() if x in own]
 
 
 def clean_up_after_leaving() -> None:
@@ -198,6 +222,7 @@ def clean_up_after_leaving() -> None:
         return
     with lock_node():
         monitors.retire_monitor(local_node_name())
+        file_system.retire_server(local_node_name())
         osds.forget_disks(osds.list_local_osds())
         for path in (*keys.FOLDER.glob("*.keyring"), admission.ADMITTED, osds.UDEV_RULES):
             path.unlink(missing_ok=True)

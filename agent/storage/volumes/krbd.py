@@ -6,15 +6,14 @@ See Documentation/ABI/testing/sysfs-bus-rbd in the kernel's source.
 from __future__ import annotations
 
 import errno
-import socket
 from contextlib import suppress
 from pathlib import Path
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.ports import format_host
 from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.storage import registry
+from agent.storage.ceph_kernel import resolve_monitors
 from agent.storage.model import Rbd, needs_secret
 
 BUS = Path("/sys/bus/rbd")
@@ -65,7 +64,7 @@ def _add(storage: str, server: Rbd, image: str) -> None:
     options = f"name={server.username}"
     if needs_secret(server):
         options += f",secret={registry.secret_path(storage).read_text().strip()}"
-    addresses, reason = _resolve_monitors(server), ""
+    addresses, reason = resolve_monitors(server.monitors), ""
     for protocol, port in PROTOCOLS:
         monitors = ",".join(f"{address}:{port}" for address in addresses)
         try:
@@ -79,15 +78,6 @@ def _add(storage: str, server: Rbd, image: str) -> None:
         hint="For the kernel's reason, run: journalctl --dmesg --grep 'rbd|libceph'",
         code=ErrorCode.UNAVAILABLE,
     )
-
-
-def _resolve_monitors(server: Rbd) -> list[str]:
-    addresses = []
-    for host in server.monitors:
-        with suppress(socket.gaierror):
-            address = str(socket.getaddrinfo(host, None)[0][4][0])
-            addresses.append(format_host(address))
-    return addresses
 
 
 def _write(action: str, text: str) -> None:

@@ -60,6 +60,7 @@ LXC = each('lxc-info --name=x --rcfile="$file" --config=lxc.hook.pre-start')
 LXC_DEFAULTS = """grep ^[^#] "$1" | while read -r key _ value; do
     [ "$(lxc-config "$key")" = "$value" ] || exit 1
 done"""
+JSON = each('python3 -m json.tool "$file"')
 MANUAL = 'mandoc -T lint -W error "$@"'
 MODPROBE = "! modprobe --showconfig 2>&1 | grep ignoring"
 # It has no other way than to start, and tells its state when it has read all.
@@ -93,11 +94,11 @@ while kill -0 $! && ! grep 'Configuration successful' /said; do sleep 0.1; done
 grep 'Configuration successful' /said"""
 SUDO = "visudo --check"
 SYSTEMD = 'systemd-analyze verify --man=no --recursive-errors=no "$@"'
-# A drop-in for a prefix has no unit of its own, so one is made up.
+# A drop-in for a prefix has no unit of its own, and Cockpit is only on nodes, so units are made up.
 SYSTEMD_ADDED = f"""set -- $(for file; do
     unit=${{file%.d/*}}
-    case $unit in *-.service)
-        unit=/tmp/$(basename "$unit" .service)any.service
+    case $unit in *-.service | */cockpit-*)
+        unit=/tmp/$(basename "$unit" | sed 's/-[.]/-any./')
         printf '[Service]\\nExecStart=/bin/true\\n' >"$unit"
     esac
     echo "$unit"
@@ -203,6 +204,7 @@ READ = {
     "package/usr/lib/modprobe.d/*": Read(trees.package, MODPROBE),
     "package/usr/lib/ocf/*": Read(trees.package, SHELL, "usr/lib/ocf/resource.d/*/*"),
     "package/usr/lib/slipway/[!c]*": Read(trees.package, SHELL),
+    "package/usr/lib/slipway/ceph-osd-may-start": Read(trees.package, SHELL),
     "package/usr/lib/slipway/ceph-mgr/*": Read(trees.package, PYTHON),
     "package/usr/lib/systemd/system-preset/*": Read(trees.package, PRESET),
     "package/usr/lib/systemd/system/*.d/*": Read(trees.package, SYSTEMD_ADDED),
@@ -212,6 +214,7 @@ READ = {
     "package/usr/lib/tmpfiles.d/*": Read(trees.package, TMPFILES),
     "package/usr/lib/udev/rules.d/*": Read(trees.package, UDEV),
     "package/usr/share/bash-completion/completions/*": Read(trees.package, COMPLETION),
+    "package/usr/share/cockpit/*": Read(trees.package, JSON, "usr/share/cockpit/*/override.json"),
     "package/usr/share/lxc/config/common.conf.d/*": Read(trees.package, LXC),
     "package/usr/share/pam-configs/*": Read(trees.package, PAM),
     "presets/*": Read(trees.adopted, PRESET, "usr/lib/systemd/system-preset/*"),
@@ -239,6 +242,7 @@ UNREAD = {
     "initramfs/etc/udev/*": "links",
     "package/etc/systemd/journald.conf.d/*": "journald reads it when it takes over the log",
     "package/usr/share/lintian/*": "lintian reads it in another test",
+    "package/usr/share/slipway/cockpit/*": "Chromium shows them in tests/cluster/test_page.py",
     "live/etc/hostname": "one name",
     "live/etc/issue": "people read it",
     "live/etc/mdadm/*": "one word; mdadm is on nodes",

@@ -297,7 +297,7 @@ def ceph(folder: Path) -> Iterator[Path]:
     fsid, files = "8b6c7a52-6f0e-4f0b-9d0b-3a1de2b5c001", {}
     for gib, one, two in ((64, "192.0.2.1", "192.0.2.9"), (4, "2001:db8::1", "2001:db8::9")):
         cluster = CephCluster(fsid=fsid, founder="a", monitors={"a": one, "b": two}, copies=2)
-        text = node_files.render_config(cluster, "a", one, node_ceph.plan_memory(gib << 30, 1))
+        text = node_files.render_config(cluster, "a", one)
         script = {"name": "b", "fsid": fsid, "config": text, "keyring": "[mon.]\n"}
         settings = node_ceph.CephConfig(disks=[fsid], monitor=two)
         files |= {

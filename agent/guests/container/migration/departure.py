@@ -48,6 +48,7 @@ from agent.guests.container.migration.arrival import RSYNC_MODULE
 from agent.guests.container.model import ContainerRequest, ShutdownSeconds
 from agent.guests.container.operations import boot_container
 from agent.guests.container.renaming import check_not_renaming, plan_delete_own_files
+from agent.guests.driver import load_driver
 from agent.guests.vm.migration.plan import check_target_node, plan_ha_move
 from agent.guests.vm.migration.query import read_migrating_guest, read_migration_members
 from agent.ha.node_dependencies import describe_node_dependencies
@@ -142,6 +143,8 @@ def _check_movable(
 ) -> None:
     name, node, state = container.name, request.node, container.seen.state
     check_not_renaming(name)
+    if container.resource:
+        load_driver("container").check_ha_stop(name)
     check_mapped_on(node, list_used_mappings(container.config.parts))
     ties = describe_node_dependencies(
         container.config.parts, GuestOperation.FAILOVER, read_storage_kinds()

@@ -69,4 +69,5 @@ def list_covered_problems(found: Overview) -> set[str]:
     if status is None or status.state != "ready":
         return set()
     suffixes = ("/space",) if status.monitors else ("/space", "")
-    return {f"{node}/storage/{STORAGE}{suffix}" for node in found.nodes for suffix in suffixes}
+    own = {STORAGE, *(each.storage for each in status.pools)}
+    return {f"{node}/storage/{name}{x}" for node in found.nodes for name in own for x in suffixes}

@@ -39,7 +39,7 @@ def publish(tmp_path: Path, keys: SiteKeys, monkeypatch: pytest.MonkeyPatch) -> 
 
     def make(version: str, sources: Path | None = None) -> Path:
         folder = tmp_path / version
-        for name in (*ceph_packages.PACKAGES, releases.NODE):
+        for name in (*ceph_packages.ALL_PACKAGES, releases.NODE):
             build_metapackage(Metapackage(name, version, "a stand-in"), ["base"], TOP, folder)
         if sources != DEBIAN_SOURCES:
             build_ceph_deb(TOP, folder)

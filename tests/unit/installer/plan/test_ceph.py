@@ -74,7 +74,7 @@ def test_each_selected_disk_gets_one_partition_of_its_whole_size(selection):
 
 def test_the_plan_names_the_reserved_memory():
     text = format_installation_plan(plan(answer(ENTRY)))
-    assert "Ceph on /dev/sdb for the storage cluster; 2.5 GiB of RAM are reserved" in text
+    assert "Ceph on /dev/sdb for the storage cluster; 5.0 GiB of RAM are reserved" in text
     assert "give /dev/sdb to the cluster's Ceph" in text
 
 

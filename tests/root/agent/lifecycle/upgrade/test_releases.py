@@ -204,6 +204,20 @@ def test_another_debian_release_is_refused(node: Path, keys: SiteKeys) -> None:
         check(publish(node, keys, "1.0", debian="forky"))
 
 
+@pytest.mark.lab
+def test_another_major_version_of_ceph_is_refused_by_a_node_that_uses_it(node, keys):
+    made = node.parent / "made"
+    about = (Metapackage(releases.NODE, "1.0", "a"), Metapackage("ceph-mon", "2:19.2.6-1", "a"))
+    debs = [build_metapackage(each, ["libc6"], TOP, made) for each in about]
+    build_release("1.0", debs, keys, made)
+    release = publish_release(made, node)
+    assert check(release) == []
+    releases.RULES.parent.mkdir(parents=True, exist_ok=True)
+    releases.RULES.touch()
+    with pytest.raises(SlipwayError, match="has Ceph 19, and node1 runs Ceph 18"):
+        check(release)
+
+
 def test_a_stack_that_lacks_a_role_fails_the_check(node: Path, keys: SiteKeys, monkeypatch) -> None:
     own = read_stack_source(find_stack_file("storage")).stack
     monkeypatch.setattr(stack, "load_installed", lambda: own)

@@ -182,3 +182,17 @@ def test_a_damaged_key_file_is_reported_without_its_content(node):
     keyring.PATH.write_text(keyring.PATH.read_text().replace('"label"', '"other"'))
     printed = node.slipway("status", exits=1)
     assert "is damaged" in printed and RECOVERY_KEY not in printed
+
+
+def test_a_new_installation_takes_a_container_over_with_the_old_recovery_key(node, tpm):
+    node.install(make_policy("tpm2", []))
+    old, device = keyring.load(), node.devices[1]
+    new = keyring.create_keyring("slipway-ba9876543210", make_policy("tpm2", []), None, "")
+    with pytest.raises(SlipwayError, match="does not open"):
+        luks.take_over(device, "wrong", "new-label", new)
+    assert node.accepts(old.node_keys[0]) == BOTH
+    for _repetition in range(2):
+        luks.take_over(device, RECOVERY_KEY, "new-label", new)
+    assert node.accepts(new.node_keys[0]) == [False, True]
+    assert node.accepts(old.node_keys[0]) == node.accepts(RECOVERY_KEY) == [True, False]
+    assert "new-label" in run(["cryptsetup", "luksDump", device]).stdout

@@ -13,7 +13,7 @@ from agent.definitions import disk_dependencies
 from agent.node import ceph as node_ceph
 from agent.node.disk import execute
 from agent.node.disk import query as disk_query
-from agent.storage.ceph import disks, node_files, osds, replacement
+from agent.storage.ceph import databases, disks, node_files, osds, replacement
 from agent.storage.ceph.model import Osd
 from tests.unit.agent.own_node import own_folders
 
@@ -24,7 +24,7 @@ def known(tmp_path, monkeypatch):
     found, parse = [], disk_query.parse_disk
     monkeypatch.setattr(disks, "read_known_disks", lambda: tuple(found))
     monkeypatch.setattr(disk_dependencies, "list_dependent_guests", lambda *_, **_named: ())
-    monkeypatch.setattr(disks.ceph_packages, "is_installed", lambda: True)
+    monkeypatch.setattr(disks.ceph_packages, "is_installed", lambda *_: True)
     monkeypatch.setattr(disks, "read_ram_bytes", lambda: 8 << 30)
     monkeypatch.setattr(execute, "wait_for_devices", lambda _devices: None)
     monkeypatch.setattr(disk_query, "parse_disk", lambda x, y: parse(x | {"type": "disk"}, y))
@@ -39,11 +39,12 @@ def known(tmp_path, monkeypatch):
 def plug(known, tmp_path):
     devices = []
 
-    def make(gib=5):
+    def make(gib=5, partitions=False):
         image = tmp_path / f"disk{len(devices)}"
         image.touch()
         os.truncate(image, gib << 30)
-        devices.append(run(["losetup", "--find", "--show", image]).stdout.strip())
+        options = ["--partscan"] * partitions
+        devices.append(run(["losetup", "--find", "--show", *options, image]).stdout.strip())
         return devices[-1]
 
     yield make
@@ -125,3 +126,20 @@ def test_no_empty_osd_takes_the_place_of_one_that_had_data(plug, tmp_path, monke
     (tmp_path / "id").symlink_to(plug())
     with pytest.raises(OperatorRequiredError, match="has lost its label"):
         osds.start_osd(None, "id", Osd(id=4, uuid="id", has_run=True))
+
+
+def test_a_disk_with_a_database_takes_others_and_is_not_erased(plug, known, monkeypatch):
+    monkeypatch.setattr(databases, "list_arrays", tuple)
+    monkeypatch.setattr(databases, "wait_for_devices", lambda _devices: None)
+    device = plug(partitions=True)
+    for uuid in "ab":
+        databases.create_partition(databases.check_new_database(device, 2 << 30, 0), uuid)
+    assert databases.list_databases(device) == set(map(osds.derive_database_uuid, "ab"))
+    with pytest.raises(SlipwayError, match="needs 2.0 GiB"):
+        databases.check_new_database(device, None, 100 << 30)
+    known.append(Osd(id=7, uuid="b"))
+    with pytest.raises(SlipwayError, match="has the database of osd.7"):
+        add(device, wipe=True)
+    run(["mkswap", other := plug()])
+    with pytest.raises(SlipwayError, match="must hold nothing else: swap"):
+        databases.check_new_database(other, None, 0)

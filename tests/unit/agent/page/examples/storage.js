@@ -17,6 +17,7 @@ const STORAGES = [
     { kind: "smb", server: "192.0.2.5", share: "guests", domain: "example" },
     { kind: "iscsi", portal: "192.0.2.5", port: "3261", target: TARGET },
     { kind: "rbd", monitors: "192.0.2.5, 192.0.2.6", pool: "guests", secret: "s3cret" },
+    { kind: "cephfs", monitors: "192.0.2.5", file_system: "files", secret: "s3cret" },
     { kind: "gluster", servers: "192.0.2.5, 192.0.2.6", volume: "guests" },
     { kind: "shared-lvm", volume_group: "san", wwids: "36001405a1b2c3d4e5f60718293a4b5c6", portals: "192.0.2.5", target: TARGET },
     { kind: "zfs-iscsi", server: "192.0.2.5", host_key: "ssh-ed25519 AAAAC3Nz", dataset: "tank/guests", target: TARGET, ssh_port: "2222", secret: "s3cret" },

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from agent.commands.ceph import format_status
 from agent.storage.ceph import health
-from agent.storage.ceph.model import EXTERNAL_MONITOR, CephStatus
+from agent.storage.ceph.model import EXTERNAL_MONITOR, CephPool, CephStatus
 from tests.unit.agent.storage.ceph.samples import make_monitors, make_osd
 
 OSDS = [make_osd(0, "a"), make_osd(1, "b"), make_osd(2, "c", is_up=False, has_run=True)]
@@ -54,7 +56,22 @@ def test_the_status_as_text():
         problems=translate(["OSD_DOWN"]).values(),
     )
     lines = [" ".join(line.split()) for line in format_status(status).splitlines()]
-    assert {"monitors: a, b, c (down)", "blocked: c", "osd.2 c - down 10.0 GiB 100.0 GiB"} < {
+    assert {"monitors: a, b, c (down)", "blocked: c", "osd.2 c - down 10.0 GiB 100.0 GiB - -"} < {
         *lines
     }
     assert "slipway ceph init" in format_status(CephStatus())
+
+
+@pytest.mark.parametrize(
+    ("pool_class", "gib", "names"),
+    [
+        ("", 4, ["CLASSES_MIXED"]),
+        ("ssd", 4, ["CLASS_UNUSED/hdd"]),
+        ("ssd", 1, ["OSD_MEMORY/a", "CLASS_UNUSED/hdd"]),
+    ],
+)
+def test_mixed_classes_and_too_little_ram_are_reported(pool_class, gib, names):
+    osds = [make_osd(number, x, device_class="ssd") for number, x in enumerate("abc")]
+    osds.append(make_osd(3, "a", device_class="hdd", memory_bytes=gib << 30))
+    pools = [CephPool(name="pool", storage="cluster", device_class=pool_class)]
+    assert [each.name for each in health.list_risks(osds, pools, 3)] == names

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
+
 import pytest
 
 from agent.core.errors import SlipwayError
 from agent.node.ceph import GIB, MIB, CephConfig, check_memory, plan_memory
 from agent.storage.ceph import plan
-from agent.storage.ceph.model import EXTERNAL_MONITOR, CephNode, Osd, PlacementGroup
+from agent.storage.ceph.model import EXTERNAL_MONITOR, REVISION, CephNode, Osd, PlacementGroup
 from tests.unit.agent.storage.ceph.samples import make_monitors, make_osd
 
 
@@ -113,7 +115,7 @@ def test_a_setup_that_cannot_survive_a_failure_is_refused(nodes, monitor, reason
 
 @pytest.mark.parametrize(
     ("gib", "disks", "per_osd", "reserved"),
-    [(4, 1, 512, 1024), (8, 1, 1024, 1536), (8, 2, 512, 1536), (256, 4, 4096, 16896)],
+    [(4, 1, 1536, 2048), (4, 2, 512, 1536), (64, 9, 3299, 32763), (128, 12, 4096, 52224)],
 )
 def test_the_memory_follows_the_nodes_size(gib, disks, per_osd, reserved):
     made = plan_memory(gib * GIB, disks)
@@ -146,3 +148,56 @@ def test_a_disk_that_is_down_is_needed_unless_all_data_is_served_without_it(grou
     osds = [Osd(id=0, uuid="a", node="a"), Osd(id=1, uuid="b", node="b", is_up=True)]
     found = plan.explain_missing_data([group], osds)
     assert reason in found and bool(found) == bool(reason)
+
+
+def make_servers(names, revision=REVISION):
+    nodes = make_nodes(**dict.fromkeys(names, 8))
+    return {name: each.model_copy(update={"revision": revision}) for name, each in nodes.items()}
+
+
+@pytest.mark.parametrize(
+    ("servers", "revision", "options", "wanted"),
+    [
+        ("abcd", REVISION, {}, "abc"),
+        ("abcdef", REVISION, {}, "abcde"),
+        ("abcdef", 0, {}, "abc"),
+        ("abcd", REVISION, {"dead": "c"}, "dab"),
+        ("abc", REVISION, {"dead": "c"}, "abc"),
+        ("abcdef", REVISION, {"placed": "def"}, "def"),
+    ],
+)
+def test_the_monitors_follow_the_servers_and_the_administrator(servers, revision, options, wanted):
+    nodes = make_servers(servers, revision)
+    chosen = plan.choose_monitors(list_addresses(*"abc"), nodes, servers, **options)
+    assert chosen == list_addresses(*wanted)
+
+
+def test_a_monitor_counts_as_absent_only_outside_a_maintenance():
+    monitors = make_monitors("a", "bcd")
+    assert plan.track_absence({"a": 1, "b": 2, "d": 3}, monitors, "d", 9) == {"b": 2, "c": 9}
+
+
+@pytest.mark.parametrize("wanted", ["def", "abcde", "cdefg", "abc"])
+def test_at_most_one_monitor_is_new_in_each_step(wanted):
+    steps = [set("abc"), *map(set, plan.list_monitor_steps("abc", wanted))]
+    assert steps[-1] == set(wanted)
+    assert all(len(new - old) <= 1 and len(new) >= 3 for old, new in pairwise(steps))
+
+
+@pytest.mark.parametrize(
+    ("nodes", "used", "is_at_risk"),
+    [
+        *(("aabbcc", 60, True), ("aabbcc", 44, False)),
+        *(("abcd", 73, True), ("abcd", 66, False), ("abc", 70, False)),
+    ],
+)
+def test_a_pool_that_could_not_restore_its_copies_is_noticed(nodes, used, is_at_risk):
+    osds = [make_osd(number, node, used) for number, node in enumerate(nodes)]
+    assert bool(plan.find_irreplaceable_disk(osds, 3)) == is_at_risk
+
+
+def test_a_class_needs_enough_nodes_and_the_fastest_comes_first():
+    disks = [(x, kind) for kind in ("hdd", "ssd") for x in "abc"] + [("a", "nvme")] * 3
+    osds = [make_osd(number, x, device_class=kind) for number, (x, kind) in enumerate(disks)]
+    assert plan.list_usable_classes(osds, 3) == ["ssd", "hdd"]
+    assert [plan.count_groups(disks, 3) for disks in (3, 40, 80)] == [128, 1024, 2048]

@@ -1,0 +1,35 @@
+"""A cluster of 0.3.0 with Ceph is upgraded, while a VM numbers its writes to the pool."""
+
+import json
+
+import pytest
+
+from tests.cluster import ceph
+from tests.cluster.ceph_steps import sh, start_cluster, upgrade, wait
+from tests.cluster.members import said
+from tests.cluster.released import released_layer
+
+pytestmark = [pytest.mark.lab, pytest.mark.matrix]
+KEPT = ("osd_heartbeat_grace", "osd_memory_target", "osd_op_queue", "osd_max_backfills")
+
+
+def read_state(node):
+    """Return the settings of the node's OSD, and the disks of each placement group."""
+    settings = json.loads(sh(node, "ceph daemon /run/ceph/ceph-osd.*.asok config show"))
+    groups = json.loads(sh(node, "ceph pg ls -f json"))["pg_stats"]
+    return {key: settings[key] for key in KEPT}, {each["pgid"]: each["up"] for each in groups}
+
+
+def test_the_settings_become_the_operators_and_no_data_moves(tmp_path):
+    with ceph.open_rack("cephup", released_layer("0.3.0")) as rack:
+        writer = start_cluster(rack, profile="")
+        first = rack[1]
+        assert sh(first, "slipway --version") == "slipway 0.3.0"
+        before = read_state(first)
+        upgrade(rack, writer, tmp_path)
+        ceph.wait_for_status(first, "a device class", lambda x: x["pools"][0]["device_class"])
+        assert read_state(first) == before
+        assert said(first, "ceph", "status")["profile"] == "fast"
+        sh(first, "slipway ceph set --profile standard")
+        wait(first, f"ceph daemon /run/ceph/ceph-osd.*.asok config get {KEPT[0]} | grep 20")
+        writer.check_writes()
