@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import socket
+from collections.abc import Iterable
 from pathlib import Path
 
+from agent.cluster.names import local_node_name
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.process import run
 from agent.node.storage import StorageKind
 from agent.storage.model import RemoteStorage, SharedLvm
 
@@ -33,3 +37,15 @@ def _answers(host: str, port: int) -> bool:
     except OSError:
         return False
     return True
+
+
+def check_peers_answer(addresses: Iterable[str]) -> None:
+    """Raise SlipwayError unless packets that fill this node's MTU reach each address."""
+    for address in addresses:
+        if run(["ping", "-n", "-c", "1", "-w", "5", "-s", "9000", address], check=False).status:
+            raise SlipwayError(
+                f"{address} does not answer large packets from {local_node_name()}",
+                hint="Check the cables, the VLAN and the MTU of that network.",
+                code=ErrorCode.UNAVAILABLE,
+                field="network",
+            )

@@ -23,6 +23,8 @@ GROWING_GROUPS = "growing-groups"
 LARGE_SECTIONS = "large-sections"
 BMC_FENCING = "bmc-fencing"
 DEVICE_MAPPINGS = "device-mappings"
+# Each storage type that 0.3.0 lacks is a feature of that name.
+NEW_STORAGE_TYPES = ("cephfs",)
 
 
 class TaskList(LenientModel):
@@ -53,7 +55,7 @@ def list_features(_request: Request) -> tuple[str, ...]:
     # This one is used without being asked for, so a rollback must no longer be possible.
     lasting = () if ROLLBACK_SNAPSHOT_MARKER.exists() else (LARGE_SECTIONS,)
     requested = READ_ONLY_REPOSITORIES, POOL_FIREWALLS, GROWING_GROUPS, BMC_FENCING, DEVICE_MAPPINGS
-    return *requested, *lasting
+    return *requested, *NEW_STORAGE_TYPES, *lasting
 
 
 def list_members_without(feature: str) -> list[str]:

@@ -37,8 +37,9 @@ def restart_daemon(kind: Kind, name: str) -> None:
 
 def stop_daemon(kind: Kind, name: str) -> None:
     """Stop a daemon, and keep it from starting at boot. Raises SlipwayError."""
-    run(["systemctl", "disable", "--now", f"ceph-{kind}@{name}.service"])
+    # systemd finishes the stop even if this process is interrupted.
     (STARTED / f"ceph-{kind}@{name}.service").unlink(missing_ok=True)
+    run(["systemctl", "disable", "--now", f"ceph-{kind}@{name}.service"])
 
 
 def give_to_ceph(*folders: Path) -> None:

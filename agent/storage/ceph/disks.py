@@ -192,6 +192,13 @@ def start_disk(uuid: str) -> None:
     raise TransientError("the disk's OSD has not started", hint=STATUS_HINT)
 
 
+def write_class(osd: Osd, device_class: str) -> None:
+    """Change an OSD's device class. Raises SlipwayError."""
+    with client.connect() as ceph:
+        ceph.ask("osd crush rm-device-class", ids=[str(osd.id)])
+        ceph.ask("osd crush set-device-class", ids=[str(osd.id)], **{"class": device_class})
+
+
 def is_osd_name(name: str) -> bool:
     """Return whether the name is `osd.NUMBER`."""
     return bool(re.fullmatch(r"osd\.\d+", name))

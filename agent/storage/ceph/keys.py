@@ -74,16 +74,21 @@ def use_next_key(fsid: str, digest: str) -> None:
 def fetch_admin_key(fsid: str) -> None:
     """Store the administrator's key, which waits for the monitors' quorum. Raises SlipwayError."""
     with client.connect(MONITOR, monitor_keyring_path(fsid)) as ceph:
-        keyring = ceph.read("auth get-or-create", entity=client.ADMIN, caps=ADMIN_CAPS)
+        keyring = _fetch_keyring(ceph, client.ADMIN, ADMIN_CAPS)
     write_if_changed(client.ADMIN_KEYRING, keyring, mode=0o600)
 
 
 def fetch_daemon_key(ceph: client.Ceph, kind: Kind, name: str, caps: Sequence[str]) -> None:
     """Store a daemon's key in its directory. Raises SlipwayError or OSError."""
     path = DATA / kind / f"ceph-{name}" / "keyring"
-    keyring = ceph.read("auth get-or-create", entity=f"{kind}.{name}", caps=caps)
-    write_if_changed(path, keyring, mode=0o600)
+    write_if_changed(path, _fetch_keyring(ceph, f"{kind}.{name}", caps), mode=0o600)
     give_to_ceph(path.parent)
+
+
+def _fetch_keyring(ceph: client.Ceph, entity: str, caps: Sequence[str]) -> str:
+    """After an interrupted rotation, Ceph's own text has a pending key, which it cannot parse."""
+    key = ceph.ask("auth get-or-create-key", entity=entity, caps=caps)["key"]
+    return f"[{entity}]\n\tkey = {key}\n"
 
 
 def replace_key(ceph: client.Ceph, entity: str) -> str:

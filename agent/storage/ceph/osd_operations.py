@@ -133,7 +133,5 @@ def set_class(request: ClassRequest) -> Plan:
         disks.check_data_fits_without(osd, status)
     if request.dry_run:
         return Plan(commands=(f"# give {osd.name} the class {request.device_class}",))
-    with client.connect() as ceph:
-        ceph.ask("osd crush rm-device-class", ids=[str(osd.id)])
-        ceph.ask("osd crush set-device-class", ids=[str(osd.id)], **{"class": request.device_class})
+    disks.write_class(osd, request.device_class)
     return Plan()

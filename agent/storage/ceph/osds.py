@@ -74,6 +74,7 @@ def start_osd(ceph: Ceph, uuid: str, known: Osd | None) -> None:
     """Start a disk's OSD. A disk with data is used as it is. Raises SlipwayError or OSError."""
     partition, device = PARTITIONS / uuid, locate_data(uuid)
     if known and list_local_osds().get(uuid) == known.id:
+        _link_devices(uuid, known.id)
         # Ceph refuses if an administrator has changed the key's capabilities.
         with suppress(CephRefusalError):
             _fetch_key(ceph, known.id)
@@ -141,17 +142,23 @@ def _create_directory(ceph: Ceph, uuid: str, number: int, *, is_new: bool) -> No
     if not is_new:
         places = ("--dev", device, "--path", folder)
         run(["ceph-bluestore-tool", "prime-osd-dir", *places, "--no-mon-config"])
-    links = {"block": device, "block.db": locate_data(derive_database_uuid(uuid))}
-    for name, target in links.items():
-        if target.exists():
-            (folder / name).unlink(missing_ok=True)
-            (folder / name).symlink_to(target)
-            give_to_ceph(target.resolve())
+    (folder / "block").unlink(missing_ok=True)
+    _link_devices(uuid, number)
     _fetch_key(ceph, number)
     if is_new:
         run(["ceph-osd", "--mkfs", "--id", str(number), "--osd-uuid", uuid, *AS_CEPH])
     flush_directory(folder)
     write_atomically(folder / MARKER, uuid)
+
+
+def _link_devices(uuid: str, number: int) -> None:
+    """The disk with the database may appear only after the OSD was taken over."""
+    for name, each in {"block": uuid, "block.db": derive_database_uuid(uuid)}.items():
+        link, target = DATA / "osd" / f"ceph-{number}" / name, locate_data(each)
+        if target.exists() and not (link.is_symlink() and link.readlink() == target):
+            link.unlink(missing_ok=True)
+            link.symlink_to(target)
+            give_to_ceph(target.resolve())
 
 
 def _fetch_key(ceph: Ceph, number: int) -> None:

@@ -14,7 +14,7 @@ from agent.core.field_types import PLAIN_NAME
 from agent.core.node_entries import select_by_name
 from agent.core.process import run
 from agent.node.ceph import STORAGE
-from agent.storage.ceph import plan
+from agent.storage.ceph import plan, tuning
 from agent.storage.ceph.client import Ceph
 from agent.storage.ceph.model import FILE_SYSTEM, GUEST_STORAGE, POOL, CephPool, Osd
 from agent.storage.entries import make_entry
@@ -108,14 +108,15 @@ def classify_in_place(ceph: Ceph, osds: Sequence[Osd]) -> None:
 
 
 def add_class_pools(ceph: Ceph, osds: Sequence[Osd], copies: int) -> None:
-    """Create a pool for each further class that has disks on enough nodes."""
+    """Create a pool for each further class that has disks on enough nodes, once."""
     pools = read_pools(ceph)
     taken = {each.device_class for each in pools}
     for name in [] if "" in taken else plan.list_usable_classes(osds, copies):
-        is_free = f"{POOL}-{name}" not in (each.name for each in pools)
-        if name not in taken and is_free and re.fullmatch(PLAIN_NAME, f"{STORAGE}-{name}"):
+        is_new = name not in taken and not tuning.recall(ceph, f"pool/{name}")
+        if is_new and re.fullmatch(PLAIN_NAME, f"{STORAGE}-{name}"):
             disks = sum(each.device_class == name for each in osds)
             create_pool(ceph, f"{POOL}-{name}", copies, disks, name)
+            tuning.remember(ceph, f"pool/{name}", 1)
 
 
 def check_storage(name: str, storage: Storage) -> bool:

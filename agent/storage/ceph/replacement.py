@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from agent.cluster.names import local_node_name
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.progress import warn
 from agent.node import ceph as node_ceph
 from agent.node.disk import query as disk_query
 from agent.node.disk.arrays import list_arrays
@@ -30,8 +31,12 @@ class CephReplacement:
         """Replace the disk, and wait until the data has been copied. Raises SlipwayError."""
         if self.osd is None:
             osds.forget_disks([self.uuid])
-        disks.start_disk(disks.add_disk(self.new, {}))
-        if any(each.uuid == self.uuid for each in disks.read_known_disks()):
+        disks.start_disk(uuid := disks.add_disk(self.new, {}))
+        known = {each.uuid: each for each in disks.read_known_disks()}
+        if old := known.get(self.uuid):
+            if (new := known.get(uuid)) and old.device_class not in ("", new.device_class):
+                warn(f"{new.name} gets the class {old.device_class}, to take the old disk's data")
+                disks.write_class(new, old.device_class)
             disks.remove_disk(self.uuid)
             # If the node has not set the disk up, it would wait for it forever.
             osds.forget_disks([self.uuid])

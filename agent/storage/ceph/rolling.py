@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from ipaddress import ip_network
 
-from pydantic import IPvAnyNetwork, SecretStr
+from pydantic import IPvAnyAddress, IPvAnyNetwork, SecretStr
 
 from agent.configuration import change_section
 from agent.core.caller import Role
@@ -35,15 +35,17 @@ from agent.storage.ceph.model import FILE_STORAGE, STATUS_HINT, Members, Osd, is
 from agent.storage.ceph.osd_operations import wait_until_up
 from agent.storage.entries import StorageEntries, make_entry
 from agent.storage.management.section import SECTION as STORAGES
+from agent.storage.reachability import check_peers_answer
 
 SETTLE_SECONDS = 1800.0
 POLL_SECONDS = 2.0
 
 
 class AddressRequest(Request):
-    """A network in which the member needs an address."""
+    """A network in which the member needs an address, and the addresses that it must reach."""
 
     network: IPvAnyNetwork
+    peers: tuple[IPvAnyAddress, ...] = ()
 
 
 class RestartRequest(Request):
@@ -95,6 +97,7 @@ def check_all_are_ready(members: Members) -> None:
 @operation("ceph.member.address", role=Role.ADMINISTRATOR, changes=False)
 def find_address(request: AddressRequest) -> str:
     """Return this member's address in a network."""
+    check_peers_answer(map(str, request.peers))
     return query.find_own_address(query.read_members(), str(request.network))
 
 
@@ -179,7 +182,10 @@ def check_network(members: Members, network: str) -> dict[str, str]:
     if not unfinished and (reason := explain_unsettled_monitors()):
         raise SlipwayError(reason, hint=STATUS_HINT, code=ErrorCode.CONFLICT)
     request = AddressRequest(network=network)
-    return {node: router.call(find_address, request, node) for node in sorted(members.links)}
+    found = {node: router.call(find_address, request, node) for node in sorted(members.links)}
+    for node in found:
+        router.call(find_address, AddressRequest(network=network, peers=(*found.values(),)), node)
+    return found
 
 
 def move_network(members: Members, network: str) -> None:

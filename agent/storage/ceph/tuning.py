@@ -73,11 +73,11 @@ def find_profile(values: Values) -> Profile:
 
 def write_defaults(ceph: Ceph, *, has_run: bool) -> None:
     """Write the defaults that are not set, once. A cluster of 0.3.0 keeps its short heartbeats."""
-    if _recall(ceph, "defaults") is None:
+    if recall(ceph, "defaults") is None:
         current = read_values(ceph)
         wanted = {**DEFAULTS, **(FAST if has_run else {})}
         _write(ceph, {key: value for key, value in wanted.items() if key not in current})
-        _remember(ceph, "defaults", 1)
+        remember(ceph, "defaults", 1)
 
 
 def write_profile(ceph: Ceph, profile: Profile) -> None:
@@ -103,20 +103,23 @@ def write_memory(ceph: Ceph, node: str, ram: int, disks: int, *, has_run: bool) 
     A value that the operator has changed stays. A node whose OSDs ran with 0.3.0 keeps its share.
     """
     key, hardware = f"memory/{node}", [disks, round(ram / node_ceph.GIB)]
-    before = _recall(ceph, key)
+    before, current, section = recall(ceph, key), read_values(ceph), f"osd/host:{node}"
+    target = current.get((section, TARGET))
+    if before and target != before["target"]:
+        # BlueStore ignores the operator's target while its cache has a fixed size.
+        small = {(section, name): value for name, value in _SMALL_CACHE.items()}
+        _delete(ceph, dict(small.items() & current.items()))
     if before and before["hardware"] == hardware:
         return
     is_former = before["is_former"] if before else has_run
     plan = node_ceph.plan_former_memory if is_former else node_ceph.plan_memory
-    wanted, section = describe_memory(node, plan(ram, disks)), f"osd/host:{node}"
-    current = read_values(ceph)
-    target = current.get((section, TARGET))
+    wanted = describe_memory(node, plan(ram, disks))
     if target in (before and before["target"], wanted.get((section, TARGET))):
         own = ((section, name) for name in (TARGET, *_SMALL_CACHE))
         _delete(ceph, {key: "" for key in own if key in current and key not in wanted})
         _write(ceph, wanted)
     written = wanted.get((section, TARGET))
-    _remember(ceph, key, {"hardware": hardware, "target": written, "is_former": is_former})
+    remember(ceph, key, {"hardware": hardware, "target": written, "is_former": is_former})
 
 
 def _write(ceph: Ceph, values: Values) -> None:
@@ -130,10 +133,12 @@ def _delete(ceph: Ceph, values: Values) -> None:
         ceph.ask("config rm", who=who, name=name)
 
 
-def _recall(ceph: Ceph, name: str) -> Any:
+def recall(ceph: Ceph, name: str) -> Any:
+    """Return what `remember` has stored, or None."""
     found = ceph.ask("config-key dump", key=f"slipway/{name}")
     return json.loads(found.get(f"slipway/{name}", "null"))
 
 
-def _remember(ceph: Ceph, name: str, value: object) -> None:
+def remember(ceph: Ceph, name: str, value: object) -> None:
+    """Record in the monitors' store that something has been done, which the operator may undo."""
     ceph.ask("config-key set", key=f"slipway/{name}", val=json.dumps(value))

@@ -13,6 +13,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.storage import registry
+from agent.storage.ceph.model import POOL
 from agent.storage.ceph_kernel import resolve_monitors
 from agent.storage.model import Rbd, needs_secret
 
@@ -62,6 +63,8 @@ def find_device(pool: str, image: str) -> Path | None:
 
 def _add(storage: str, server: Rbd, image: str) -> None:
     options = f"name={server.username}"
+    # A client that the kernel shares would keep its capabilities from before this pool existed.
+    options += ",noshare" if server.pool.startswith(f"{POOL}-") else ""
     if needs_secret(server):
         options += f",secret={registry.secret_path(storage).read_text().strip()}"
     addresses, reason = resolve_monitors(server.monitors), ""
