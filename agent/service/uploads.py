@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+from contextlib import suppress
 
 from agent.cluster.names import local_node_name
 from agent.core.errors import SlipwayError
@@ -19,6 +20,8 @@ from agent.service.worker import send_unless_gone
 
 # The client is told about each part of this size, and so knows how much it may send ahead.
 PART_BYTES = 1 << 20
+# After an error, a client that has sent ahead gets this long to read the reason.
+LINGER_SECONDS = 2
 
 
 def serve_upload(call: Call, peer: LocalPeer | MemberPeer, client: socket.socket) -> None:
@@ -40,6 +43,16 @@ def serve_upload(call: Call, peer: LocalPeer | MemberPeer, client: socket.socket
     except Exception as error:
         outcome = Reply(error=Failure.from_exception(error))
     send_unless_gone(client, head + outcome.encode())
+    if outcome.error and not head:
+        _discard_input(client)
+
+
+def _discard_input(client: socket.socket) -> None:
+    """A relay ends at its first failed write, even if the reply is still on its way."""
+    client.settimeout(LINGER_SECONDS)
+    with suppress(OSError):
+        while client.recv(PART_BYTES):
+            pass
 
 
 def _receive(request: StreamRequest, client: socket.socket) -> None:

@@ -27,6 +27,11 @@ def start_cluster(rack, profile="fast"):
     for node in nodes:
         ceph.wait_for_storage(node)
     record(test="ceph", seconds_to_storage=round(time.monotonic() - formed))
+    return start_writer(rack, profile)
+
+
+def start_writer(rack, profile):
+    nodes = list(rack.lab.nodes.values())
     wait_until_healthy(nodes[0], 3)
     if profile:
         nodes[0].run(["slipway", "ceph", "set", "--profile", profile])
@@ -48,7 +53,11 @@ def recover(rack, writer, disks=3):
     return status
 
 
-def upgrade(rack, writer, tmp_path):
+def start_with_command(rack):
+    sh(rack[2], "slipway upgrade start --from=/srv/repository --accept=space")
+
+
+def upgrade(rack, writer, tmp_path, start=start_with_command):
     members = _, second, _ = tuple(rack.lab.nodes.values())
     version = upgrades.publish_build(tmp_path, int(time.time()))
     for node in members:
@@ -56,7 +65,7 @@ def upgrade(rack, writer, tmp_path):
     shutil.copytree(tmp_path / "repository", second.root / "srv/repository")
     lives = {node.life for node in members}
     with writer.timing() as pause:
-        second.run(["slipway", "upgrade", "start", "--from=/srv/repository", "--accept=space"])
+        start(rack)
         upgrades.wait_for_steps(members, ["done"] * 3)
     record(test="ceph", upgrade=True, seconds_without_write=pause[0])
     shown = ["dpkg-query", "--show", "--showformat=${Version}", "slipway"]

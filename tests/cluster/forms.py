@@ -8,6 +8,9 @@ from pathlib import Path
 from selenium.webdriver.common.by import By
 
 from image.tryout.wait import wait_until
+from tests.cluster.cockpit import browsing
+from tests.cluster.person import cable, open_page
+from tests.places import TOP
 
 FIND = "return [...document.querySelectorAll(arguments[0])].map(one => one.id)"
 CLOSE = "document.querySelectorAll('#toasts button, [id$=-close]').forEach(one => one.click())"
@@ -92,3 +95,16 @@ def submit(page, node, submission, files=None):
         page.submit(form)
     wait_until(has_effect, page.limit, submission.check, where=node.name, interval=0.5)
     assert page.complaints() == []
+
+
+def submit_in_new_session(lab, node, view, *uses):
+    """Log in at a node, submit forms of one view, and check their effects on that node."""
+    open_page(node)
+    with cable(lab.switch), browsing(node.addresses[0], TOP / "out/web-forms") as page:
+        page.sign_in()
+        page.limit = 300
+        try:
+            for submission in on(view, *uses):
+                submit(page, node, submission)
+        finally:
+            page.screenshot(view.replace("/", "-"))

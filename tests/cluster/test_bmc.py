@@ -165,6 +165,25 @@ def test_a_dead_bmc_raises_an_alert(lab, bmcs):
         mailbox.wait_for("the BMC of node2 cannot be used")
 
 
+def test_the_web_ui_cuts_and_restores_the_power(bmcs):
+    first, third = bmcs[0].node, bmcs[2]
+    with browsing(first.addresses[0], TOP / "out/web-forms") as page:
+        page.sign_in()
+        page.limit = 120
+        page.go("nodes/node3/power")
+        page.click("power-off")
+        page.submit(confirmation="node3")
+        assert third.node.life is None
+        # Fencing leaves a server on, so it is switched off again.
+        wait(lambda: "node3" in said(first, "cluster", "status")["fenced"], "the fencing")
+        third.is_on = False
+        page.reload()
+        page.click("power-on")
+        wait(lambda: third.is_on, "the power")
+    third.node.boot()
+    wait_online(first, NAMES, MOVED_SECONDS)
+
+
 def test_no_password_is_readable_and_the_device_goes_with_the_last_bmc(bmcs):
     first = bmcs[0].node
     for command in (

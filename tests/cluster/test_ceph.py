@@ -17,9 +17,11 @@ from tests.cluster import api, ceph
 from tests.cluster.ceph import Writer, find_osd, refuse, wait_for_problem
 from tests.cluster.ceph_steps import recover, start_cluster, upgrade
 from tests.cluster.cockpit import browsing
+from tests.cluster.forms import has, submit_in_new_session, use
 from tests.cluster.laboratory import record
 from tests.cluster.members import running, said, wait_for_ha, wait_for_owner, wait_running
 from tests.cluster.person import add_account, cable, open_page
+from tests.cluster.upgrades import wait_for_steps
 from tests.places import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -341,8 +343,25 @@ def test_a_full_pool(rack, writer):
     recover(rack, writer)
 
 
+def start_in_browser(rack):
+    status, source = "slipway upgrade status --json", "/srv/repository"
+    open_page(rack[2])
+    with cable(rack.lab.switch), browsing(rack[2].addresses[0], TOP / "out/ceph") as page:
+        page.sign_in()
+        page.go("nodes")
+        page.click("upgrade-check")
+        page.submit(source=source)
+        page.shows("dialog", 'Check "space"', 10)
+    values = {"source": source, "pause": True, "accept__space": True}
+    start = use("upgrade-start", has(status, 'pause": true'), **values)
+    submit_in_new_session(rack.lab, rack[2], "nodes", start)
+    wait_for_steps(tuple(rack.lab.nodes.values()), ["done", "waiting", "waiting"])
+    resume = use("upgrade-resume", has(status, 'pause": false'))
+    submit_in_new_session(rack.lab, rack[2], "nodes", resume)
+
+
 def test_a_rolling_upgrade(rack, writer, tmp_path):
-    upgrade(rack, writer, tmp_path)
+    upgrade(rack, writer, tmp_path, start_in_browser)
 
 
 def join(rack, number, *options, has_ceph=True):

@@ -12,12 +12,9 @@ import pytest
 from agent.storage.ceph.model import POOL
 from tests.cluster import ceph
 from tests.cluster.ceph import find_osd, refuse, wait_for_problem
-from tests.cluster.ceph_steps import recover, sh, start_cluster, wait
-from tests.cluster.cockpit import browsing
-from tests.cluster.forms import has, lacks, on, submit, use
+from tests.cluster.ceph_steps import recover, sh, start_writer, wait
+from tests.cluster.forms import has, lacks, submit_in_new_session, use
 from tests.cluster.members import said
-from tests.cluster.person import cable, open_page
-from tests.places import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
@@ -37,7 +34,17 @@ def rack():
 
 @pytest.fixture(scope="module")
 def writer(rack):
-    return start_cluster(rack, "standard")
+    nodes = [rack.boot(number) for number in (1, 2, 3)]
+    rack.lab.form(nodes, rack.lab.kit((1, 2, 3), ha=True))
+    disks = {f"disks__{node.name}": rack.plug_disk(node) for node in nodes}
+    submit(rack, use("ceph-init", has("virsh pool-list", "cluster"), **disks))
+    for node in nodes:
+        ceph.wait_for_storage(node)
+    return start_writer(rack, "standard")
+
+
+def submit(rack, *uses):
+    submit_in_new_session(rack.lab, rack[1], "storage/ceph", *uses)
 
 
 def name_unit(osd):
@@ -105,29 +112,25 @@ def test_a_damaged_monitor_is_rebuilt(rack, writer):
     sh(second, "systemctl start ceph-mon@node2")
     assert "rebuild-monitor" in wait_for_problem(first, "MON_DOWN")["todo"]
     assert "must not stop" in refuse(first, "ceph", "rebuild-monitor")
-    sh(first, "slipway ceph rebuild-monitor --node node2; ceph crash archive-all")
+    submit(rack, use("ceph-monitor-node2 rebuild", lacks("ceph health detail", "MON_DOWN")))
     assert all(each["in_quorum"] for each in said(first, "ceph", "status")["monitors"])
     sh(second, "slipway ceph sync; ceph crash archive-all")
     recover(rack, writer)
 
 
 def test_a_file_on_cephfs_is_written_on_one_node_and_read_on_another(rack, writer):
-    open_page(rack[1])
-    with cable(rack.lab.switch), browsing(rack[1].addresses[0], TOP / "out/ceph") as page:
-        page.sign_in()
-        page.limit = 300
-        osd = find_osd(said(rack[1], "ceph", "status"), rack[3])
-        row, states = f"ceph-disk-{osd[4:]}", "ceph osd tree"
-        for submission in on(
-            "storage/ceph",
-            use(f"{row} stop", has(states, "down")),
-            use(f"{row} out", has(states, "down +0 ")),
-            use(f"{row} in", lacks(states, "down +0 ")),
-            use(f"{row} start", lacks(states, "down")),
-            use("ceph-add-cephfs", has("ceph fs ls", "slipway-files")),
-        ):
-            submit(page, rack[2], submission)
-        page.screenshot("ceph")
+    osd = find_osd(said(rack[1], "ceph", "status"), rack[3])
+    row, states = f"ceph-disk-{osd[4:]}", "ceph osd tree"
+    submit(
+        rack,
+        use(f"{row} stop", has(states, "down")),
+        use(f"{row} out", has(states, "down +0 ")),
+        use(f"{row} in", lacks(states, "down +0 ")),
+        use(f"{row} start", lacks(states, "down")),
+        use("ceph-edit", has("ceph config dump", "heartbeat_grace"), profile="fast"),
+        use("ceph-edit", lacks("ceph config dump", "heartbeat_grace"), profile="standard"),
+        use("ceph-add-cephfs", has("ceph fs ls", "slipway-files")),
+    )
     key = sh(rack[1], "ceph auth get-key client.slipway-files")
     write = 'file = files.open("a", "w", 0o644); files.write(file, b"shared", 0); files.sync_fs()'
     read = 'print(files.read(files.open("a", "r"), 0, 99).decode())'
@@ -143,6 +146,8 @@ def test_the_keys_are_rotated(rack, writer):
         return found | {"mon.": sh(rack[3], "cat /var/lib/ceph/mon/ceph-node3/keyring")}
 
     before = read_keys()
+    # An earlier rotation was interrupted.
+    sh(rack[1], "ceph auth get-or-create-pending client.admin; slipway ceph sync; ceph status")
     sh(rack[1], "cp /var/lib/slipway/ceph/*.keyring /root/old")
     assert "Stop them" in refuse(rack[2], "ceph", "rotate-keys", "--guest-key")
     sh(rack[2], "slipway ceph rotate-keys")
@@ -157,6 +162,11 @@ def test_the_keys_are_rotated(rack, writer):
 def test_the_network_moves(rack, writer):
     first = rack[1]
     assert "no address" in refuse(first, "ceph", "set", "--network=198.51.100.0/24")
+    for node in rack.lab.nodes.values():
+        sh(node, f"ip address add 198.51.100.{node.name[-1]}/32 dev eth1")
+    assert "does not answer" in refuse(first, "ceph", "set", "--network=198.51.100.0/24")
+    for node in rack.lab.nodes.values():
+        sh(node, f"ip address delete 198.51.100.{node.name[-1]}/32 dev eth1")
     sh(rack[2], "slipway ceph set --network 10.99.1.0/24")
     status = recover(rack, writer)
     wanted = {node.addresses[1] for node in rack.lab.nodes.values()}
@@ -200,3 +210,19 @@ def test_the_guests_key_is_rotated_while_they_are_stopped(rack, writer):
     assert sh(rack[3], read) != before
     sh(first, f"slipway vm start {writer.name}")
     recover(rack, writer, 6)
+
+
+def test_a_class_is_retired_and_its_disks_are_replaced_and_removed(rack, writer):
+    first, pool = rack[1], f"{POOL}-bulk"
+    sh(first, "ceph config set mon mon_allow_pool_delete true")
+    sh(first, f"ceph osd pool rm {pool} {pool} --yes-i-really-really-mean-it")
+    sh(first, "slipway storage delete cluster-bulk --all-nodes; slipway ceph sync")
+    assert [x["storage"] for x in said(first, "ceph", "status")["pools"]] == ["cluster"]
+    new, more = rack.plug_disk(first), rack.plug_disk(first)
+    submit(
+        rack,
+        use("ceph-disk-3 replace", has("ceph osd crush class ls-osd bulk", "^456$"), new=new),
+        use("ceph-disk-5 remove", lacks("ceph osd ls", "5")),
+        use("ceph-add", has("ceph osd ls", "3"), node="node1", disk=more),
+    )
+    writer.check_writes()

@@ -6,6 +6,7 @@ import pytest
 
 from tests.cluster import ceph
 from tests.cluster.ceph_steps import sh, start_cluster, upgrade, wait
+from tests.cluster.forms import has, submit_in_new_session, use
 from tests.cluster.members import said
 from tests.cluster.released import released_layer
 
@@ -33,3 +34,7 @@ def test_the_settings_become_the_operators_and_no_data_moves(tmp_path):
         sh(first, "slipway ceph set --profile standard")
         wait(first, f"ceph daemon /run/ceph/ceph-osd.*.asok config get {KEPT[0]} | grep 20")
         writer.check_writes()
+        # These nodes have no copy of their root, so the request is all that can be checked.
+        requested = has("slipway upgrade status --json", '"returning"|"failed"')
+        rollback = use("upgrade-node3 rollback", requested, confirmation="node3")
+        submit_in_new_session(rack.lab, first, "nodes", rollback)

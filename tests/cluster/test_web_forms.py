@@ -1,6 +1,6 @@
 """The web UI's forms and views in Chromium, on three members.
 
-The forms of Ceph, the BMCs and the nodes' networks are in the tests of those features.
+The forms of Ceph, upgrades, BMCs and the nodes' networks are in the tests of those features.
 Screenshots are kept in out/web-forms.
 """
 
@@ -16,10 +16,11 @@ from threading import Thread
 import pytest
 from selenium.webdriver.common.keys import Keys
 
-from tests.cluster import forms
+from tests.cluster import forms, replicas
 from tests.cluster.alerts import mailbox_of
 from tests.cluster.api import form_guest_hosts, slipway
 from tests.cluster.cockpit import browsing
+from tests.cluster.forms import click, has, lacks, on, use
 from tests.cluster.person import add_account, cable, open_page
 from tests.cluster.web_forms import SERVER, SUBMISSIONS
 from tests.foreign_guests import make_ovf, make_tar, make_vma
@@ -105,7 +106,9 @@ def look_at(page, views, state):
         for width, height in SIZES:
             page.size(width, height)
             page.wait(page.fits, f"{view} to fit {width} pixels")
-        page.screenshot(f"{state}-{view.replace('/', '-')}")
+            for theme in ("dark", "light"):
+                page.dark(on=theme == "dark")
+                page.screenshot(f"{state}-{view.replace('/', '-')}-{width}-{theme}")
     assert page.complaints() == []
 
 
@@ -183,3 +186,29 @@ def test_a_single_file_is_downloaded_from_a_backup(nodes, page, tmp_path):
 
 def test_a_full_cluster_shows_every_view(page):
     look_at(page, VIEWS + GUEST_VIEWS, "full")
+
+
+def test_a_users_rights_are_shown(page):
+    page.go("cluster/users")
+    page.click("rights-check")
+    page.submit(user="admin1")
+    page.shows("dialog", "administrator")
+
+
+def test_a_replication_job_is_run_changed_deleted_and_added(nodes, page):
+    _, source, target = nodes
+    replicas.replicated_machine("mirrored", source, target)
+    replicas.replicate("mirrored", source)
+    replicas.disk("mirrored", source).write_text("newer")
+    for node in (source, target):
+        (node.root / "etc/slipway/storages/tank.toml").write_text('kind = "zfs"\ndataset = "tank"')
+    row, jobs = "replica-mirrored-node3", "slipway replicate list --json"
+    copy = "/" / replicas.disk("mirrored", target).relative_to(target.root)
+    for submission in on(
+        "cluster/replication",
+        click(f"{row} run", f"grep newer {copy}"),
+        use(f"{row} edit", has(jobs, 'every": 1800'), every="30m"),
+        use(f"{row} delete", lacks(jobs, "mirrored")),
+        use("replicas-add", has(jobs, "mirrored"), guest="mirrored", nodes__node3=True),
+    ):
+        forms.submit(page, target, submission)

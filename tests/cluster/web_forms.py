@@ -67,6 +67,7 @@ def list_storage_forms():
                 file=Path("tiny.tar"),
                 node="node2",
             ),
+            use("templates-fetch", has("slipway template list --node node3", "tiny"), name="tiny"),
             use("template-tiny delete", lacks("slipway template list", "tiny")),
         ),
         *on(
@@ -412,6 +413,7 @@ def list_backup_forms():
                 has("virsh dumpxml web-restored", "link state=.down"),
                 node="node2",
             ),
+            use("backup-vault-container-db-* test", has("slipway events", "done.*backup test")),
             use("backup-vault-vm-web-* delete", lacks(BACKUPS, "web")),
         ),
         *on(

@@ -64,7 +64,7 @@ export function describeBackup(backup) {
 /* Each row also has the `title` of its target, and `isRepository`. */
 export function backupsTable(rows, empty) {
     const key = backup => `backup-${backup.title.replaceAll(" ", "-")}-${backup.guest}-${backup.name}`;
-    const guestOf = backup => parseGuestKey(backup.guest);
+    const guestOf = backup => parseGuestKey(backup.guest_now || backup.guest);
     const exists = backup => Boolean(findGuest(guestOf(backup).kind, guestOf(backup).name));
     // Only its own node reads a local storage.
     const readers = backup => nodes().filter(one => one.online && (backup.title === backup.storage || one.name === backup.node)).map(one => one.name);
@@ -81,8 +81,8 @@ export function backupsTable(rows, empty) {
             { title: "Notes", cell: describeBackup },
             actionColumn(key, backup => `the backup of ${guestOf(backup).name} from ${time(backup.created)}`, backup => [
                 formItem("restore", "Restore", () => restoreBackupForm(backup, readers(backup), on => queryOffer(on).value, listPools, exists(backup))),
-                backup.isRepository && formItem("files", "Single files", () => browseFiles(guestOf(backup).name, backup)),
-                guestOf(backup).kind === "vm" && formItem("test", "Test restore", () => testBackupForm(backup)),
+                backup.isRepository && formItem("files", "Single files", () => browseFiles(parseGuestKey(backup.guest).name, backup)),
+                backup.isRepository && formItem("test", "Test restore", () => testBackupForm(backup)),
                 backup.isRepository && formItem("edit", "Edit", () => editBackupForm(backup)),
                 !backup.protected && formItem("delete", "Delete", () => deleteBackupForm(backup, backup), true),
             ]),

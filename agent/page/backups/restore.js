@@ -34,6 +34,6 @@ export function restoreTab({ target = "", search = "" }) {
                (/** @type {string} */ chosen) => setOptions({ target: chosen }), { id: "filter-target", "aria-label": "Filter by target" }));
     return card({ id: "restore" }, filters,
                 answers.map(({ place, error }) => error && failure(`The backups in ${place.title} are unknown: ${error.message}`, "warning")),
-                backupsTable(rows.filter(row => row.guest.toLowerCase().includes(search.toLowerCase())),
+                backupsTable(rows.filter(row => `${row.guest} ${row.guest_now}`.toLowerCase().includes(search.toLowerCase())),
                              answers.some(answer => answer.loading) ? spinner() : "There are no such backups."));
 }

@@ -2,8 +2,9 @@
 
 import { hasRole } from "./rights.js";
 import { call } from "./service.js";
-import { millisecondsSinceRefresh, refresh, subscribe } from "./store.js";
+import { millisecondsSinceRefresh, query, refresh, subscribe } from "./store.js";
 
+const POLLED_TASKS = 15;
 const RETRY_SECONDS = 5;
 const REFRESH_MILLISECONDS = 500;
 /* One change causes several reports, and its form has already reloaded everything. */
@@ -56,14 +57,20 @@ function follow(publish, signal) {
     return call("activity.follow", {}, { onMessage, signal });
 }
 
+function readState() {
+    return hasRole() ? subscribe("activity", follow, RETRY_SECONDS) : null;
+}
+
 function listActivities() {
-    const state = hasRole() ? subscribe("activity", follow, RETRY_SECONDS) : null;
+    const state = readState();
     return state?.value && !state.error ? Object.values(state.value) : [];
 }
 
 /** The running tasks and the newest ones of all nodes, the newest first. */
 export function recentTasks() {
-    return listActivities().flatMap(activity => activity.tasks).sort((one, other) => other.started - one.started);
+    // The service limits the number of pages that follow it.
+    const polled = readState()?.error && query("task.list", { last: POLLED_TASKS }).value?.tasks;
+    return [...polled || listActivities().flatMap(activity => activity.tasks)].sort((one, other) => other.started - one.started);
 }
 
 /** What is being done to a guest, with its task if it has one.

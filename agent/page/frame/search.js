@@ -7,9 +7,11 @@ import { PLACES } from "../core/places.js";
 import { hasRole, mayOnGuest } from "../core/rights.js";
 import { go, goAndClick } from "../core/router.js";
 import { redraw } from "../core/store.js";
+import { lifecycleItems } from "../guest/lifecycle.js";
 import { listActions } from "../guests/actions.js";
 import { listStorages } from "../storage/list.js";
 import { textInput } from "../widgets/fields.js";
+import { NODE_PAGES } from "./sidebar.js";
 import { listPools } from "./tree.js";
 
 /** `words` are further ones that find it.
@@ -23,7 +25,7 @@ const ON_PAGE = [
     ["Back up", "backups", "backups-add", "administrator"], ["Restore", "backups", "", "administrator"],
     ["Firewall of", "firewall", "", "viewer"],
 ];
-const VERBS = [...ON_PAGE.map(([title]) => title), "Start", "Stop", "Shutdown", "Reboot", "Resume", "Pause", "Hibernate", "Migrate", "Backup"];
+const VERBS = [...ON_PAGE.map(([title]) => title), "Start", "Stop", "Shutdown", "Reboot", "Resume", "Pause", "Hibernate", "Migrate", "Backup", "Clone", "Rename"];
 /** @type {{ text: string, index: number } | null} */
 let state = null;
 
@@ -43,7 +45,9 @@ function close() {
 function listGuestActions(guest) {
     const path = ["guests", guest.kind, guest.name];
     const onPage = ON_PAGE.filter(row => mayOnGuest(row[3], guest)).map(([title, tab, id]) => ({ title, run: () => goAndClick([...path, tab], id) }));
-    return [...listActions(guest), ...onPage].map(({ title, run }) => ({
+    // Only the guest's page knows whether it is protected against deletion.
+    const copying = lifecycleItems(guest, {}).filter(item => item.name !== "delete");
+    return [...listActions(guest), ...copying, ...onPage].map(({ title, run }) => ({
         title: `${title} ${guest.name}`, detail: "Action", words: { Stop: "shutdown", "Back up": "backup" }[title] ?? "", run,
     }));
 }
@@ -68,6 +72,7 @@ function listCandidates(words) {
         ...PLACES.filter(place => place.isOffered()).map(({ title, path, button, words: more }) => ({
             title, detail: button || path[0] === "create" ? "Action" : "View", words: more, run: () => goAndClick(path, button),
         })),
+        ...NODE_PAGES.map(([title, path]) => ({ title, detail: "This node", words: "", run: () => cockpit.jump(`/${path}`) })),
         ...[...new Set([...exact, ...named])].slice(0, MAX_HITS).flatMap(listGuestActions),
     ];
 }

@@ -9,7 +9,7 @@ import { redraw } from "../core/store.js";
 import { icon } from "../widgets/basic.js";
 import { tree } from "./tree.js";
 
-const NODE_PAGES = [
+export const NODE_PAGES = [
     ["System", "system"], ["Logs", "system/logs"], ["Drives", "storage"], ["NetworkManager", "network"], ["Accounts", "users"],
     ["Services", "system/services"], ["Terminal", "system/terminal"],
 ];

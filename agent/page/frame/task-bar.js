@@ -5,7 +5,7 @@ import { h } from "../core/dom.js";
 import { hasRole } from "../core/rights.js";
 import { redraw } from "../core/store.js";
 import { taskState, taskTable, taskTitle } from "../tasks/list.js";
-import { icon, link } from "../widgets/basic.js";
+import { button, icon, link } from "../widgets/basic.js";
 import { listBackgroundWork, progress } from "../widgets/form.js";
 
 const SHOWN_WORK = 2;
@@ -27,7 +27,7 @@ export function taskBar() {
     const tasks = recentTasks();
     const running = tasks.filter(task => task.state === "running");
     const work = [
-        ...listBackgroundWork().map(({ title, message }) => workItem(title, message)),
+        ...listBackgroundWork().map(({ title, message, cancel }) => workItem([title, message.total > 0 && button("Cancel", cancel)], message)),
         ...running.map(task => workItem(link(taskTitle(task), ["tasks", task.id]), task.progress)),
     ];
     const [last] = tasks;

@@ -34,7 +34,7 @@ export const cloneForm = (guest, offer, pools) => ({
     text: `The clone gets new MAC addresses, and is not started.${guest.kind === "vm" ? " Change its static IP addresses before you start it." : ""}`,
     fields: values => [
         ...cloneFields(guest, offer(), pools(), values),
-        nodes().length > 1 && { ...targetField(guest.node), label: "Node", required: false, value: undefined, placeholder: guest.node },
+        nodes().length > 1 && !values.linked && { ...targetField(guest.node), label: "Node", required: false, value: undefined, placeholder: guest.node },
     ],
     steps: values => [cloneStep(guest, values), values.node && listSteps(migrateForm({ ...guest, name: values.name }), { values: { node: values.node } })[0]],
     done: thenGo(({ name }) => ["guests", guest.kind, name]),

@@ -27,10 +27,11 @@ export function withScan(field, values) {
     const request = findScan(field.name, values);
     if (!request)
         return field;
+    const node = values.nodes?.[0];
     /** @type {State<string[]>} */
-    const { value: found = [], error, loading } = subscribe(`scan ${JSON.stringify(request)}`, async (publish, signal) => {
+    const { value: found = [], error, loading } = subscribe(`scan ${node} ${JSON.stringify(request)}`, async (publish, signal) => {
         await new Promise(resolve => { setTimeout(resolve, request.server ? TYPING_MILLISECONDS : 0) });
-        publish(await poll("storage.scan", request, { signal }));
+        publish(await poll("storage.scan", request, { node, signal }));
     }, 60);
     const help = loading ? "Searching…" : error ? `${error.message}, so enter the name.` : `Found: ${found.slice(0, 8).join(", ") || "none"}`;
     return { ...field, options: found, value: found.length === 1 ? found[0] : undefined, follow: true, help };

@@ -1,7 +1,7 @@
 /* Uploads a file as one stream. agent/service/uploads.py receives it. */
 
 import { bytes, duration } from "../core/format.js";
-import { ServiceError, call, post } from "../core/service.js";
+import { ServiceError, UNREACHABLE, call, post } from "../core/service.js";
 import { openOwnChannel } from "../core/web-socket.js";
 
 /* The node checks the file's format in this much of its start. */
@@ -10,6 +10,8 @@ const START_BYTES = 64 * 1024;
 const MESSAGE_BYTES = 120 * 1024;
 const READ_BYTES = 16 * MESSAGE_BYTES;
 const AHEAD_BYTES = 4 * READ_BYTES;
+/* The upload's own socket does not report that the service has gone. */
+const SILENCE_MILLISECONDS = 120000;
 const REPORT_MILLISECONDS = 500;
 /** @type {Record<number, Checksum["algorithm"]>} */
 const ALGORITHMS = { 64: "sha256", 128: "sha512" };
@@ -50,10 +52,18 @@ function stream(file, partial, { node, signal, onMessage }) {
     let offset = 0;
     let nextReport = 0;
     let sending = Promise.resolve();
+    let silence = 0;
     return new Promise((resolve, reject) => {
+        /** @param {unknown} error */
+        const fail = error => {
+            reject(error);
+            stop.abort();
+        };
         /** @param {Message} message
          * @param {(data: Uint8Array) => void} write */
         const proceed = (message, write) => {
+            clearTimeout(silence);
+            silence = setTimeout(() => fail(new ServiceError(UNREACHABLE)), SILENCE_MILLISECONDS);
             const rate = message.done / (performance.now() - began) * 1000;
             if (performance.now() > nextReport) {
                 nextReport = performance.now() + REPORT_MILLISECONDS;
@@ -65,15 +75,12 @@ function stream(file, partial, { node, signal, onMessage }) {
                     for (let start = 0; start < data.length; start += MESSAGE_BYTES)
                         write(data.subarray(start, start + MESSAGE_BYTES));
                 });
-                sending.catch(error => {
-                    reject(error);
-                    stop.abort();
-                });
+                sending.catch(fail);
             }
         };
         signal?.addEventListener("abort", () => stop.abort());
         post("/v1/upload", { partial, size_bytes: file.size }, { node, signal: stop.signal, onMessage: proceed, open: openOwnChannel }).then(resolve, reject);
-    });
+    }).finally(() => clearTimeout(silence));
 }
 
 /** Resolves with the path of the stored file's directory.

@@ -86,6 +86,8 @@ class Session {
             form.done?.(result, reading.values);
             return true;
         } catch (error) {
+            if (warnings.length)
+                toast("warning", form.title, warnings.join("\n"));
             this.#fail(reading, error);
             return false;
         } finally {
@@ -218,9 +220,10 @@ class Session {
 }
 
 /** The work of this page that is no task of a node, such as an upload, and whose form is closed.
- * @returns {{ title: string, message: Message }[]} */
+ * @returns {{ title: string, message: Message, cancel(): void }[]} */
 export function listBackgroundWork() {
-    return [...submitted].filter(one => !one.isVisible && !one.running.task).map(one => ({ title: one.form.title, message: one.running.message }));
+    return [...submitted].filter(one => !one.isVisible && !one.running.task).map(
+        ({ form, running }) => ({ title: form.title, message: running.message, cancel: () => running.controller.abort() }));
 }
 
 /** Open a form in a dialog.
