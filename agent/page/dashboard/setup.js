@@ -15,7 +15,6 @@ const HIDDEN = "slipway:setup-hidden";
  * @returns {{ id: string, title: string, text: string, isDone?: boolean, actions: [string, string[], string][] }[]} */
 function listSetupSteps() {
     const jobs = query("backup.schedule.list", {}, { seconds: 15 }).value;
-    /** @type {{ mail: string[], webhook: unknown } | undefined} */
     const alerts = query("alerts.show", {}, { seconds: 15 }).value?.settings;
     /** @type {{ kind: string }[]} */
     const storages = listStorages();
@@ -36,7 +35,7 @@ function listSetupSteps() {
         },
         {
             id: "notifications", title: "Notifications", text: "Without email or a webhook, a failure shows only on this page.",
-            isDone: alerts && Boolean(alerts.mail.some(address => address.includes("@")) || alerts.webhook), actions: [["Set up notifications", ["cluster", "alerts"], "alerts-edit"]],
+            isDone: alerts && Boolean(alerts.mail.some((/** @type {string} */ address) => address.includes("@")) || alerts.webhook), actions: [["Set up notifications", ["cluster", "alerts"], "alerts-edit"]],
         },
     ];
     return overview().value?.alone ? steps.slice(2) : steps;

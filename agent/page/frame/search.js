@@ -46,7 +46,7 @@ function listGuestActions(guest) {
     const path = ["guests", guest.kind, guest.name];
     const onPage = ON_PAGE.filter(row => mayOnGuest(row[3], guest)).map(([title, tab, id]) => ({ title, run: () => goAndClick([...path, tab], id) }));
     // Only the guest's page knows whether it is protected against deletion.
-    const copying = lifecycleItems(guest, {}).filter(item => item.name !== "delete");
+    const copying = /** @type {{ name: string, title: string, run(): void }[]} */ (lifecycleItems(guest, { metadata: {} })).filter(item => item.name !== "delete");
     return [...listActions(guest), ...copying, ...onPage].map(({ title, run }) => ({
         title: `${title} ${guest.name}`, detail: "Action", words: { Stop: "shutdown", "Back up": "backup" }[title] ?? "", run,
     }));
