@@ -26,6 +26,10 @@ def vm_is(state, name="web"):
     return has(f"virsh domstate {name}", state)
 
 
+def has_succeeded(task):
+    return f"slipway task list | grep 'succeeded.*{task}'"
+
+
 def container_is(state):
     return has("lxc-info --state db", state)
 
@@ -320,7 +324,16 @@ def list_container_forms():
     return [
         *on(
             "create/container",
-            use("", CONFIG, name="db", node="node2", storage="nas", disk="1G", start=False),
+            use(
+                "",
+                CONFIG,
+                name="db",
+                template="debian/13/amd64",
+                node="node2",
+                storage="nas",
+                disk="1G",
+                start=False,
+            ),
         ),
         *on(CT, use("notes-edit", has(show, "The data"), description="The data")),
         *on(
@@ -332,9 +345,9 @@ def list_container_forms():
             use("disk-/srv move", has(show, 'storage_name": "local'), storage="local"),
             use("disk-/srv backup", has(show, 'backup": false')),
             use("disk-/srv detach", lacks(show, '"/srv"')),
-            use("disk-disk1 attach", has(show, '"/opt"'), path="/opt"),
+            use("disk-disk2 attach", has(show, '"/opt"'), path="/opt"),
             use("disk-/opt detach", lacks(show, '"/opt"')),
-            use("disk-disk1 delete", lacks(show, "disk1"), confirmation="db"),
+            use("disk-disk2 delete", lacks(show, "disk2"), confirmation="db"),
             use("nics-add", has(CONFIG, MAC), mac=MAC),
             use("nic-net1 remove", lacks(CONFIG, MAC)),
             use("nic-net0 edit", has(show, "10.0.2.9"), addresses="10.0.2.9/24"),
@@ -402,7 +415,7 @@ def list_backup_forms():
             f"{VM}/backups",
             use(
                 "backup-vault-* restore",
-                has("slipway events", "done.*backup replace"),
+                has_succeeded("backup replace"),
                 confirmation="web",
             ),
         ),
@@ -413,13 +426,13 @@ def list_backup_forms():
                 has("virsh dumpxml web-restored", "link state=.down"),
                 node="node2",
             ),
-            use("backup-vault-container-db-* test", has("slipway events", "done.*backup test")),
+            use("backup-vault-container-db-* test", has_succeeded("backup test")),
             use("backup-vault-vm-web-* delete", lacks(BACKUPS, "web")),
         ),
         *on(
             "backups/repositories",
-            use("repository-vault verify", has("slipway task list", "backup verify")),
-            use("repository-vault maintain", has("slipway task list", "repository maintain")),
+            use("repository-vault verify", has_succeeded("backup verify")),
+            use("repository-vault maintain", has_succeeded("repository maintain")),
         ),
     ]
 

@@ -21,7 +21,9 @@ async function download(request, options) {
     await call("backup.read-file", request, { ...options, onMessage });
     // Firefox would apply the shell's policy for frames to a link in this frame.
     const anchor = (window.top ?? window).document.createElement("a");
-    Object.assign(anchor, { href: URL.createObjectURL(new Blob(parts)), download: request.path.split("/").pop() }).click();
+    // Without a type, Chromium would append .txt to a name such as "hostname".
+    const file = new Blob(parts, { type: "application/octet-stream" });
+    Object.assign(anchor, { href: URL.createObjectURL(file), download: request.path.split("/").pop() }).click();
     setTimeout(() => URL.revokeObjectURL(anchor.href), 60000);
 }
 
