@@ -36,7 +36,7 @@ usage: ./build.sh [COMMAND] [OPTIONS]
   bench firewall          measure the firewall's share of a guest's start
   bench import            measure the extraction of a Proxmox VE backup
   bench serve|guests      measure the netboot server, or a cluster with 1,000 guests
-  bench storage           compare writes to Ceph with writes to a local disk
+  bench storage           compare writes to Ceph and DRBD with the bare tools
   bench ui                measure the web UI with 100 and 1,000 guests
   bench cluster [SIZE ...]
                           measure how fast a cluster forms, from a kit and by joining
@@ -198,7 +198,8 @@ ui measures the web UI in Chromium, on three nodes with 100 and 1,000 guests.
 
 backup compares a backup to a directory, restic on the image file, and a repository.
 
-storage compares writes to the storages cluster and local, on three nodes in namespaces.
+storage compares writes to Ceph and to a mirror with the bare tools and a local disk.
+'storage ceph' and 'storage drbd' run one half.
 
 firewall measures the filtering of a starting VM, among 10 and 1,000 guests.
 
@@ -499,7 +500,7 @@ parse_arguments() {
     done
     case $command in
     bench)
-        [[ ${arguments[0]-} =~ ^(cluster|commands)$ || ${arguments[*]-} =~ ^(api|backup|firewall|storage|ui|serve|guests|import|build( zfs)?)$ ]] ||
+        [[ ${arguments[0]-} =~ ^(cluster|commands)$ || ${arguments[*]-} =~ ^(api|backup|firewall|storage( ceph| drbd)?|ui|serve|guests|import|build( zfs)?)$ ]] ||
             fail "the benchmarks are: ./build.sh bench api, ./build.sh bench backup, ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench commands, ./build.sh bench firewall, ./build.sh bench import, ./build.sh bench serve, ./build.sh bench storage, ./build.sh bench ui, and ./build.sh bench guests"
         ;;
     clean)

@@ -33,8 +33,7 @@ from agent.definitions.lxc.model import (
     ROOT_PATH,
     ContainerDisk,
     ContainerMetadata,
-    ImageStorage,
-    RbdStorage,
+    NamedStorage,
     container_dir,
 )
 from agent.definitions.lxc.record import is_disk_line, with_disks
@@ -93,7 +92,7 @@ def read_backup_source(name: str) -> BackupSource:
             warn(f"{name}: not in the backup: the excluded disk {disk}")
         for path in query.list_nested_subvolumes(disk.name_for(name), disk.storage):
             warn(f"{name}: not in the backup: btrfs subvolume {path}")
-        holder = own if isinstance(disk.storage, ImageStorage | RbdStorage) else disk.storage
+        holder = own if isinstance(disk.storage, NamedStorage) else disk.storage
         if query.has_disk(copy := disk.name_for(clone), holder):
             leftovers += plan_delete_clone(copy, ContainerVolumes(holder))
     volumes = query.read_volume_backend(seen.record.storage)

@@ -33,6 +33,7 @@ COMMANDS = {
     "ovs": "agent.commands.ovs",
     "storage": "agent.commands.storage",
     "ceph": "agent.commands.ceph",
+    "drbd": "agent.commands.drbd",
     "network": "agent.commands.network",
     "firewall": "agent.commands.firewall",
     "backup": "agent.commands.backup",

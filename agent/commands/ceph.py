@@ -8,9 +8,10 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
+from agent.commands.calls import add_node_option, call_change, call_operation
+from agent.commands.operation_commands import add_change_options, add_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
-from agent.commands.request_options import add_request_options, read_request
+from agent.commands.request_options import read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
@@ -80,10 +81,10 @@ def _add_init(actions: Subcommands) -> None:
         "slipway ceph init node1:sdb node2:sdb node3:sdb --network 198.51.100.0/24 --wipe",
     )
     parser.add_argument(
-        "disks", nargs="*", type=_parse_node_disk, metavar="NODE:DISK", help="a member's disk"
+        "disks", nargs="*", type=parse_node_disk, metavar="NODE:DISK", help="a member's disk"
     )
-    _add_change_options(parser, operations.InitRequest)
-    set_handler(parser, initialize, question=_ask_before_wipe)
+    add_change_options(parser, operations.InitRequest)
+    set_handler(parser, initialize, question=ask_before_wipe)
 
 
 def _add_disk_commands(actions: Subcommands) -> None:
@@ -97,8 +98,8 @@ def _add_disk_commands(actions: Subcommands) -> None:
     )
     parser.add_argument("disk", metavar="DISK", help="a whole disk, such as /dev/sdc")
     add_node_option(parser)
-    _add_change_options(parser, operations.AddDiskRequest)
-    set_handler(parser, add_disk, question=_ask_before_wipe)
+    add_change_options(parser, operations.AddDiskRequest)
+    set_handler(parser, add_disk, question=ask_before_wipe)
     parser = add_command(
         actions,
         "remove-disk",
@@ -109,7 +110,7 @@ def _add_disk_commands(actions: Subcommands) -> None:
     )
     parser.add_argument("disk", metavar="DISK", help="osd.NUMBER, or a device of the node")
     add_node_option(parser)
-    _add_change_options(parser, operations.RemoveDiskRequest)
+    add_change_options(parser, operations.RemoveDiskRequest)
     set_handler(parser, remove_disk)
 
 
@@ -129,7 +130,7 @@ def _add_osd_commands(actions: Subcommands) -> None:
         (osd_operations.mark_in, "place data on an OSD again", ""),
         (osd_operations.set_class, "correct an OSD's device class", " --class ssd"),
     ):
-        parser = _add_operation(verbs, operation, summary, f" osd.3{example}")
+        parser = add_operation(verbs, operation, summary, f" osd.3{example}", "osd")
         parser.add_argument("osd", metavar="OSD", help="osd.NUMBER")
 
 
@@ -144,45 +145,21 @@ def _add_cluster_commands(actions: Subcommands) -> None:
         (changes.add_file_system, "add the shared storage `cephfs` for files", ""),
         (changes.rotate_keys, "replace the keys of Ceph's daemons", ""),
     ):
-        _add_operation(actions, operation, summary, example)
+        add_operation(actions, operation, summary, example)
     summary = "replace a monitor's damaged store"
-    add_node_option(_add_operation(actions, changes.rebuild_monitor, summary, " --node node2"))
+    add_node_option(add_operation(actions, changes.rebuild_monitor, summary, " --node node2"))
 
 
-def _add_operation(
-    actions: Subcommands, operation: Operation[Any, Plan], summary: str, example: str
-) -> argparse.ArgumentParser:
-    def run(options: argparse.Namespace) -> int:
-        named = {"osd": options.osd} if "osd" in options else {}
-        request = read_request(operation.request_type, options, **named)
-        return call_change(options, operation, request)
-
-    words, about = operation.name.split("."), str(operation.function.__doc__)
-    parser = add_command(actions, words[-1], summary, about, f"slipway {' '.join(words)}{example}")
-    _add_change_options(parser, operation.request_type, is_task=operation.task)
-    set_handler(parser, run)
-    return parser
-
-
-def _add_change_options(
-    parser: argparse.ArgumentParser, request: type[Request], *, is_task: bool = True
-) -> None:
-    add_request_options(parser, request)
-    parser.add_argument(
-        "--dry-run", "--explain", action="store_true", help="only show what would happen"
-    )
-    if is_task:
-        add_no_wait_option(parser)
-
-
-def _parse_node_disk(text: str) -> operations.NodeDisk:
+def parse_node_disk(text: str) -> operations.NodeDisk:
+    """Parse the argument NODE:DISK."""
     node, _, disk = text.partition(":")
     if not node or not disk or "/" in node or len(disk) > operations.MAX_DISK_NAME:
         raise argparse.ArgumentTypeError(f"{text!r} is not NODE:DISK, such as node1:/dev/sdb")
     return operations.NodeDisk(node=node, disk=disk)
 
 
-def _ask_before_wipe(options: argparse.Namespace) -> str:
+def ask_before_wipe(options: argparse.Namespace) -> str:
+    """Return the question before disks with data are erased."""
     if not options.wipe:
         return ""
     return "Erase all data on {disk}?" if "disk" in options else "Erase all data on these disks?"

@@ -127,7 +127,7 @@ def _add_membership(actions: Subcommands) -> None:
     parser.add_argument(
         "--accept-data-loss",
         action="store_true",
-        help="remove an offline node although Ceph may need its monitor, or its copy of the data",
+        help="remove an offline node although Ceph or a mirror may need its copy of the data",
     )
     set_handler(
         parser,

@@ -32,7 +32,9 @@ def add_parser(commands: Subcommands) -> None:
         "slipway disk replace /dev/sda /dev/sdc --wipe",
     )
     parser.add_argument(
-        "old", metavar="OLD", help='the old disk, "missing" if it is gone, or osd.NUMBER for Ceph'
+        "old",
+        metavar="OLD",
+        help='the old disk, "missing" if it is gone, osd.NUMBER for Ceph, or drbd:NAME',
     )
     parser.add_argument("new", metavar="NEW", help="the new disk, such as /dev/sdb")
     add_request_options(parser, operations.DisksRequest)

@@ -10,6 +10,7 @@ from typing import get_origin
 
 from pydantic import SecretStr, ValidationError
 
+from agent.commands import drbd
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.input_files import (
     read_password_file,
@@ -34,7 +35,14 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.core.sizes import parse_size
 from agent.storage.management import operations
-from agent.storage.model import KINDS, Storage, list_storage_fields, needs_secret, parse_storage
+from agent.storage.model import (
+    EXISTING_KINDS,
+    KINDS,
+    Storage,
+    list_storage_fields,
+    needs_secret,
+    parse_storage,
+)
 
 # The arguments of the example for each kind of storage.
 _EXAMPLES = {
@@ -74,8 +82,9 @@ def add_parser(commands: Subcommands) -> None:
         example,
     )
     kinds = parser.add_subparsers(required=True, metavar="KIND", dest="kind")
-    for kind in KINDS:
+    for kind in EXISTING_KINDS:
         _add_kind(kinds, kind)
+    drbd.add_creation(kinds)
 
     parser = add_command(
         actions,

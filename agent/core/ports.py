@@ -27,7 +27,9 @@ MIGRATION = "49152-49215"
 CEPH_MONITOR = 3300
 # The range is that of the OSDs and managers.
 CEPH = (CEPH_MONITOR, "6800-7568")
-# The firewall's mark on members' packets to those ports.
+# Each mirror has one of these.
+DRBD = range(7788, 7796)
+# The firewall's mark on members' packets to the ports of Ceph and DRBD.
 CEPH_MARK = "0x63657068"
 
 # Every list of reserved ports comes from this table, whose keys are a protocol and a purpose.
@@ -44,6 +46,7 @@ RESERVED: dict[tuple[str, str], tuple[int | str, ...]] = {
         MIGRATION,
     ),
     ("tcp", "Ceph"): CEPH,
+    ("tcp", "DRBD"): (f"{DRBD[0]}-{DRBD[-1]}",),
     ("udp", "management"): (DHCP_CLIENT,),
     ("udp", "cluster"): (NTP, COROSYNC),
 }

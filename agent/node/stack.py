@@ -27,6 +27,7 @@ ROLE_COMMANDS = {
     HYPERVISOR: ("backup", "container", "guest", "image", "network", "storage", "template", "vm"),
     CLUSTER: (
         "ceph",
+        "drbd",
         "certificates",
         "cluster",
         "ha",

@@ -21,7 +21,7 @@ from agent.core.lock import file_lock
 from agent.core.operation import call_after_operation
 from agent.core.process import run
 from agent.storage import registry
-from agent.storage.model import SharedLvm
+from agent.storage.model import SharedGroup
 from agent.storage.sources import DeviceSource
 from agent.storage.states import list_connected_without_pool
 
@@ -33,7 +33,7 @@ VM_PREFIX, PROCESS_PREFIX = "vm-", "process-"
 UNZEROED_TAG = "slipway-unzeroed-"
 
 
-def plan_activate(storage: SharedLvm, volume: str, *, for_resize: bool = False) -> Command:
+def plan_activate(storage: SharedGroup, volume: str, *, for_resize: bool = False) -> Command:
     """Plan to activate a volume with its current size, until the operation ends."""
     argv = _lvchange_argv(storage, volume, "--activate", "y")
     return Command(argv, call=partial(_activate_for_operation, storage, volume, for_resize))
@@ -67,7 +67,7 @@ def deactivate_unused() -> None:
                     run(["dmsetup", "remove", path], check=False)
 
 
-def read_unzeroed_offset(storage: SharedLvm, volume: str) -> int | None:
+def read_unzeroed_offset(storage: SharedGroup, volume: str) -> int | None:
     """Return the start of the space that a resize has not zeroed, if any. Raises SlipwayError."""
     fields = ("--noheadings", "--units", "b", "--nosuffix", "--options", "lv_size,lv_tags")
     said = run(storage.lvm_argv("lvs", *fields, f"{storage.volume_group}/{volume}")).stdout
@@ -75,7 +75,7 @@ def read_unzeroed_offset(storage: SharedLvm, volume: str) -> int | None:
     return min((each for each in offsets if each < int(said.split()[0])), default=None)
 
 
-def _check_zeroed(storage: SharedLvm, volume: str) -> None:
+def _check_zeroed(storage: SharedGroup, volume: str) -> None:
     if read_unzeroed_offset(storage, volume) is not None:
         raise SlipwayError(
             f"the resize of {_path(storage, volume)} has not finished, so its new space may hold "
@@ -85,7 +85,7 @@ def _check_zeroed(storage: SharedLvm, volume: str) -> None:
         )
 
 
-def _activate_for_operation(storage: SharedLvm, volume: str, for_resize: bool) -> None:
+def _activate_for_operation(storage: SharedGroup, volume: str, for_resize: bool) -> None:
     if not for_resize:
         _check_zeroed(storage, volume)
     owner = f"{PROCESS_PREFIX}{os.getpid()}"
@@ -93,7 +93,7 @@ def _activate_for_operation(storage: SharedLvm, volume: str, for_resize: bool) -
     _activate(storage, volume, owner)
 
 
-def _activate(storage: SharedLvm, volume: str, owner: str) -> None:
+def _activate(storage: SharedGroup, volume: str, owner: str) -> None:
     path = _path(storage, volume)
     with file_lock(LOCK):
         CLAIMS.mkdir(exist_ok=True)
@@ -119,21 +119,21 @@ def _read_claims() -> Iterator[str]:
             yield from file.read_text().splitlines()
 
 
-def _list_groups() -> list[SharedLvm]:
+def _list_groups() -> list[SharedGroup]:
     connected = list_connected_without_pool()
     storages = registry.load() if connected else {}
-    return [x for name, x in storages.items() if isinstance(x, SharedLvm) and name in connected]
+    return [x for name, x in storages.items() if isinstance(x, SharedGroup) and name in connected]
 
 
-def _list_volumes(sources: Iterable[DeviceSource]) -> Iterator[tuple[SharedLvm, str]]:
+def _list_volumes(sources: Iterable[DeviceSource]) -> Iterator[tuple[SharedGroup, str]]:
     paths = dict.fromkeys(Path(os.path.normpath(x.path)) for x in sources)
     for storage in _list_groups():
         yield from ((storage, x.name) for x in paths if x.parent == Path(storage.device_folder()))
 
 
-def _path(storage: SharedLvm, volume: str) -> Path:
+def _path(storage: SharedGroup, volume: str) -> Path:
     return Path(storage.device_folder(), volume)
 
 
-def _lvchange_argv(storage: SharedLvm, volume: str, *options: str) -> tuple[str, ...]:
+def _lvchange_argv(storage: SharedGroup, volume: str, *options: str) -> tuple[str, ...]:
     return storage.lvm_argv("lvchange", *options, f"{storage.volume_group}/{volume}")

@@ -15,7 +15,7 @@ from agent.node.storage import MOUNTS, LvmThin
 from agent.node.systemd import Systemd
 from agent.storage import activation, plan, reachability, registry, states
 from agent.storage.images import VmImageDirectoryMount
-from agent.storage.model import SharedLvm, Storage, format_location
+from agent.storage.model import Drbd, SharedGroup, SharedLvm, Storage, format_location
 from agent.storage.mounts import is_mounted, is_unmounted_share
 from agent.storage.users import load_users
 
@@ -33,9 +33,10 @@ def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Pl
     """
     server = reachability.find_reachable_server(storage)
     if server is None:
-        raise StorageUnreachableError(
-            f"no server of {format_location(storage)} answers", where=f"storage {name}"
-        )
+        reason = f"no server of {format_location(storage)} answers"
+        if isinstance(storage, Drbd):
+            reason = "this node is not known to have the mirror's current data yet"
+        raise StorageUnreachableError(reason, where=f"storage {name}")
     _check_single_use(name, storage)
     done = Plan()
     if isinstance(storage, LvmThin):
@@ -52,11 +53,11 @@ def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Pl
 
 def _check_single_use(name: str, storage: Storage) -> None:
     """A libvirt pool of a shared volume group would change it without the cluster's lock."""
-    if isinstance(storage, SharedLvm):
+    if isinstance(storage, SharedGroup):
         pools = (pool for pool in hypervisor.list_pools() if pool.kind == "logical")
         others = [pool.name for pool in pools if pool.source == storage.volume_group]
     elif storage.POOL == "logical":
-        groups = {key: x for key, x in registry.load().items() if isinstance(x, SharedLvm)}
+        groups = {key: x for key, x in registry.load().items() if isinstance(x, SharedGroup)}
         others = [key for key, x in groups.items() if x.device_folder() == storage.device_folder()]
     else:
         return

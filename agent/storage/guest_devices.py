@@ -27,10 +27,13 @@ LUN = re.compile(r"/dev/disk/(by-id/(?!(dm|md)-name-)|by-path/(ip|fc)-)[A-Za-z0-
 Groups = dict[tuple[str, str], list[str]]
 
 
-def hide_guest_devices(luns: Collection[str], own_groups: Collection[str]) -> None:
+def hide_guest_devices(
+    luns: Collection[str], own_groups: Collection[str], mirrored: Collection[str] = ()
+) -> None:
     """Write LVM's filter and udev's rules, and release what is active. Raises SlipwayError.
 
-    `luns` are the paths of VMs' disks. The devices of `own_groups` are never hidden.
+    `luns` are the paths of VMs' disks. The devices of `own_groups` are never hidden. LVM must
+    not scan `mirrored`: a mirror may hold its reads, and a change of its disk would bypass it.
     """
     groups = _read_groups()
     if not {name for name, _ in groups}.issuperset(own_groups):
@@ -50,7 +53,9 @@ def hide_guest_devices(luns: Collection[str], own_groups: Collection[str]) -> No
     }
     if write_if_changed(RULES, render("agent/storages/guest-devices.rules", **values)):
         run(["udevadm", "control", "--reload"], check=False)
-    patterns = (re.sub("([.+])", r"[\1]", x).replace("*", "[0-9]+") for x in values["links"])
+    patterns = (
+        re.sub("([.+])", r"[\1]", x).replace("*", "[0-9]+") for x in (*values["links"], *mirrored)
+    )
     _write_filter([*(f"^/dev/{x}[0-9]" for x in families), *(f"^{x}$" for x in patterns)])
 
 

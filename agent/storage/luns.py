@@ -16,7 +16,7 @@ from agent.core.preconditions import require_absent, require_output
 from agent.core.process import run
 from agent.core.template import render
 from agent.storage import registry
-from agent.storage.model import SharedLvm
+from agent.storage.model import SharedGroup, SharedLvm
 from agent.storage.states import plan_delete_files
 
 ISCSI_RECORDS = Path("/var/lib/iscsi/nodes")
@@ -27,7 +27,6 @@ QUERY_SECONDS = 20
 
 def plan_connect_luns(name: str, storage: SharedLvm, server: str) -> Iterator[Command]:
     """Yield the commands that create a multipath device for each LUN. `server` is reachable."""
-    values = {"name": name, "storage": storage}
     # `multipath` fails without its driver, which nothing loads before multipathd starts.
     yield command("modprobe", "dm-multipath")
     for wwid in storage.wwids:
@@ -38,12 +37,9 @@ def plan_connect_luns(name: str, storage: SharedLvm, server: str) -> Iterator[Co
         )
         yield Command(("mkdir", "-p", str(_multipath_path(name).parent)), proofs=(whole,))
         yield command("multipath", "-a", wwid)
-    for path, template in (
-        (_multipath_path(name), "agent/storages/multipath.conf"),
-        (_rules_path(name), "agent/storages/guest-disks.rules"),
-    ):
-        yield plan_replace_file(path, render(template, **values), 0o644)
-    yield command("udevadm", "control", "--reload")
+    settings = render("agent/storages/multipath.conf", name=name, storage=storage)
+    yield plan_replace_file(_multipath_path(name), settings, 0o644)
+    yield from plan_hide_volumes(name, storage)
     yield command("systemctl", "start", "multipathd.service")
     yield command("multipathd", "reconfigure")
     if storage.portals:
@@ -56,6 +52,13 @@ def plan_connect_luns(name: str, storage: SharedLvm, server: str) -> Iterator[Co
             "server exports it to this node",
         )
         yield Command(("test", "-b", device), proofs=(appeared,))
+
+
+def plan_hide_volumes(name: str, storage: SharedGroup) -> Iterator[Command]:
+    """Yield the commands that keep udev from examining the guests' volumes, until the next boot."""
+    rules = render("agent/storages/guest-disks.rules", name=name, storage=storage)
+    yield plan_replace_file(_rules_path(name), rules, 0o644)
+    yield command("udevadm", "control", "--reload")
 
 
 def _plan_login(name: str, storage: SharedLvm, server: str) -> Iterator[Command]:
@@ -91,7 +94,7 @@ def plan_disconnect_luns(name: str, storage: SharedLvm, *, log_out: bool) -> Ite
         yield Command((*_iscsiadm_argv(storage, portal), "--op", "delete"), may_fail=True)
 
 
-def read_group_sizes(storage: SharedLvm) -> tuple[int, int]:
+def read_group_sizes(storage: SharedGroup) -> tuple[int, int]:
     """Return the volume group's capacity and used space in bytes. Raises SlipwayError."""
     fields = ("--noheadings", "--units", "b", "--nosuffix", "--options", "vg_size,vg_free")
     argv = storage.lvm_argv("vgs", *fields, storage.volume_group)

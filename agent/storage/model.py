@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from abc import abstractmethod
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Annotated, ClassVar, Literal, get_args
 from xml.etree.ElementTree import Element
@@ -17,7 +18,7 @@ from pydantic.fields import FieldInfo
 
 from agent.core.command_plan import Command
 from agent.core.field_types import Host, Port, check_absolute, invalid_value_error
-from agent.core.ports import CEPH_MONITOR
+from agent.core.ports import CEPH_MONITOR, DRBD
 from agent.node.storage import (
     CredentialField,
     Dataset,
@@ -302,7 +303,37 @@ def _with_portals(value: str | None, info: ValidationInfo) -> str | None:
     return value
 
 
-class SharedLvm(PoollessStorage):
+class SharedGroup(PoollessStorage):
+    """A volume group that several nodes use under the cluster's lock."""
+
+    volume_group: Annotated[VolumeGroup, AfterValidator(_unreserved)] = Field(
+        description="Name of the volume group"
+    )
+
+    def device_folder(self) -> str:
+        return f"/dev/{self.volume_group}"
+
+    def devices(self) -> Iterable[Path]:
+        return Path(self.device_folder()).glob("*")
+
+    def has(self, name: str, path: str) -> bool:
+        return path.startswith(f"{self.device_folder()}/")
+
+    @property
+    @abstractmethod
+    def physical_volumes(self) -> tuple[str, ...]:
+        """The devices through which this node reaches the group."""
+
+    @abstractmethod
+    def is_extension_of(self, old: StorageKind) -> bool:
+        """Return whether the change from the old settings needs no disconnection."""
+
+    def lvm_argv(self, program: str, *arguments: str) -> tuple[str, ...]:
+        """Return an LVM command line that sees only these devices, and none below them."""
+        return program, "--devices", ",".join(self.physical_volumes), *arguments
+
+
+class SharedLvm(SharedGroup):
     """A volume group on iSCSI or Fibre Channel LUNs that all nodes share.
 
     libvirt's pool would activate every volume on every node, and change the group without a lock.
@@ -311,9 +342,6 @@ class SharedLvm(PoollessStorage):
     SECRET = CredentialField("password", "CHAP secret")
 
     kind: Literal["shared-lvm"] = "shared-lvm"
-    volume_group: Annotated[VolumeGroup, AfterValidator(_unreserved)] = Field(
-        description="Name of the volume group"
-    )
     wwids: Annotated[tuple[Wwid, ...], Field(min_length=1)] = Field(
         description="WWIDs of the group's LUNs"
     )
@@ -332,14 +360,9 @@ class SharedLvm(PoollessStorage):
     def endpoints(self) -> Sequence[tuple[str, int]]:
         return [(portal, self.port) for portal in self.portals]
 
-    def device_folder(self) -> str:
-        return f"/dev/{self.volume_group}"
-
-    def devices(self) -> Iterable[Path]:
-        return Path(self.device_folder()).glob("*")
-
-    def has(self, name: str, path: str) -> bool:
-        return path.startswith(f"{self.device_folder()}/")
+    @property
+    def physical_volumes(self) -> tuple[str, ...]:
+        return self.lun_paths
 
     @property
     def lun_paths(self) -> tuple[str, ...]:
@@ -354,9 +377,75 @@ class SharedLvm(PoollessStorage):
         rest = old.model_copy(update={"wwids": self.wwids, "portals": self.portals})
         return has_all and rest == self
 
-    def lvm_argv(self, program: str, *arguments: str) -> tuple[str, ...]:
-        """Return an LVM command line that sees only the LUNs, and never a single path to them."""
-        return program, "--devices", ",".join(self.lun_paths), *arguments
+
+def _check_pair(values: tuple[str, ...]) -> tuple[str, ...]:
+    if not len(values) == len(set(values)) == 2:
+        raise invalid_value_error("two different values, one for each host")
+    return values
+
+
+_PAIR = AfterValidator(_check_pair)
+_Address = Annotated[
+    str, Field(pattern="^[0-9a-f.:]+$"), AfterValidator(lambda x: str(ip_address(x)))
+]
+_Partition = Annotated[str, Field(pattern=r"^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$")]
+ResyncRate = Annotated[int, Field(ge=1, le=4096)]
+DEFAULT_RESYNC_MIB = 100
+
+
+class Drbd(SharedGroup):
+    """A synchronous mirror of one disk in each of two members.
+
+    Only [`slipway storage create drbd` or the layout `drbd`](two-nodes.md) can create one.
+    """
+
+    # Lower device numbers are left to the administrator.
+    FIRST_MINOR: ClassVar[int] = 100
+
+    kind: Literal["drbd"] = "drbd"
+    number: int = Field(ge=0, lt=len(DRBD), description="Chooses the device and the TCP port")
+    hosts: Annotated[tuple[Host, ...], _PAIR] = Field(description="Names of the two members")
+    addresses: Annotated[tuple[_Address, ...], _PAIR] = Field(
+        description="Their addresses for the replication"
+    )
+    partitions: Annotated[tuple[_Partition, ...], _PAIR] = Field(
+        description="UUIDs of their partitions"
+    )
+    size_mib: int = Field(gt=0, description="Size of the mirror")
+    resync_mib: ResyncRate = Field(
+        DEFAULT_RESYNC_MIB, description="Limit of a resynchronisation, in MiB per second"
+    )
+
+    def __str__(self) -> str:
+        return f"{self.volume_group} on {' and '.join(self.hosts)}"
+
+    def endpoints(self) -> Sequence[tuple[str, int]]:
+        return ()
+
+    @property
+    def minor(self) -> int:
+        """The number of its device."""
+        return self.FIRST_MINOR + self.number
+
+    @property
+    def physical_volumes(self) -> tuple[str, ...]:
+        return (f"/dev/drbd{self.minor}",)
+
+    def is_extension_of(self, old: StorageKind) -> bool:
+        changeable = {"partitions", "resync_mib"}
+        return old.model_dump(exclude=changeable) == self.model_dump(exclude=changeable)
+
+    def find_peer(self, host: str) -> str:
+        """Return the other host."""
+        return self.hosts[1 - self.hosts.index(host)]
+
+    def find_address(self, host: str) -> str:
+        """Return a host's address for the replication."""
+        return self.addresses[self.hosts.index(host)]
+
+    def find_partition(self, host: str) -> str:
+        """Return the UUID of a host's partition."""
+        return self.partitions[self.hosts.index(host)]
 
 
 class ZfsIscsi(PoollessStorage):
@@ -395,13 +484,16 @@ Storage = Annotated[
     | Gluster
     | SharedLvm
     | ZfsIscsi
-    | CephFs,
+    | CephFs
+    | Drbd,
     Field(discriminator="kind"),
 ]
 # The storage types by name, in the order in which they are shown.
 KINDS: dict[str, type[StorageKind]] = {
     each.model_fields["kind"].default: each for each in get_args(get_args(Storage)[0])
 }
+# These are added from their settings alone, whereas Slipway must prepare a mirror's disks.
+EXISTING_KINDS = tuple(name for name, kind in KINDS.items() if kind is not Drbd)
 _ADAPTER: TypeAdapter[Storage] = TypeAdapter(Storage)
 
 
@@ -417,7 +509,7 @@ def list_storage_fields(kind: str) -> dict[str, FieldInfo]:
 
 def keeps_connection(old: StorageKind, new: StorageKind) -> bool:
     """Return whether guests can keep using a storage while it gets these settings."""
-    return old == new or (isinstance(new, SharedLvm) and new.is_extension_of(old))
+    return old == new or (isinstance(new, SharedGroup) and new.is_extension_of(old))
 
 
 def needs_secret(storage: StorageKind) -> bool:

@@ -9,8 +9,10 @@ from xml.etree.ElementTree import Element, SubElement
 from agent.core.command_plan import Command
 from agent.node.storage import MOUNTS, LvmThin, StorageKind, pool_xml, xml_element, xml_text
 from agent.storage import luns, states
+from agent.storage.drbd.device import plan_removal
 from agent.storage.images import UNITS, mount_unit_name
 from agent.storage.model import (
+    Drbd,
     MountedShare,
     RemoteStorage,
     SharedLvm,
@@ -48,6 +50,8 @@ def plan_connect(
         yield Command(("virsh", "secret-set-value", secret_id(name), *value, *plain))
     if isinstance(storage, SharedLvm):
         yield from luns.plan_connect_luns(name, storage, server)
+    elif isinstance(storage, Drbd):
+        yield from luns.plan_hide_volumes(name, storage)
     elif isinstance(storage, ZfsIscsi):
         yield from ZfsServer(name, storage).plan_connect()
     if storage.POOL:
@@ -79,6 +83,8 @@ def plan_disconnect(name: str, storage: StorageKind, state: PoolState) -> Iterat
     """Yield the commands that deactivate a storage. Its data is not changed."""
     if isinstance(storage, SharedLvm):
         yield from luns.plan_disconnect_luns(name, storage, log_out=not state.shares_target)
+    elif isinstance(storage, Drbd):
+        yield from plan_removal(name, storage)
     elif isinstance(storage, ZfsIscsi):
         yield from ZfsServer(name, storage).plan_disconnect()
     if not storage.POOL:

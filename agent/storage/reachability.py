@@ -10,7 +10,8 @@ from agent.cluster.names import local_node_name
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.node.storage import StorageKind
-from agent.storage.model import RemoteStorage, SharedLvm
+from agent.storage.drbd.state import is_usable
+from agent.storage.model import Drbd, RemoteStorage, SharedLvm
 
 # A server on the local network that does not answer within this timeout counts as down.
 TIMEOUT_SECONDS = 3.0
@@ -23,6 +24,8 @@ def list_servers(storage: StorageKind) -> tuple[tuple[str, int], ...]:
 
 def find_reachable_server(storage: StorageKind) -> str | None:
     """Return the first reachable server; "" for local storage, and None if none is reachable."""
+    if isinstance(storage, Drbd):
+        return "" if is_usable(storage) else None
     servers = list_servers(storage)
     if isinstance(storage, SharedLvm) and not servers:
         # The kernel finds the LUNs of Fibre Channel itself.

@@ -12,7 +12,8 @@ from agent.core.errors import SlipwayError
 from agent.node import hypervisor
 from agent.node.hypervisor import Pool
 from agent.storage import luns, registry, states
-from agent.storage.model import SharedLvm, Storage, ZfsIscsi, format_location
+from agent.storage.drbd.state import is_usable
+from agent.storage.model import Drbd, SharedGroup, Storage, ZfsIscsi, format_location
 from agent.storage.mounts import is_unmounted_share
 from agent.storage.thin import read_mounted_pool_usage
 from agent.storage.zfs_server import ZfsServer
@@ -64,7 +65,9 @@ def storage_usage() -> tuple[StorageUsage, ...]:
 def _read_server_sizes(name: str, storage: Storage | None) -> tuple[int, int]:
     """Return the capacity and used space of a storage without a pool; zeros if it is down."""
     with suppress(SlipwayError):
-        if isinstance(storage, SharedLvm):
+        if isinstance(storage, Drbd) and not is_usable(storage):
+            return 0, 0
+        if isinstance(storage, SharedGroup):
             return luns.read_group_sizes(storage)
         if isinstance(storage, ZfsIscsi):
             return ZfsServer(name, storage).read_sizes()

@@ -245,7 +245,7 @@ class DiskLayout(AnswerTable):
 
     @property
     def option_table(self) -> OptionTable | None:
-        """The name of the option table that applies to this layout. Ceph has none."""
+        """The name of the option table that applies to this layout. Ceph and DRBD have none."""
         raise NotImplementedError
 
     @property
@@ -268,7 +268,7 @@ class DiskLayout(AnswerTable):
             if name == self.option_table or getattr(self, name) is None:
                 continue
             if self.option_table is None:
-                raise conflict_error(f"[{name}] options have no meaning for Ceph")
+                raise conflict_error(f"[{name}] options have no meaning for Ceph or DRBD")
             raise conflict_error(f"only [{self.option_table}] options apply here, not [{name}]")
         if self.option_table in ("zfs", "btrfs") and self.raid is None:
             raise conflict_error(f"{self.option_table}.raid is needed")
@@ -300,14 +300,14 @@ class DataPool(DiskLayout):
         description="Name of the storage pool, and of its volume group or ZFS pool; required "
         f"except with `ceph`, whose storage is named `{CEPH_STORAGE}`",
     )
-    layout: Literal["lvm-thin", "zfs", "btrfs", "ceph"] = Field(
+    layout: Literal["lvm-thin", "zfs", "btrfs", "ceph", "drbd"] = Field(
         description="Storage type of the pool. `ceph` gives the disks to the cluster's "
-        "[replicated storage](ceph.md)"
+        "[replicated storage](ceph.md), and `drbd` one disk to a [mirror](two-nodes.md)"
     )
     network: RouteDestination | None = Field(
         None,
-        description="Network for Ceph's traffic, in CIDR notation; only with `ceph`. Default: "
-        "that of the cluster's first link",
+        description="Network for the replication, in CIDR notation; only with `ceph` or `drbd`. "
+        "Default: that of the cluster's first link",
     )
     monitor: HostAddress | None = Field(
         None,
@@ -327,9 +327,13 @@ class DataPool(DiskLayout):
 
     @property
     def option_table(self) -> OptionTable | None:
-        if self.layout == "ceph":
+        if self.layout == "ceph" or self.layout == "drbd":
             return None
         return "lvm" if self.layout == "lvm-thin" else self.layout
+
+    @property
+    def has_one_disk(self) -> bool:
+        return self.layout == "drbd" or super().has_one_disk
 
     @model_validator(mode="after")
     def _check_keys(self) -> DataPool:
@@ -337,7 +341,7 @@ class DataPool(DiskLayout):
             if self.name is None:
                 raise conflict_error(f'layout "{self.layout}" needs name')
             for key in ("network", "monitor", "cephfs"):
-                if getattr(self, key) is not None:
+                if getattr(self, key) is not None and (self.layout, key) != ("drbd", "network"):
                     raise conflict_error(f'{key} has no meaning with layout "{self.layout}"')
         elif self.pool_name != CEPH_STORAGE:
             raise conflict_error(f"Ceph's storage is always named {CEPH_STORAGE}; remove name")
@@ -366,6 +370,11 @@ class DiskSetup(DiskLayout):
         description="The disk in `disk-list` is a [LUN with several paths]"
         "(storage.md#boot-from-a-multipath-lun)",
     )
+
+    @property
+    def mirrors(self) -> tuple[DataPool, ...]:
+        """The entries of `data` that give a disk to a mirror."""
+        return tuple(pool for pool in self.data if pool.layout == "drbd")
 
     @property
     def ceph(self) -> DataPool | None:

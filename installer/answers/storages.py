@@ -12,7 +12,7 @@ from pydantic import Field, GetCoreSchemaHandler, SecretStr, create_model, model
 from pydantic_core import CoreSchema, core_schema
 
 from agent.core.field_types import Name
-from agent.storage.model import KINDS, list_storage_fields
+from agent.storage.model import EXISTING_KINDS, KINDS, list_storage_fields
 from installer.answers.table import AnswerTable, conflict_error
 
 
@@ -55,7 +55,7 @@ def _create_table_model(type_: str) -> type[StorageTable]:
     return table_model
 
 
-TABLES_BY_TYPE = {type_: _create_table_model(type_) for type_ in KINDS}
+TABLES_BY_TYPE = {type_: _create_table_model(type_) for type_ in EXISTING_KINDS}
 # This makes each model importable by its name, such as NfsStorage.
 globals().update({table.__name__: table for table in TABLES_BY_TYPE.values()})
 

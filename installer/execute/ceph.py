@@ -3,25 +3,19 @@
 from __future__ import annotations
 
 from pathlib import Path
-from uuid import UUID
 
-from agent.core.process import run
 from agent.node import ceph
+from agent.node.disk.execute import read_first_partition_uuid
 from installer.execute.files import write_files
 from installer.plan.model import PlannedFile, WriteCephConfig
 
 
 def write_ceph_config(action: WriteCephConfig, target: Path) -> None:
     """Write /etc/slipway/ceph.toml into the target. Raises SlipwayError."""
-    disks = tuple(map(_read_partition_uuid, action.disks))
+    disks = tuple(map(read_first_partition_uuid, action.disks))
     config = ceph.CephConfig(
         disks=disks, network=action.network, monitor=action.monitor, cephfs=action.cephfs or None
     )
     text = ceph.render_config(config)
     ceph.parse(text)
     write_files([PlannedFile(path=str(ceph.PATH), content=text)], target)
-
-
-def _read_partition_uuid(disk: str) -> UUID:
-    # sfdisk reads the disk itself, whereas udev may still have the UUID of an erased partition.
-    return UUID(run(["sfdisk", "--part-uuid", disk, "1"]).stdout.strip())

@@ -9,7 +9,7 @@ from pathlib import Path
 from pydantic import SecretStr
 
 from installer.core.medium import NODE_IMAGE, MediumManifest
-from installer.execute import accounts, ceph, files, target
+from installer.execute import accounts, ceph, drbd, files, target
 from installer.execute.encryption import EncryptionExecutor
 from installer.execute.storage import EXECUTORS as STORAGE
 from installer.execute.storage.disk_identity import verify_planned_disks
@@ -21,6 +21,7 @@ from installer.plan.model import (
     GenerateMachineIdAndHostKeys,
     InstallationPlan,
     InstallBootLoader,
+    OfferMirrorDisk,
     PlanAction,
     RunInTarget,
     SealKeys,
@@ -98,6 +99,9 @@ class PlanExecutor:
             case WriteCephConfig():
                 verify_planned_disks(self.plan.disks)
                 ceph.write_ceph_config(action, self.root)
+            case OfferMirrorDisk():
+                verify_planned_disks(self.plan.disks)
+                drbd.write_offer(action, self.root)
             case WriteFirstBootProgram():
                 files.write_root_only_executable(self.first_boot, action.path, self.root)
             case WriteSecret():

@@ -30,7 +30,7 @@ def check_ceph(answer: Answer) -> None:
         )
     _check_kit(answer.cluster, entry)
     _check_name_is_free(answer)
-    _check_network(answer, entry)
+    check_address_in_network(answer, entry, WHERE)
     config = ceph.CephConfig(network=entry.network, monitor=entry.monitor)
     check_agent_can_parse(str(ceph.PATH), ceph.render_config(config))
 
@@ -73,15 +73,16 @@ def _check_name_is_free(answer: Answer) -> None:
         )
 
 
-def _check_network(answer: Answer, entry: DataPool) -> None:
+def check_address_in_network(answer: Answer, entry: DataPool, where: str) -> None:
+    """Raise SlipwayError if the node cannot have an address in the entry's network."""
     network = answer.network
     if network.source != "from-answer" or any(link.dhcp for link in network.links):
         return
     own = network.static_addresses
     if entry.network and not any(ip_address(address) in entry.network for address in own):
         raise SlipwayError(
-            f"the node has no address in Ceph's network {entry.network}",
-            where=WHERE,
+            f"the node has no address in the network {entry.network}",
+            where=where,
             hint=f"It has {', '.join(own)}. Add an address in [network], or correct the key.",
         )
 

@@ -35,6 +35,7 @@ ACTION_TITLES = {
     "write-files": "write the node's configuration",
     "write-keys": "store the encryption keys on the encrypted root",
     "write-ceph-config": "give {disks} to the cluster's Ceph",
+    "offer-mirror-disk": "give {disk} to the mirror {name}",
     "write-first-boot": "put the first-boot program from {source} at {path}",
     "write-secret": "leave the {secret} for the first boot in {path}",
     "set-password": "set the password of {user}",

@@ -81,6 +81,15 @@ class WriteFiles(Model):
     kind: Literal["write-files"] = "write-files"
 
 
+class OfferMirrorDisk(Model):
+    """Record the UUID of a disk's partition, for the mirror with this name."""
+
+    kind: Literal["offer-mirror-disk"] = "offer-mirror-disk"
+    name: str
+    disk: str
+    network: IPvAnyNetwork | None = None
+
+
 class WriteCephConfig(Model):
     """Write /etc/slipway/ceph.toml. It lists the UUIDs of the partitions on `disks`.
 
@@ -183,6 +192,7 @@ PlanAction = Annotated[
     | CopyKernel
     | WriteFiles
     | WriteCephConfig
+    | OfferMirrorDisk
     | WriteFirstBootProgram
     | WriteSecret
     | SetPassword

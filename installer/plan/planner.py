@@ -26,6 +26,7 @@ from installer.plan.cluster import (
 )
 from installer.plan.configuration import check_sections, plan_configuration_file, serialize_sections
 from installer.plan.consoles import inherit_console_parameters
+from installer.plan.drbd import check_mirrors, plan_mirror_offers
 from installer.plan.encryption import (
     check_encryption,
     collect_encryption_secrets,
@@ -119,6 +120,7 @@ def make_plan(answer: Answer, inventory: Inventory) -> InstallationPlan:
             WriteFiles(),
             *plan_key_file(answer),
             *plan_ceph_config(answer, storage),
+            *plan_mirror_offers(answer, storage),
             *_first_boot(answer),
             *_secret_files(answer),
             *plan_pam_commands(answer.sign_in),
@@ -233,6 +235,7 @@ def check_answer(answer: Answer) -> None:
     for pool in answer.disk_setup.data:
         check_pool_name(pool.pool_name, pool.layout, f"disk-setup.data.{pool.pool_name}")
     check_ceph(answer)
+    check_mirrors(answer)
     pools = {LIBVIRT_POOL, *(pool.pool_name for pool in answer.disk_setup.data)}
     pools |= {ZFS_POOL} if answer.disk_setup.zfs else set()
     check_storages(answer.storage, pools)

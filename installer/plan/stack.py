@@ -30,7 +30,7 @@ def check_answer_fits_stack(answer: Answer, stack: SoftwareStack) -> None:
 def _list_needed_roles(answer: Answer) -> Iterator[tuple[str, str]]:
     if answer.cluster.mode != "none":
         yield "cluster", CLUSTER
-    if answer.disk_setup.ceph:
+    if answer.disk_setup.ceph or answer.disk_setup.mirrors:
         yield "disk-setup.data", HYPERVISOR
     if answer.disk_setup.multipath:
         yield "disk-setup.multipath", STORAGE

@@ -6,8 +6,8 @@ from typing import Literal
 
 from agent.core.model import Model
 
-# GPT partition types by the names that sfdisk and systemd use for them, and Ceph's OSD.
-PartitionType = Literal["bios-boot", "esp", "lvm", "raid", "zfs", "linux", "ceph"]
+# GPT partition types by the names that sfdisk and systemd use for them, and those of storages.
+PartitionType = Literal["bios-boot", "esp", "lvm", "raid", "zfs", "linux", "ceph", "drbd"]
 
 
 class Partition(Model):

@@ -35,7 +35,7 @@ def _content_label(disk: PlannedDisk) -> str:
 def _part(part: Partition, sector: int) -> tuple[str, int]:
     size = (part.last_sector - part.first_sector + 1) * sector
     names = {"bios-boot": "BIOS", "esp": "EFI", "lvm": "LVM", "zfs": "ZFS", "raid": "RAID"}
-    names["ceph"] = "Ceph"
+    names |= {"ceph": "Ceph", "drbd": "DRBD"}
     return f"{names.get(part.type, part.type)} {format_binary_size(size)}", size
 
 

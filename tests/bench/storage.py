@@ -2,54 +2,24 @@
 
 Three nodes in namespaces share this host's CPUs and disk. `qemu-img bench` writes to a raw volume
 through QEMU's block layer, as a VM with the cache mode `none` does. `rbd bench` writes the same to
-an image that Ceph's own tool has created in the same pool.
+an image that Ceph's own tool has created in the same pool. tests.bench.mirror measures DRBD.
 """
 
 from __future__ import annotations
 
 import re
 import statistics
-from dataclasses import dataclass
+import sys
 
 from agent.core.cli_table import format_table
 from agent.storage.ceph.model import POOL
+from tests.bench.writes import KIB, LOADS, ROUNDS, VOLUME_MIB, Load, measure
 from tests.cluster import ceph
 from tests.cluster.guests import IMAGES
 from tests.cluster.node import Node
+from tests.kernel.outside import Machine
 
-ROUNDS = 5
-KIB, MIB = 1 << 10, 1 << 20
-VOLUME_MIB = 256
 TARGETS = {"local": f"{IMAGES}/bench", "cluster": f"rbd:{POOL}/bench"}
-
-
-@dataclass(frozen=True)
-class Load:
-    """A pattern of writes. `unit` names one write per second."""
-
-    title: str
-    size: int
-    count: int
-    depth: int
-    flush_interval: int
-    unit: str
-
-
-LOADS = (
-    Load("1 MiB sequential", MIB, VOLUME_MIB, 8, 256, "MiB/s"),
-    Load("4 KiB synchronous", 4 * KIB, 1000, 1, 1, "writes/s"),
-)
-
-
-def measure(node: Node, target: str, load: Load) -> float:
-    """Return the writes per second, after checking that the data has arrived."""
-    sizes = ("-s", str(load.size), "-c", str(load.count), "-d", str(load.depth))
-    pattern = str(load.size // KIB % 251)
-    argv = ["qemu-img", "bench", "-w", "-f", "raw", "-t", "none", f"--pattern={pattern}"]
-    said = node.run([*argv, *sizes, f"--flush-interval={load.flush_interval}", target]).stdout
-    check = f"read -P {pattern} {load.size * (load.count - 1)} {load.size}"
-    node.run(["qemu-io", "-r", "-f", "raw", "-c", check, target])
-    return load.count / float(re.findall(r"completed in ([\d.]+) seconds", said)[0])
 
 
 def measure_bare(node: Node, load: Load) -> float:
@@ -75,7 +45,7 @@ def report(nodes: list[Node]) -> None:
     first.run(["rbd", "create", f"--size={VOLUME_MIB}M", f"{POOL}/bare"])
     for load in LOADS:
         rounds = [
-            [*(measure(first, x, load) for x in TARGETS.values()), measure_bare(first, load)]
+            [*(measure(first.run, x, load) for x in TARGETS.values()), measure_bare(first, load)]
             for _ in range(ROUNDS)
         ]
         local, cluster, bare = (statistics.median(each) for each in zip(*rounds, strict=True))
@@ -88,7 +58,7 @@ def report(nodes: list[Node]) -> None:
     print(format_table(("MiB of RAM", *daemons), memory))
 
 
-def main() -> None:
+def compare_ceph() -> None:
     with ceph.open_rack("bstore") as rack:
         print("forming a cluster of three nodes", flush=True)
         nodes = ceph.form(rack, (1, 2, 3), ha=False)
@@ -97,5 +67,15 @@ def main() -> None:
         report(nodes)
 
 
+def compare_drbd() -> None:
+    print("starting two VMs with the node's kernel", flush=True)
+    machine = Machine()
+    with machine.stack:
+        machine.boot()
+        answer = machine.run("node1", ["tests.bench.mirror", "compare"])
+    print(answer.get("value") or sys.exit(answer["error"]))
+
+
 if __name__ == "__main__":
-    main()
+    for part in sys.argv[1:] or ("ceph", "drbd"):
+        {"ceph": compare_ceph, "drbd": compare_drbd}[part]()

@@ -36,7 +36,7 @@ TABS = {
     "create": ("vm", "iso", "container", "template", "import"),
     "nodes": ("",),
     "nodes/node2": ("summary", "disks", "network", "firewall", "power", "agent"),
-    "storage": ("storages", "ceph", "templates", "contents/node2/nas"),
+    "storage": ("storages", "ceph", "mirrors", "templates", "contents/node2/nas"),
     "backups": ("jobs", "guests", "restore", "repositories"),
     "cluster": "status ha replication firewall networks mappings alerts users pools tokens".split(),
     "tasks": ("list", "audit"),

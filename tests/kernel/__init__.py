@@ -9,7 +9,7 @@ import pytest
 pytest.register_assert_rewrite(*(f"{__name__}.{x}" for x in ("contents", "guests", "node")))
 KERNEL = [pytest.mark.lab, pytest.mark.xdist_group("kernel")]
 # What both sides know: the port between them, the blank disks and the storage servers.
-PORT, DISKS = "tests", 12
+PORT, DISKS = "tests", 14
 # The VM reaches this host's loopback at the first address, and both addresses are its own.
 HOST, OTHER_HOST = "10.0.2.2", "192.0.2.9"
 SAN_TARGET = "iqn.2026-11.org.example:san"

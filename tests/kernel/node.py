@@ -5,6 +5,7 @@ import shlex
 import socket
 from contextlib import redirect_stdout
 from functools import cache
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -31,7 +32,7 @@ boot = {{ esps = [], kernel_parameters = [] }}
 """
 # A plain run tests these. `local` is the thin pool, and the others are named after their type.
 COMMON = ("local", "zfs", "nfs")
-FOR_CONTAINERS = (*COMMON, "directory", "btrfs", "lvm", "smb", "rbd", "cephfs")
+FOR_CONTAINERS = (*COMMON, "directory", "btrfs", "lvm", "smb", "rbd", "cephfs", "drbd")
 FOR_VMS = (*FOR_CONTAINERS, "shared-lvm", "zfs-iscsi")
 SECRET = Path("/run/secret")
 BLANK = (f"/dev/disk/by-id/nvme-QEMU_NVMe_Ctrl_blank{number}" for number in range(DISKS))
@@ -95,6 +96,8 @@ def add_storage(name):
     if name == "btrfs":
         sh(f"d={take_disk()}; mkfs.btrfs --quiet --byte-count 600M $d; mount --mkdir $d {BTRFS}")
         hypervisor.register_pool(name, Directory(path=BTRFS))
+    elif name == "drbd":
+        import_module("tests.kernel.mirror").create_mirror()
     elif name != "local":
         slipway(f"storage add {name} {name} {prepare(name)}")
     if name == "shared-lvm":
@@ -156,6 +159,8 @@ def list_everything(storage):
         -mindepth 1 '(' -type f -o -name 'container-*' ')' 2>/dev/null || :
     ls /sys/bus/rbd/devices /sys/kernel/config/target/iscsi 2>/dev/null | grep -E '^[0-9]|^iqn' || :
     [ ! -e /sys/module/zfs ] || zfs list -H -t all -o name"""
+    if storage == "drbd":
+        script += "; lvs --devices /dev/drbd100 --noheadings --options lv_name"
     if storage == "rbd":
         script += "; virsh -q pool-refresh rbd; virsh -q vol-list rbd"
     return {" ".join(line.split()) for line in sh(script).splitlines()}

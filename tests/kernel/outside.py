@@ -13,7 +13,7 @@ from agent.core.process import run
 from image.tryout.accelerator import detect_accelerator
 from image.tryout.iso import OUT
 from image.tryout.machine import QemuVm
-from image.tryout.spec import DirectKernel, DiskSpec, NicSpec, UserNetwork, VmSpec
+from image.tryout.spec import DirectKernel, DiskSpec, NicSpec, SocketNetwork, UserNetwork, VmSpec
 from tests.kernel import DISKS, OTHER_HOST, PORT, SAN_TARGET, boot_files
 from tests.lab import storage_servers as servers
 from tests.unit.agent.own_node import own_network
@@ -100,7 +100,10 @@ def describe_vm(node, layer, initrd):
         memory_mib=3072,
         # The layers are the only virtio disks, so they keep their names.
         disks=tuple(DiskSpec(f"blank{x}", 1 << 30, bus="nvme") for x in range(DISKS)),
-        nics=(NicSpec("52:54:00:00:00:01", UserNetwork()),),
+        nics=(
+            NicSpec("52:54:00:00:00:01", UserNetwork()),
+            NicSpec(f"52:54:00:00:01:0{node[-1]}", SocketNetwork(7000)),
+        ),
         kernel=DirectKernel(boot_files.KERNEL_IMAGE, f"{PARAMETERS} node={node}", initrd),
         extra=(
             *(word for drive in drives for word in ("-drive", drive)),

@@ -66,6 +66,8 @@ disk:
     mov $2, %cx
     mov $0x80, %dx
     int $0x13
+    # After an error, no further write is reported.
+    jc 4b
     ret
 
 .ifdef SCATTER

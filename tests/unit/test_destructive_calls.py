@@ -67,7 +67,6 @@ PROVEN = {
         "files of packages that it has set aside itself, on a full disk"
     ),
     "agent/node/web_certificate/operations.py": "files with Slipway's name",
-    "installer/execute/ceph.py": "reads the table",
     "installer/execute/storage/filesystems.py": "the executor proves all disks before each action",
     "installer/execute/storage/lvm.py": "the executor proves all disks before each action",
     "installer/execute/storage/raid.py": "the executor proves all disks before each action",

@@ -42,6 +42,7 @@ TYPES: dict[str, tuple[str, tuple[str, ...]]] = {
     "iscsi": ("iscsi", ("images",)),
     "gluster": ("glusterfs", ("images",)),
     "shared-lvm": ("lvm", ("images",)),
+    "drbd": ("lvm", DISKS),
     "zfs-iscsi": ("zfs", ("images",)),
     REPOSITORY_TYPE: (REPOSITORY_TYPE, ("backup",)),
 }

@@ -119,9 +119,20 @@ class RbdStorage(Model):
         return self.name
 
 
-ContainerStorage = Annotated[
-    LvmThin | Zfs | Directory | ImageStorage | RbdStorage, Field(discriminator="kind")
-]
+class MirrorStorage(Model):
+    """A configured mirror, on which each disk is a logical volume with ext4."""
+
+    kind: Literal["drbd"] = "drbd"
+    name: str
+    volume_group: str
+
+    def __str__(self) -> str:
+        return self.name
+
+
+# Disks know these storages by name, and the node mounts them only while they are in use.
+NamedStorage = ImageStorage | RbdStorage | MirrorStorage
+ContainerStorage = Annotated[LvmThin | Zfs | Directory | NamedStorage, Field(discriminator="kind")]
 
 
 def check_mount_path(path: str) -> str:
@@ -164,14 +175,18 @@ class ContainerDisk(Model):
     def is_shared(self) -> bool:
         """Whether every node reaches the disk."""
         storage = self.storage
-        return storage.shared if isinstance(storage, ImageStorage) else storage.kind == "rbd"
+        return (
+            storage.shared
+            if isinstance(storage, ImageStorage)
+            else isinstance(storage, NamedStorage)
+        )
 
     @property
     def is_mounted_by_hook(self) -> bool:
         """Whether the node mounts the disk while the container runs. LXC mounts a root LV."""
         if isinstance(self.storage, LvmThin):
             return self.path not in ("", ROOT_PATH)
-        return bool(self.path) and isinstance(self.storage, ImageStorage | RbdStorage)
+        return bool(self.path) and isinstance(self.storage, NamedStorage)
 
     def name_for(self, container: str) -> str:
         """Return the name by which a backend knows this disk of the container."""

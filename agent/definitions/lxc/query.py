@@ -23,6 +23,8 @@ from agent.definitions.lxc.model import (
     ContainerMetadata,
     ContainerStorage,
     ImageStorage,
+    MirrorStorage,
+    NamedStorage,
     RbdStorage,
     container_dir,
 )
@@ -33,7 +35,7 @@ from agent.node.config import ZFS_POOL, NodeConfig
 from agent.node.ovs import query as ovs
 from agent.node.storage import MOUNTS, Directory, LvmThin, Zfs
 from agent.storage import registry
-from agent.storage.model import Lvm, Rbd, RemoteStorage, Storage, ThinPool
+from agent.storage.model import Drbd, Lvm, Rbd, RemoteStorage, Storage, ThinPool
 from agent.storage.mounts import is_mounted
 from agent.storage.volumes.btrfs import BtrfsFileSystem
 
@@ -221,6 +223,8 @@ def describe_storage(name: str, storage: Storage) -> ContainerStorage | None:
             return LvmThin(volume_group=storage.volume_group, thin_pool=storage.thin_pool)
         case Lvm():
             return LvmThin(volume_group=storage.volume_group)
+        case Drbd():
+            return MirrorStorage(name=name, volume_group=storage.volume_group)
         case Rbd():
             return RbdStorage(name=name, pool=storage.pool)
     if (folder := storage.folder(name)) is None:
@@ -230,7 +234,7 @@ def describe_storage(name: str, storage: Storage) -> ContainerStorage | None:
 
 def find_storage_name(config: NodeConfig, storage: ContainerStorage) -> str:
     """Return the name by which `choose_storage` knows a disk's storage, or "" if it has none."""
-    if isinstance(storage, ImageStorage | RbdStorage):
+    if isinstance(storage, NamedStorage):
         return storage.name
     if storage == config.storage:
         return ZFS_POOL if isinstance(storage, Zfs) else LOCAL_STORAGE

@@ -11,6 +11,7 @@ from agent.core.command_plan import Command
 from agent.definitions.lxc.model import (
     ContainerStorage,
     ImageStorage,
+    MirrorStorage,
     RbdStorage,
     mount_lock_path,
     rootfs_dir,
@@ -21,6 +22,7 @@ from agent.storage.volumes.btrfs import BtrfsFileSystem
 from agent.storage.volumes.ext4_images import RbdFileSystem
 from agent.storage.volumes.file_systems import PREFIX, FileSystemVolume
 from agent.storage.volumes.lvm import LvmFileSystem
+from agent.storage.volumes.mirrored import MirroredFileSystem
 from agent.storage.volumes.raw_files import RawFileSystem
 from agent.storage.volumes.zfs import ZfsFileSystem
 
@@ -51,6 +53,10 @@ class ContainerVolumes:
                 )
             case RbdStorage(pool=pool):
                 return RbdFileSystem(storage=title, name=name, path=path, shared=True, pool=pool)
+            case MirrorStorage(volume_group=group):
+                return MirroredFileSystem(
+                    storage=title, name=name, path=path, shared=True, group=group
+                )
             case _:
                 assert_never(storage)
 

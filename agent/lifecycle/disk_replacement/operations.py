@@ -19,6 +19,7 @@ from agent.node.disk import query as disk_query
 from agent.node.disk.execute import execute
 from agent.node.disk.model import WriteTable
 from agent.storage.ceph.replacement import CephReplacement, plan_ceph_replacement
+from agent.storage.drbd.replacement import MirrorReplacement, plan_mirror_replacement
 
 
 class DisksRequest(Request):
@@ -59,8 +60,8 @@ def plan_replacement(request: DisksRequest) -> ReplacementPlan:
         diskseq=disk_query.read_kernel_diskseq(new),
         esp_uuid=generate_esp_uuid(),
     )
-    if in_ceph := _plan_in_ceph(request, new):
-        return ReplacementPlan(steps=in_ceph.describe(), request=planned)
+    if replicated := _plan_replicated(request, new):
+        return ReplacementPlan(steps=replicated.describe(), request=planned)
     actions = prepare_replacement_plan(
         request.old, new, wipe=request.wipe, esp_uuid=planned.esp_uuid
     )
@@ -72,9 +73,9 @@ def run_replacement(request: ReplacementRequest) -> None:
     """Replace a disk, reporting each action before it runs."""
     new = disk_query.disk_path(request.new)
     _check_same(new, request.diskseq)
-    if in_ceph := _plan_in_ceph(request, new):
+    if replicated := _plan_replicated(request, new):
         _check_same(new, request.diskseq)
-        in_ceph.run()
+        replicated.run()
         return
     actions = prepare_replacement_plan(
         request.old, new, wipe=request.wipe, esp_uuid=request.esp_uuid
@@ -89,8 +90,8 @@ def run_replacement(request: ReplacementRequest) -> None:
             execute(action)
 
 
-def _plan_in_ceph(request: DisksRequest, new: str) -> CephReplacement | None:
-    return plan_ceph_replacement(
+def _plan_replicated(request: DisksRequest, new: str) -> CephReplacement | MirrorReplacement | None:
+    return plan_mirror_replacement(request.old, new, wipe=request.wipe) or plan_ceph_replacement(
         request.old, new, wipe=request.wipe, accept_data_loss=request.accept_data_loss
     )
 

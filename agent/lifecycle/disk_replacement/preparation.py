@@ -25,6 +25,7 @@ from agent.node.encryption.devices import Container, list_containers
 from agent.node.encryption.keyring import is_encrypted
 from agent.storage.ceph.databases import list_databases
 from agent.storage.ceph.disks import is_ceph_disk
+from agent.storage.drbd.state import list_mirrors_on
 
 
 def prepare_replacement_plan(
@@ -65,7 +66,7 @@ def _find_containers(group: DiskArray) -> dict[str, Container]:
 def _with_users(disk: Disk, sets: tuple[DiskArray, ...]) -> Disk:
     names = [group.name for group in sets for m in group.members if m.disk == disk.path]
     names += ["Ceph"] if is_ceph_disk(disk.path) or list_databases(disk.path) else []
-    return replace(disk, used_by=(*disk.used_by, *names))
+    return replace(disk, used_by=(*disk.used_by, *names, *list_mirrors_on(disk.path)))
 
 
 def _lost(esps: tuple[str, ...]) -> str:

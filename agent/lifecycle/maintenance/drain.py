@@ -47,6 +47,7 @@ from agent.lifecycle.maintenance.plan import check_drain_plan
 from agent.node import config
 from agent.node.guest_lock import lock_guest, lock_guests
 from agent.storage.ceph.availability import check_node_may_stop
+from agent.storage.drbd.availability import wait_until_node_may_stop
 
 UNIT = "slipway-maintenance.service"
 # Holds a marker file for each guest that was shut down and starts again when maintenance ends.
@@ -232,6 +233,7 @@ def _empty(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
     what = "Pacemaker to move its guests"
     wait_until(lambda: not query.list_local_ha_guests(own), HA_DRAIN_TIMEOUT_SECONDS, what, pause=2)
     # Another node may have failed, or entered maintenance, since the request.
+    wait_until_node_may_stop(own)
     check_node_may_stop(own)
     package_holds.release_packages()
     _write_state(own, MaintenanceRecord("empty", state.time, state.stay), shared)

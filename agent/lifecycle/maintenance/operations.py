@@ -34,6 +34,7 @@ from agent.lifecycle.maintenance.plan import check_drain_plan
 from agent.lifecycle.maintenance.query import read_drain_plan
 from agent.runtime.dispatch import router
 from agent.storage.ceph.availability import check_node_may_stop
+from agent.storage.drbd.availability import wait_until_node_may_stop
 
 POLL_SECONDS = 2.0
 
@@ -124,6 +125,7 @@ def turn_maintenance_on(request: DrainRequest) -> None:
     """Request a drain, and wait for it. The node does the work, also if the caller goes away."""
     node, shared = _check_member(request.node), Cib()
     check_drain_plan(request.plan or router.call(read_drain_table, DrainPlanRequest(node=node)))
+    wait_until_node_may_stop(node)
     check_node_may_stop(node)
     _warn_unless_unlockable(node)
     drain.enter_maintenance(node, shared, stay=request.stay)

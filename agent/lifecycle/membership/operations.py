@@ -32,9 +32,10 @@ from agent.storage import registry
 from agent.storage.ceph import availability as ceph
 from agent.storage.ceph.model import GUEST_STORAGE
 from agent.storage.ceph.sync import clean_up_after_leaving
+from agent.storage.drbd.availability import explain_unsafe_loss
 from agent.storage.management.section import SECTION as STORAGES
 from agent.storage.management.sharing import check_storages_can_leave
-from agent.storage.model import SharedLvm
+from agent.storage.model import SharedGroup
 
 
 class ClusterStatus(status.ClusterState):
@@ -53,7 +54,7 @@ class CommonCpu(LenientModel):
 class RemoveMemberRequest(Request):
     """The member to remove. `off` confirms that it is powered off.
 
-    `accept_data_loss` removes an offline member although Ceph may need its monitor or its disks.
+    `accept_data_loss` removes an offline member although Ceph or a mirror may need it.
     """
 
     node: str
@@ -111,6 +112,9 @@ def remove_member(request: RemoveMemberRequest) -> None:
     ceph.check_node_may_be_removed(
         request.node, off=request.off, accept_data_loss=request.accept_data_loss
     )
+    if not request.accept_data_loss and (reason := explain_unsafe_loss(request.node)):
+        hint = f"Start {request.node}. If it is lost for good, add --accept-data-loss."
+        raise SlipwayError(reason, hint=hint, code=ErrorCode.CONFLICT)
     remove_node.remove_member(request.node, state, off=request.off)
 
 
@@ -188,7 +192,7 @@ def _check_shared_storages(node: str) -> None:
             f"slipway storage delete {STORAGE}",
             code=ErrorCode.CONFLICT,
         )
-    if any(isinstance(each, SharedLvm) for each in storages.values()):
+    if any(isinstance(each, SharedGroup) for each in storages.values()):
         others = [name for name in list_member_names() if name != node]
         check_storages_can_leave(storages, read_section(STORAGES), others)
 

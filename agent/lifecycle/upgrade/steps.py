@@ -37,6 +37,7 @@ from agent.lifecycle.upgrade.model import (
 from agent.lifecycle.upgrade.trigger import UNIT
 from agent.node import config
 from agent.storage.ceph.availability import explain_unsafe_stop
+from agent.storage.drbd.availability import wait_until_node_may_stop
 
 WATCHDOG, CLEANUP_TIMER = "slipway-trial.timer", "slipway-forget.timer"
 OWN = LocalRecordStore(FOLDER / "texts")
@@ -149,7 +150,8 @@ def _empty(own: str, _what: UpgradePlan, place: RecordStore) -> UpgradeStep:
     if not local_daemons.is_cluster_configured():
         # Guests shut down with the node, and start with it.
         return "installing"
-    # Ceph may still be copying the writes that the previous node has missed.
+    # A mirror or Ceph may still be copying the writes that the previous node has missed.
+    wait_until_node_may_stop(own)
     if reason := poll_until(not_, lambda: explain_unsafe_stop(own), DRAIN_SECONDS, POLL_SECONDS):
         raise SlipwayError(f"{own} must not stop: {reason}")
     if own not in parse_maintenance_records(place.texts()):

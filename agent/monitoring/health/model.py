@@ -6,6 +6,7 @@ from typing import Literal
 
 from agent.core.model import LenientModel
 from agent.node.encryption.model import UnlockProblem
+from agent.storage.drbd.health import Condition
 
 DAY = 86400.0
 FIVE_MINUTES = 300.0
@@ -282,6 +283,7 @@ class HealthReport(LenientModel):
     ecc: EccErrors = EccErrors()
     uplinks: tuple[Uplink, ...] = ()
     luns: tuple[LunPaths, ...] = ()
+    mirrors: dict[str, Condition] = {}
     clock: ClockHealth | None = None
     certificates: tuple[CertificateExpiry, ...] = ()
     updates: PendingUpdates = PendingUpdates()

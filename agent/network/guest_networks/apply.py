@@ -59,7 +59,8 @@ def _converge(wanted: Mapping[str, GuestNetwork]) -> Iterator[tuple[str, str]]:
         yield name, "it was removed, but its bridge stays while guests are connected to it"
     possible = {name: network for name, network in wanted.items() if not obstacles[name]}
     for name, network in possible.items() if CEPH_RULES.exists() else ():
-        yield from ((name, f"Ceph needs port {x.source}") for x in network.forwards if x.purpose)
+        hiding = (each for each in network.forwards if each.purpose == "Ceph")
+        yield from ((name, f"Ceph needs port {each.source}") for each in hiding)
         forwards = tuple(each for each in network.forwards if not each.purpose)
         possible[name] = network.model_copy(update={"forwards": forwards})
     is_for_guests = FORWARDING.read_text() == "0\n" or any(
@@ -87,7 +88,8 @@ def _converge(wanted: Mapping[str, GuestNetwork]) -> Iterator[tuple[str, str]]:
 def hides_ceph_port(networks: Mapping[str, GuestNetwork]) -> bool:
     """Return whether a forward that an earlier release accepted has a port that Ceph uses."""
     return (
-        any(x.purpose for each in networks.values() for x in each.forwards) and CEPH_RULES.exists()
+        any(x.purpose == "Ceph" for each in networks.values() for x in each.forwards)
+        and CEPH_RULES.exists()
     )
 
 

@@ -71,9 +71,9 @@ class PortForward(Model):
 
     @model_validator(mode="after")
     def _check_port(self) -> Self:
-        # A forward hides the node's own service. Stored ones may have Ceph's ports, so the section
+        # A forward hides the node's own service. Stored ones may have storage ports, so the section
         # refuses only new ones of those.
-        if self.purpose not in ("", "Ceph"):
+        if self.purpose not in ("", "Ceph", "DRBD"):
             raise ValueError(f"the nodes need port {self.source} for their own services")
         return self
 

@@ -32,6 +32,7 @@ from agent.node.boot.operations import sync_esps
 from agent.node.encryption.names import BOND_PARAMETER, IP_PARAMETER, NICS_PARAMETER, VLAN_PARAMETER
 from agent.storage.ceph import availability
 from agent.storage.ceph import query as ceph
+from agent.storage.drbd.state import list_mirrors
 
 HOSTS_SCRIPT = Path("/etc/NetworkManager/dispatcher.d/50-slipway-hosts")
 UNLOCK_PARAMETERS = (NICS_PARAMETER, BOND_PARAMETER, VLAN_PARAMETER, IP_PARAMETER)
@@ -85,6 +86,11 @@ def _check_addresses_unused(lost: set[str], own: str) -> None:
         for address in lost.intersection(node.addresses) if node.name == own else ():
             hint = f"To change it, run: slipway cluster links move {own} {address} NEW"
             raise _conflict(f"the cluster reaches {own} at {address}", hint)
+    for name, mirror in list_mirrors().items():
+        if (address := mirror.find_address(own)) in lost:
+            raise _conflict(
+                f"the mirror {name} uses {address}", "Keep it on one of the interfaces."
+            )
     published = ceph.read_members().nodes.get(own) if availability.is_set_up() else None
     if published and published.is_server and published.address in lost:
         raise _conflict(f"Ceph's daemons use {published.address}", "See: slipway ceph set --help")

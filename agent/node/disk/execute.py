@@ -20,6 +20,7 @@ from agent.node.disk.devices import wait_for_devices
 from agent.node.disk.model import (
     Action,
     ArrayMember,
+    Disk,
     DiskArray,
     EncryptPartition,
     EraseContainer,
@@ -79,6 +80,22 @@ def wipe_and_partition_disk(action: WriteTable, *, flush_all: bool = True) -> No
         run(["partx", "--update", action.disk], check=False)
     numbers = [slot.number for slot in action.slots]
     wait_for_devices([partition_device(action.disk, number) for number in numbers])
+
+
+def write_single_partition(disk: Disk, type_uuid: str, name: str) -> str:
+    """Wipe a disk, give it one partition of its whole size, and return that one's UUID."""
+    alignment = (1 << 20) // disk.sector_bytes
+    entry = PartitionEntry(
+        1, alignment, (disk.sectors // alignment - 2) * alignment, type_uuid, name
+    )
+    action = WriteTable(disk.path, (entry,), disk.partitions, disk.sector_bytes)
+    wipe_and_partition_disk(action, flush_all=False)
+    return read_first_partition_uuid(disk.path)
+
+
+def read_first_partition_uuid(disk: str) -> str:
+    """Read it from the disk itself. udev may still have the UUID of an erased partition."""
+    return run(["sfdisk", "--part-uuid", disk, "1"]).stdout.strip().lower()
 
 
 def read_device_size(device: str) -> int:

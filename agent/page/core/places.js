@@ -27,6 +27,7 @@ const ROWS = [
     ["Storage", "storage", "datastores upload iso images snippets volumes", "storage, image, snippet, volume", anyone],
     ["Add a storage", "storage/storages storages-add", "nfs smb cifs iscsi lvm zfs directory", "storage add, storage create", administrator],
     ["Upload an ISO or a cloud image", "storage/storages storages-upload", "image", "image upload", administrator],
+    ["Mirrors", "storage/mirrors", "drbd two nodes", "drbd status", viewer],
     ["Ceph", "storage/ceph", "osd monitors", "ceph", viewer],
     ["Container templates", "storage/templates", "appliances lxc ct", "template", anyone],
     ["Download a container template", "storage/templates templates-fetch", "", "template download, template fetch", administrator],

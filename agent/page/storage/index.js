@@ -6,12 +6,14 @@ import { header, loaded, tabs } from "../widgets/basic.js";
 import { cephTab } from "./ceph.js";
 import { contentsView } from "./contents.js";
 import { storagesTab } from "./list.js";
+import { mirrorsTab } from "./mirrors.js";
 import { templatesTab } from "./templates.js";
 
 /* render receives the remaining segments of the URL. isOffered is optional. */
 const TABS = [
     { id: "storages", title: "Storages", render: storagesTab },
     { id: "ceph", title: "Ceph", render: cephTab, isOffered: () => may("viewer") },
+    { id: "mirrors", title: "Mirrors", render: mirrorsTab, isOffered: () => may("viewer") },
     { id: "templates", title: "Container templates", render: templatesTab },
 ];
 

@@ -49,6 +49,8 @@ export const KINDS = {
             port("port", "Port", "3260"), { name: "target", label: "iSCSI target", placeholder: IQN }, optional("username", "CHAP user"),
         ],
     },
+    // Without fields, it is not offered as a new storage.
+    drbd: { title: "Mirror (DRBD)", shared: true },
     "zfs-iscsi": {
         title: "ZFS over iSCSI", shared: true, secret: "CHAP secret", account: "slipway",
         fields: [

@@ -51,7 +51,7 @@ export function storagesTab() {
     const listActions = ({ name }) => {
         const added = settings.find(one => one.name === name && one.storage);
         return !added ? [] : [
-            isEditable(added, nodeNames()) && formItem("edit", "Edit", () => editStorageForm(added, nodeNames(added.nodes))),
+            added.kind !== "drbd" && isEditable(added, nodeNames()) && formItem("edit", "Edit", () => editStorageForm(added, nodeNames(added.nodes))),
             formItem("remove", "Remove", () => removeStorageForm(name), true),
         ];
     };

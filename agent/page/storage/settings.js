@@ -22,7 +22,7 @@ export const addStorageForm = (members, taken) => ({
         nameField(taken, { half: true }),
         {
             name: "kind", label: "Type", type: "select", value: "nfs", required: true, half: true,
-            options: Object.entries(KINDS).map(([value, { title }]) => ({ value, label: title })),
+            options: Object.entries(KINDS).filter(([, { fields }]) => fields).map(([value, { title }]) => ({ value, label: title })),
         },
         ...KINDS[kind]?.fields.map(field => withScan(field, { kind, ...values })) ?? [],
         needsSecret(kind, username) && { name: "secret", label: KINDS[kind].secret, type: "password", required: true },

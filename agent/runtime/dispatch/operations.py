@@ -24,7 +24,7 @@ LARGE_SECTIONS = "large-sections"
 BMC_FENCING = "bmc-fencing"
 DEVICE_MAPPINGS = "device-mappings"
 # Each storage type that 0.3.0 lacks is a feature of that name.
-NEW_STORAGE_TYPES = ("cephfs",)
+NEW_STORAGE_TYPES = ("cephfs", "drbd")
 
 
 class TaskList(LenientModel):

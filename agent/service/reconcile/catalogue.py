@@ -29,10 +29,11 @@ from agent.lifecycle.upgrade import rollback
 from agent.network.firewall import enforcement
 from agent.network.firewall.section import reconcile_firewall
 from agent.network.guest_networks.section import reconcile_ports
-from agent.node import config, second_factor
+from agent.node import config, drbd, second_factor
 from agent.node.hypervisor import RUNNING_VMS
 from agent.node.systemd import Systemd
 from agent.service.reconcile.guests import reconcile_guests
+from agent.service.reconcile.mirrors import reconcile_mirrors
 from agent.service.reconcile.model import Reconciler, Repair
 from agent.service.reconcile.records import reconcile_records
 from agent.service.reconcile.storages import reconcile_discard, reconcile_guest_devices
@@ -119,6 +120,14 @@ RECONCILERS = (
         *(FENCING, client.CONFIG, client.ADMIN_KEYRING, node_files.RULES),
         period=300,
         timeout=1800,
+    ),
+    Reconciler(
+        "drbd",
+        reconcile_mirrors,
+        inputs=(registry.FOLDER, drbd.OFFERS),
+        needs=(*IN_SERVICE, MEMBER, drbd.OFFERS),
+        period=20,
+        retry=3,
     ),
     Reconciler(
         "configuration",

@@ -13,6 +13,7 @@ from agent.ha.memory import reconcile_memory
 from agent.ha.replication.reconcile import reconcile_replication
 from agent.lifecycle.maintenance.drain import start_maintenance_if_needed
 from agent.lifecycle.upgrade.trigger import start_upgrade_if_needed
+from agent.service.reconcile.mirrors import constrain_guests
 
 log = logging.getLogger(__name__)
 
@@ -32,6 +33,7 @@ def apply_guest_records() -> None:
     start_maintenance_if_needed(own, records)
     start_upgrade_if_needed(own, records)
     try:
+        constrain_guests()
         reconcile_memory(own)
     except SlipwayError as error:
-        log.warning("Pacemaker does not know the guests' current memory: %s", error)
+        log.warning("Pacemaker does not know the guests' current needs: %s", error)

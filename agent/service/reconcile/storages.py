@@ -16,8 +16,10 @@ from agent.node import config, hypervisor
 from agent.node.guest_lock import GuestBusy, lock_guest
 from agent.node.storage import LvmThin
 from agent.storage import registry
+from agent.storage.drbd.state import list_mirrors
 from agent.storage.guest_devices import hide_guest_devices
 from agent.storage.model import Lvm, SharedLvm
+from agent.storage.partitions import locate_data
 from agent.storage.volumes.lvm import LvmFileSystem
 
 # A definition that has none of these has no LUN.
@@ -29,7 +31,13 @@ def reconcile_guest_devices() -> None:
     node = config.load()
     storages = (node.storage, *node.data_pools.values(), *registry.load().values())
     groups = {x.volume_group for x in storages if isinstance(x, LvmThin | Lvm | SharedLvm)}
-    hide_guest_devices(set(_list_disk_paths()), groups.union(hypervisor.list_pool_groups()))
+    mirrored = [
+        str(path)
+        for each in list_mirrors().values()
+        for path in (*each.physical_volumes, *map(locate_data, each.partitions))
+    ]
+    groups.update(hypervisor.list_pool_groups())
+    hide_guest_devices(set(_list_disk_paths()), groups, mirrored)
 
 
 def _list_disk_paths() -> Iterator[str]:

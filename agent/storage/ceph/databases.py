@@ -14,6 +14,7 @@ from agent.node.disk import query as disk_query
 from agent.node.disk.arrays import list_arrays
 from agent.node.disk.devices import wait_for_devices
 from agent.storage.ceph import osds
+from agent.storage.partitions import PARTITIONS
 from agent.storage.users import load_users
 
 PARTITION_TYPE, PARTITION_NAME = "30cd0809-c2b2-499c-8879-2d6b78529876", "slipway-ceph-db"
@@ -79,4 +80,4 @@ def create_partition(new: NewDatabase, osd_uuid: str) -> None:
     options = (mode, "--no-reread", "--no-tell-kernel", "--wipe-partitions=always")
     run(["sfdisk", *options, new.disk], input=f"{entry}, uuid={uuid}\n")
     run(["partx", "--update", new.disk])
-    wait_for_devices([str(osds.PARTITIONS / uuid)])
+    wait_for_devices([str(PARTITIONS / uuid)])

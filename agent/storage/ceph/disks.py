@@ -21,12 +21,13 @@ from agent.node import ceph as node_ceph
 from agent.node import ceph_packages
 from agent.node.disk import query as disk_query
 from agent.node.disk.arrays import list_arrays
-from agent.node.disk.execute import wipe_and_partition_disk
-from agent.node.disk.model import Disk, PartitionEntry, WriteTable
+from agent.node.disk.execute import write_single_partition
+from agent.node.disk.model import Disk
 from agent.storage.ceph import client, databases, node_files, osds, plan, query, sync
 from agent.storage.ceph.availability import explain_unsafe_loss, read_status
 from agent.storage.ceph.coordination import update_cluster
 from agent.storage.ceph.model import STATUS_HINT, CephCluster, CephStatus, Osd
+from agent.storage.drbd.state import list_mirrors_on
 from agent.storage.users import load_users
 
 START_SECONDS = 600.0
@@ -76,7 +77,7 @@ def check_new_disk(
     path = disk_query.disk_path(name)
     diskseq, disk = disk_query.read_kernel_diskseq(path), disk_query.read_disk(path)
     arrays = [group.name for group in list_arrays() for x in group.members if x.disk == path]
-    if users := (*disk.used_by, *arrays):
+    if users := (*disk.used_by, *arrays, *list_mirrors_on(path)):
         raise _refuse(path, f"the disk is in use: {', '.join(users)}")
     load_users().check_unused(path)
     _check_has_no_database(path)
@@ -159,12 +160,7 @@ def _partition(new: NewDisk) -> str:
     if now != (new.diskseq, disk):
         raise _refuse(disk.path, "the disk has changed since it was checked; nothing was written")
     osds.forget_disks([read_partition_uuid(disk.path)])
-    alignment = node_ceph.MIB // disk.sector_bytes
-    size = (disk.sectors // alignment - 2) * alignment
-    entry = PartitionEntry(1, alignment, size, node_ceph.PARTITION_TYPE, node_ceph.PARTITION_NAME)
-    action = WriteTable(disk.path, (entry,), disk.partitions, disk.sector_bytes)
-    wipe_and_partition_disk(action, flush_all=False)
-    return read_partition_uuid(disk.path)
+    return write_single_partition(disk, node_ceph.PARTITION_TYPE, node_ceph.PARTITION_NAME)
 
 
 def start_disk(uuid: str) -> None:

@@ -17,7 +17,7 @@ from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.files import write_atomically
 from agent.core.model import Model
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
-from agent.core.progress import report_note, report_output
+from agent.core.progress import report_note, report_output, warn
 from agent.core.request_fields import Option
 from agent.core.wait import Backoff, poll_until, retry_with_backoff
 from agent.node.ceph import STORAGE
@@ -139,6 +139,11 @@ def initialize(request: InitRequest) -> Plan:
         hint = f"The members are {', '.join(sorted(members.links))}."
         raise SlipwayError(f"{unknown[0]} is not a member", hint=hint, code=ErrorCode.NOT_FOUND)
     monitor = str(request.monitor or (_find_quorum_device(members) if len(nodes) == 2 else ""))
+    if len(nodes) == 2:
+        warn(
+            "on two nodes, Ceph runs with min_size 1, so it acknowledges writes with one copy. "
+            "A mirror is recommended instead; see: slipway storage create drbd --help"
+        )
     plan.check_initial_nodes(nodes, monitor)
     settings = {"wipe": request.wipe, "network": request.network, "monitor": monitor or None}
     steps: list[str] = []

@@ -17,7 +17,7 @@ from agent.core.template import render
 from agent.node import ceph as node_ceph
 from agent.node.disk.query import find_signatures
 from agent.node.encryption import devices, keyring, luks
-from agent.node.encryption.names import format_mapping_path, format_pool_label
+from agent.node.encryption.names import format_pool_label
 from agent.storage.ceph.client import Ceph, CephRefusalError
 from agent.storage.ceph.daemons import (
     AS_CEPH,
@@ -30,8 +30,8 @@ from agent.storage.ceph.daemons import (
 )
 from agent.storage.ceph.keys import fetch_daemon_key
 from agent.storage.ceph.model import Osd
+from agent.storage.partitions import PARTITIONS, locate_data
 
-PARTITIONS = Path("/dev/disk/by-partuuid")
 UDEV_RULES = Path("/etc/udev/rules.d/90-slipway-ceph.rules")
 # This file is written last into an OSD's directory, and holds the disk's UUID.
 MARKER = "slipway-uuid"
@@ -44,11 +44,6 @@ def list_local_osds() -> dict[str, int]:
     """Return the numbers of the OSDs that this node has set up, by UUID."""
     markers = (DATA / "osd").glob(f"ceph-*/{MARKER}")
     return {each.read_text(): int(each.parent.name.removeprefix("ceph-")) for each in markers}
-
-
-def locate_data(uuid: str) -> Path:
-    """Return the device with an OSD's data: its partition, or the container on that."""
-    return Path(format_mapping_path(uuid)) if keyring.is_encrypted() else PARTITIONS / uuid
 
 
 def derive_database_uuid(uuid: str) -> str:

@@ -45,7 +45,7 @@ def find_own_address(members: Members, network: str) -> str:
     found = [str(address) for address in own if address in ip_network(network)]
     if not found:
         raise OperatorRequiredError(
-            f"{members.own} has no address in Ceph's network {network}",
+            f"{members.own} has no address in the network {network}",
             hint="Give one of its interfaces a static address in that network.",
         )
     # A virtual IP address may be in the same network, and must never be chosen.

@@ -12,6 +12,7 @@ from agent.node.disk import query as disk_query
 from agent.node.disk.arrays import list_arrays
 from agent.storage.ceph import disks, osds
 from agent.storage.ceph.model import Osd
+from agent.storage.partitions import PARTITIONS
 
 
 @dataclass(frozen=True)
@@ -69,7 +70,7 @@ def _find_own_disk(name: str) -> str:
     if name != "missing":
         path = disk_query.disk_path(name)
         return disks.read_partition_uuid(path) if disks.is_ceph_disk(path) else ""
-    missing = [each for each in own if not (osds.PARTITIONS / each).exists()]
+    missing = [each for each in own if not (PARTITIONS / each).exists()]
     # A member of an array has no other name once it is gone, whereas an OSD has its number.
     if not missing or any(not x.disk for group in list_arrays() for x in group.members):
         return ""

@@ -12,7 +12,7 @@ from agent.core.operation import Request, operation
 from agent.storage.model import VolumeGroup
 
 FOLDER = Path("/run/slipway/volume-groups")
-WRITERS = ("lvcreate", "lvextend", "lvremove", "vgextend")
+WRITERS = ("lvcreate", "lvextend", "lvremove", "lvrename", "vgextend")
 
 
 class _Busy(Exception):

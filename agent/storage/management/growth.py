@@ -20,7 +20,7 @@ from agent.storage import mounts, registry, thin
 from agent.storage.images import grow_with_pools
 from agent.storage.locks.cluster import lock_volume_group
 from agent.storage.management.new_disks import NewDisk, read_new_disk
-from agent.storage.model import Lvm, SharedLvm
+from agent.storage.model import Drbd, Lvm, SharedLvm
 from agent.storage.volumes.query import DEFAULT_STORAGE
 
 # The root's volume group keeps an eighth, and at most this, for the snapshot of an upgrade.
@@ -70,6 +70,8 @@ def plan_growth(name: str, storage: StorageKind, disks: Sequence[str], size: int
             raise _refuse(name, "it is on the root file system, because the node has no thin pool")
         case LvmThin() | Lvm():
             return [*_plan_lvm(name, storage, disks, size), refresh]
+        case Drbd():
+            raise _refuse(name, "a mirror keeps its size; create another one on the new disks")
         case SharedLvm() if disks:
             raise _refuse(name, f"to give it a LUN, run: slipway storage set {name} --wwid WWID")
         case SharedLvm():

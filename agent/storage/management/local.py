@@ -16,10 +16,10 @@ from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 from agent.core.model import LenientModel
 from agent.core.operation import Plan
-from agent.node import hypervisor
+from agent.node import drbd, hypervisor
 from agent.storage import connection, registry
 from agent.storage.management.plan import name_conflict_error
-from agent.storage.model import Storage, keeps_connection, needs_secret
+from agent.storage.model import Drbd, Storage, keeps_connection, needs_secret
 from agent.storage.users import load_users
 
 
@@ -118,6 +118,12 @@ def install_storage(
     plan = Plan()
     if old and not keeps_connection(old.storage, new.storage):
         plan = delete_storage(name, old.storage, dry_run=dry_run)
+    if isinstance(new.storage, Drbd):
+        # Its reconciler connects it, once the two hosts have met.
+        if not dry_run:
+            drbd.OFFERS.mkdir(exist_ok=True)
+            registry.save(name, new.storage, new.secret)
+        return plan
     if dry_run:
         return plan + connection.connect_storage(name, new.storage, dry_run=True)
     try:

@@ -17,7 +17,7 @@ from agent.storage.users import load_users
 
 # Such a disk may not be there when the node boots.
 LATE_TRANSPORTS = ("iscsi", "fc", "srp", "usb", "tcp", "rdma")
-VIRTUAL_DEVICES = ("/dev/zd", "/dev/rbd", "/dev/nbd", "/dev/loop")
+VIRTUAL_DEVICES = ("/dev/zd", "/dev/rbd", "/dev/drbd", "/dev/nbd", "/dev/loop")
 PROTECTIONS = {"crypt": "encrypted", "raid": "mirrored or on RAID"}
 
 

@@ -205,15 +205,13 @@ def _require_tools(request: AddStorageRequest) -> None:
         raise SlipwayError(message, code=ErrorCode.UNAVAILABLE, field="kind")
 
 
-@operation("storage.add", role=Role.ADMINISTRATOR, changes=True)
-def register_storage(request: AddStorageRequest) -> Plan:
-    """Connect a storage, and add it to the configuration. Nothing changes if either fails."""
-    name, storage, where = request.name, request.storage, f"storage {request.name}"
+def check_new_name(name: str) -> None:
+    """Raise SlipwayError if no storage can have this name."""
     if not re.fullmatch(PLAIN_NAME, name):
         raise SlipwayError(
             "the name must begin with a letter and have at most 31 lowercase letters, digits, _ "
             "and -",
-            where=where,
+            where=f"storage {name}",
             code=ErrorCode.INVALID,
             field="name",
         )
@@ -222,6 +220,13 @@ def register_storage(request: AddStorageRequest) -> Plan:
         raise SlipwayError(
             f"a backup repository is already named {name}", code=ErrorCode.CONFLICT, field="name"
         )
+
+
+@operation("storage.add", role=Role.ADMINISTRATOR, changes=True)
+def register_storage(request: AddStorageRequest) -> Plan:
+    """Connect a storage, and add it to the configuration. Nothing changes if either fails."""
+    name, storage = request.name, request.storage
+    check_new_name(name)
     node, members = local_node_name(), _check_members(request.nodes)
     with _lock_storages(request):
         new = local.LocalStorage(storage, _check_secret(request))

@@ -15,7 +15,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.node import hypervisor
 from agent.node.hypervisor import Pool
 from agent.storage import reachability, registry, states, zvols
-from agent.storage.model import Gluster, Iscsi, Rbd, RemoteStorage, SharedLvm, Storage, ZfsIscsi
+from agent.storage.model import Gluster, Iscsi, Rbd, RemoteStorage, SharedGroup, Storage, ZfsIscsi
 from agent.storage.mounts import is_unmounted_share
 from agent.storage.sources import DeviceSource, is_independent
 from agent.storage.volumes.devices import ExternalVolume
@@ -87,7 +87,7 @@ class NodeStorages:
             volume = ZfsVolume(storage=storage, name=name, parent=pool.source)
         elif pool.kind == "logical":
             volume = LvmVolume(storage=storage, name=name, group=pool.source)
-        elif isinstance(kind, SharedLvm):
+        elif isinstance(kind, SharedGroup):
             volume = SharedLvmVolume(storage=storage, name=name, group=kind.volume_group, luns=kind)
         elif isinstance(kind, ZfsIscsi):
             volume = ZfsIscsiVolume(storage=storage, name=name, server=ZfsServer(storage, kind))
@@ -138,7 +138,7 @@ class NodeStorages:
                 is_there = kind and kind.has(name, f"{source.protocol}:{source.name}")
                 if is_there and source.name.count("/") == 1 and servers & set(source.hosts):
                     return name
-            elif isinstance(kind, SharedLvm):
+            elif isinstance(kind, SharedGroup):
                 if path.parent == Path(kind.device_folder()):
                     return name
             elif pool.active or kind:

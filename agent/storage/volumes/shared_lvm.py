@@ -18,25 +18,26 @@ from agent.core.preconditions import require_output
 from agent.core.progress import warn
 from agent.storage import activation
 from agent.storage.locks.cluster import lock_volume_group
-from agent.storage.model import SharedLvm
+from agent.storage.model import SharedGroup, SharedLvm
 from agent.storage.volumes.lvm import LvmVolume
 from agent.storage.volumes.model import Commands, VolumeInfo
 
 
 @dataclass(frozen=True, kw_only=True)
 class SharedLvmVolume(LvmVolume):
-    """A thick logical volume on a shared LUN.
+    """A thick logical volume on a shared LUN or a mirror.
 
     Only the commands that change the group's metadata hold its lock; zeroing does not.
     """
 
-    luns: SharedLvm
+    luns: SharedGroup
 
     def inspect(self) -> VolumeInfo | None:
         try:
             seen = super().inspect()
         except CommandFailed as error:
-            if f'Volume group "{self.group}" not found' not in error.output:
+            is_missing = f'Volume group "{self.group}" not found' in error.output
+            if not is_missing or not isinstance(self.luns, SharedLvm):
                 raise
             devices = " ".join(self.luns.lun_paths)
             raise SlipwayError(
@@ -88,6 +89,14 @@ class SharedLvmVolume(LvmVolume):
             self._plan_zero(offset, self._prove(seen)),
             self._plan_locked(untag),
         )
+
+    def plan_rename(self, name: str) -> Command:
+        """Rename the volume, which is not in use."""
+        rename, back = (
+            self._plan_locked(Command(self._lvm_argv("lvrename", self.group, *names)))
+            for names in ((self.name, name), (name, self.name))
+        )
+        return replace(rename, makes=True, undo_call=back.call)
 
     def _plan_locked(self, step: Command) -> Command:
         """Check the step's preconditions again under the lock, and undo its failure there."""

@@ -10,7 +10,7 @@ import _ped
 import parted
 
 from agent.core.errors import SlipwayError
-from agent.node import ceph
+from agent.node import ceph, drbd
 from agent.node.boot.partition import BIOS_BOOT_TYPE, ESP_TYPE
 from agent.node.disk.devices import wait_for_devices
 from agent.node.disk.wipe import zero_ends
@@ -26,6 +26,7 @@ GPT_TYPE_UUIDS = {
     "zfs": UUID("6a898cc3-1dd2-11b2-99a6-080020736631"),
     "linux": UUID("0fc63daf-8483-4772-8e79-3d69d8477de4"),
     "ceph": UUID(ceph.PARTITION_TYPE),
+    "drbd": UUID(drbd.PARTITION_TYPE),
 }
 
 

@@ -17,6 +17,7 @@ from installer.plan.model import PlanAction, PlannedDisk, StoragePlan
 from installer.plan.storage import lvm, zfs
 from installer.plan.storage.btrfs import plan_btrfs, plan_btrfs_data
 from installer.plan.storage.ceph import plan_ceph_partitions, summarize_ceph
+from installer.plan.storage.drbd import plan_mirror_partition
 from installer.plan.storage.encryption import (
     derive_root_label,
     encrypt_layout,
@@ -70,7 +71,7 @@ def plan_storage(
     choice = select_disks(setup, wipe, inventory, installation)
     header_kib = HEADER_KIB if setup.encryption else 0
     system = _plan_system(setup, choice.system, inventory.memory_mib, header_kib)
-    local = {pool.pool_name: pool for pool in setup.data if pool.layout != "ceph"}
+    local = {pool.pool_name: pool for pool in setup.data if pool.option_table}
     pools = {name: _plan_pool(pool, choice.data[name], header_kib) for name, pool in local.items()}
     label = derive_root_label(_list_disks(choice)) if setup.encryption else ""
     if label:
@@ -84,6 +85,10 @@ def plan_storage(
     tables = {device: table for layout in layouts for device, table in layout.partitions.items()}
     tables |= plan_ceph_partitions(ceph_disks, inventory.memory_mib)
     summaries = (*(x.summary for x in layouts), *summarize_ceph(ceph_disks, inventory.memory_mib))
+    for name in (each.pool_name for each in setup.mirrors):
+        (disk,) = choice.data[name]
+        tables[disk.path] = (plan_mirror_partition(name, disk),)
+        summaries += (f"DRBD on {disk.path} for the mirror {name}",)
     if setup.encryption:
         summaries += (summarize_encryption(setup.encryption, has_ceph=bool(ceph_disks)),)
     _check_modules(layouts, inventory)

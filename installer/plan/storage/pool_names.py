@@ -32,7 +32,7 @@ RESERVED_ZFS_PREFIXES = ("mirror", "raidz", "draid", "spare", "log")
 
 
 def check_pool_name(
-    name: str, layout: Literal["lvm-thin", "zfs", "btrfs", "ceph"], where: str
+    name: str, layout: Literal["lvm-thin", "zfs", "btrfs", "ceph", "drbd"], where: str
 ) -> None:
     """Raises SlipwayError for a name that this kind of pool cannot have."""
     if name in (lvm.VOLUME_GROUP, zfs.ROOT_POOL, LIBVIRT_POOL):

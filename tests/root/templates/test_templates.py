@@ -44,6 +44,7 @@ APPARMOR = """echo 'profile x { include <local/abstractions/libvirt-qemu> }' |
 apparmor_parser --skip-kernel-load --skip-cache"""
 APT = "apt-config dump"
 CEPH = each('ceph-conf --conf "$file" --name osd.0 --show-config-value fsid | grep ^8b6c')
+DRBD = each('/usr/lib/drbd/drbdadm-84 -d -c "$file" attach all | grep resource-and-stonith')
 CHRONY = "chronyd -p"
 CHRONY_SOURCES = each('chronyd -p -f "$file"')
 COMPLETION = 'shellcheck --shell=bash "$@"'
@@ -126,6 +127,8 @@ READ = {
     "agent/ceph/ceph.nft": Read(trees.ceph, NFT, "*/ceph.nft"),
     "agent/ceph/disks.rules": Read(trees.ceph, UDEV, "*/disks.rules"),
     "agent/ceph/external-monitor.sh": Read(trees.ceph, SHELL, "*/monitor.sh"),
+    "agent/drbd/resource.res": Read(trees.drbd, DRBD, "etc/*.res"),
+    "agent/drbd/peer.nft": Read(trees.drbd, NFT, "*.nft"),
     "agent/etc/slipway/ceph.toml": Read(trees.ceph, TOML, "*/ceph.toml"),
     "agent/container/config": Read(trees.containers, LXC),
     "agent/container/etc/network/*": Read(trees.containers, IFUPDOWN, "etc/network/*"),

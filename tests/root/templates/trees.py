@@ -42,6 +42,7 @@ from agent.node.systemd import Systemd
 from agent.storage import images, registry
 from agent.storage.ceph import node_files
 from agent.storage.ceph.model import CephCluster
+from agent.storage.drbd import device as drbd_device
 from agent.storage.model import Nfs, SharedLvm, Smb, ZfsIscsi
 from image.packaging.agent_deb import render_package_files
 from image.packaging.deb import MAINTAINER
@@ -54,6 +55,7 @@ from installer.execute.files import write_files, write_root_only_executable, wri
 from installer.plan.model import WriteSecret
 from installer.plan.planner import collect_secrets, make_plan
 from tests.unit.agent.lifecycle.adoption import samples as adoption
+from tests.unit.agent.storage.drbd.samples import make_mirror
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.plan.network.machines import STATIC, lease, nic
 from tests.unit.installer.plan.storage.machines import disk, machine
@@ -307,6 +309,15 @@ def ceph(folder: Path) -> Iterator[Path]:
             f"{gib}/disks.rules": render("agent/ceph/disks.rules", disks=[fsid]),
             f"{gib}/monitor.sh": render("agent/ceph/external-monitor.sh", **script),
         }
+    yield put(folder, files)
+
+
+def drbd(folder: Path) -> Iterator[Path]:
+    """A mirror's files with IPv4 and with IPv6."""
+    files = {}
+    for version, mirror in ((4, make_mirror()), (6, make_mirror("2001:db8::"))):
+        files[f"etc/{version}.res"] = drbd_device.render_resource("mirror", mirror, "node1")
+        files[f"{version}.nft"] = drbd_device.render_rules(mirror, "node1")
     yield put(folder, files)
 
 

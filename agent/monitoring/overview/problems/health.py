@@ -151,6 +151,12 @@ def _evaluate_luns(health: HealthReport) -> Findings:
             yield f"lun/{lun.wwid}", "warning" if lun.active else "danger", what, todo
 
 
+def _evaluate_mirrors(health: HealthReport) -> Findings:
+    for name, found in health.mirrors.items():
+        if found.level != "ok":
+            yield f"mirror/{name}", found.level, f"the mirror {name} {found.what}", found.todo
+
+
 def _evaluate_uplinks(health: HealthReport) -> Findings:
     for uplink in health.uplinks:
         if uplink.down:
@@ -274,6 +280,7 @@ EVALUATORS = (
     _evaluate_memory,
     _evaluate_space,
     _evaluate_luns,
+    _evaluate_mirrors,
     _evaluate_uplinks,
     _evaluate_traffic,
     _evaluate_sensors,

@@ -21,7 +21,7 @@ from agent.storage import connection, registry
 from agent.storage.entries import make_entry
 from agent.storage.management import local, operations, section
 from agent.storage.management.section import SECTION
-from agent.storage.model import KINDS, Nfs, Smb
+from agent.storage.model import EXISTING_KINDS, Nfs, Smb
 
 NODES = ("node1", "node2", "node3")
 NAS = Nfs(server="192.0.2.9", export="/guests")
@@ -285,7 +285,7 @@ def test_a_password_can_be_changed_while_a_guest_uses_the_storage(cluster):
             change_section(SECTION, lambda _, x=secret: {"nas": make_entry(SHARE, x)})
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", EXISTING_KINDS)
 def test_every_type_survives_an_export(kind):
     words = ["storage", "add", kind, *shlex.split(_EXAMPLES[kind])]
     storage = parse_storage_options(make_parser("storage").parse_args(words))

@@ -12,7 +12,7 @@ from agent.core.errors import SlipwayError
 from agent.node.storage import Directory, StorageKind, Zfs
 from agent.storage.management import operations
 from agent.storage.model import (
-    KINDS,
+    EXISTING_KINDS,
     Gluster,
     Iscsi,
     Lvm,
@@ -69,7 +69,7 @@ def test_an_option_that_cannot_be() -> None:
         parse_storage_options(make_parser("storage").parse_args(words))
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", EXISTING_KINDS)
 def test_help_tells_what_each_option_is(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["storage", "add", kind, "--help"])

@@ -15,16 +15,14 @@ from installer.core import medium
 from installer.engine import required_medium_files
 from installer.plan.formatting import format_installation_plan
 from installer.plan.model import InstallationPlan, UnpackImage, WriteCephConfig
-from installer.plan.planner import make_plan
 from installer.plan.stack import check_answer_fits_stack
 from installer.plan.storage_actions import SetPartitionName, WipeDisk
 from installer.plan.validation import validate_answer
 from installer.session.draft import draft_from_answer, validate_draft
-from tests.unit.installer.answers.files import MINIMAL, load
-from tests.unit.installer.plan.cluster_samples import TWO_LINKS, node_config
+from tests.unit.installer.plan.cluster_samples import node_config
 from tests.unit.installer.plan.kit_samples import NOW, form, list_nodes, select
-from tests.unit.installer.plan.network.machines import nic
-from tests.unit.installer.plan.storage.machines import content, disk, machine
+from tests.unit.installer.plan.member_samples import answer, plan
+from tests.unit.installer.plan.storage.machines import content, disk
 
 ENTRY = {"layout": "ceph", "disk-list": ["sdb"]}
 TANK = {"name": "tank", "layout": "zfs", "disk-list": ["sdc"], "zfs": {"raid": "raid0"}}
@@ -35,21 +33,6 @@ def create(count):
     """Return the first node's table of a kit with join tokens."""
     tables = create_kit_tables("lab", list_nodes(count), NOW, join_tokens=True)
     return tomllib.loads(tables["node1"])["cluster"]
-
-
-def answer(*data, **tables):
-    own = {
-        "global": MINIMAL["global"] | {"fqdn": "node1.example.org"},
-        "network": TWO_LINKS,
-        "cluster": form(3),
-        "disk-setup": {"filesystem": "ext4", "disk-list": ["sda"], "data": list(data)},
-    }
-    return load(MINIMAL | own | tables).answer
-
-
-def plan(wanted, *disks, memory_mib=16384):
-    found = machine(disk("sda"), *(disks or (disk("sdb"), disk("sdc"))), memory_mib=memory_mib)
-    return make_plan(wanted, found.model_copy(update={"interfaces": (nic(1), nic(2))}))
 
 
 @pytest.mark.parametrize(
@@ -136,7 +119,7 @@ def test_invalid_entries(data, message):
         ({}, {"cluster": form(2)}, "needs a third monitor"),
         ({}, {"cluster": create(2)}, "needs a third monitor"),
         ({"monitor": "192.0.2.11"}, {"cluster": form(2)}, "192.0.2.11 is node2"),
-        ({"network": "10.8.0.0/24"}, {}, "no address in Ceph's network 10.8.0.0/24"),
+        ({"network": "10.8.0.0/24"}, {}, "no address in the network 10.8.0.0/24"),
         ({}, {"storage": [NFS | {"name": "cluster"}]}, "another storage has that name"),
         ({}, {"storages": {"cluster": NFS}}, "another storage has that name"),
     ],

@@ -13,6 +13,7 @@ from agent.definitions import disk_dependencies
 from agent.node import ceph as node_ceph
 from agent.node.disk import execute
 from agent.node.disk import query as disk_query
+from agent.storage import partitions
 from agent.storage.ceph import databases, disks, node_files, osds, replacement
 from agent.storage.ceph.model import Osd
 from tests.unit.agent.own_node import own_folders
@@ -122,7 +123,8 @@ def test_a_disk_that_may_have_the_last_copy_does_not_replace_itself(plug, known,
 
 
 def test_no_empty_osd_takes_the_place_of_one_that_had_data(plug, tmp_path, monkeypatch):
-    monkeypatch.setattr(osds, "PARTITIONS", tmp_path)
+    for module in (osds, partitions):
+        monkeypatch.setattr(module, "PARTITIONS", tmp_path)
     (tmp_path / "id").symlink_to(plug())
     with pytest.raises(OperatorRequiredError, match="has lost its label"):
         osds.start_osd(None, "id", Osd(id=4, uuid="id", has_run=True))

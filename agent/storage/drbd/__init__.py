@@ -1,0 +1,1 @@
+"""Mirrors of two members' disks, with DRBD. The design is in ../README.md."""
