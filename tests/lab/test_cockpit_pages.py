@@ -19,9 +19,9 @@ COCKPIT_PAGES = {
 }
 
 
-def test_each_opens_from_the_sidebar(installed):
-    port = installed.machine.spec.forwarded(WEB_PORT)
-    with browsing("localhost", installed.logs / "pages", port) as page:
+def test_each_opens_from_the_sidebar(node):
+    port = node.machine.spec.forwarded(WEB_PORT)
+    with browsing("localhost", node.logs / "pages", port) as page:
         page.sign_in(password=PASSWORD)
         for path, text in COCKPIT_PAGES.items():
             page.click(f"node-page-{path}")

@@ -34,7 +34,7 @@ export function backupJobForm(choices, schedule) {
             !job && nameField(taken),
             {
                 name: "calendar", label: "Schedule", value: job?.on ?? "daily", options: CALENDARS, required: true,
-                help: "A systemd calendar event, such as daily or Sat 03:00.",
+                help: "A systemd calendar event, such as daily (at midnight) or Sat 03:00.",
             },
             {
                 name: "target", label: "Backup target", value: job?.to ?? repositories[0] ?? targets[0], options: [...repositories, ...targets], required: true, help: "A repository, a storage, or the path of a directory.",
@@ -75,7 +75,9 @@ export function listChoices(kept = []) {
 function describeResult(status) {
     if (status && Object.values(status.problems).includes("no backup") && status.result !== "failed")
         return label("orange", "some guests have no backup yet");
-    return status && [label(RESULT_COLORS[status.result] ?? "orange", status.result), status.last_backup > 0 && ` ${time(status.last_backup)}`];
+    // The result comes from the target's backups, which may be older than the job.
+    const word = status?.result === "ok" ? "up to date" : status?.result;
+    return status && [label(RESULT_COLORS[status.result] ?? "orange", word), status.last_backup > 0 && ` newest backup: ${time(status.last_backup)}`];
 }
 
 function jobsCard(rows) {

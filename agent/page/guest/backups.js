@@ -9,7 +9,7 @@ import { may, mayOnAnyPool } from "../core/rights.js";
 import { query } from "../core/store.js";
 import { deleteBackupForm, parseGuestKey } from "../storage/contents.js";
 import { describeBackup, editBackupForm } from "../backups/repositories.js";
-import { card, failure, loaded, spinner } from "../widgets/basic.js";
+import { card, failure, link, loaded, spinner } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { formButton, guestStep, isActive, menuColumn } from "./controls.js";
 import { queryDisks } from "./disks.js";
@@ -109,6 +109,9 @@ function backupTable(guest, { rows, errors, loading }, usual, mayReplace) {
 export function backupsTab(guest, settings) {
     const usual = queryDisks(guest, settings.value).value?.[0]?.storage || undefined;
     const mayReplace = settings.value?.metadata.protected === false;
-    return card({ title: "Backups", actions: formButton(guest, "backups-add", "Back up now", () => backupForm(guest, offerOf(guest))) },
+    const actions = [
+        may("viewer") && link("Backup jobs", ["backups", "jobs"]), formButton(guest, "backups-add", "Back up now", () => backupForm(guest, offerOf(guest))),
+    ];
+    return card({ title: "Backups", actions },
                 loaded(queryOffer(guest.node), offer => backupTable(guest, readBackups(guest, offer), usual, mayReplace)));
 }
