@@ -4,6 +4,7 @@
 
 import { overview } from "./core/cluster.js";
 import { h, patch } from "./core/dom.js";
+import { time } from "./core/format.js";
 import { queryRights, rights } from "./core/rights.js";
 import { clickWanted, currentLocation, href } from "./core/router.js";
 import { findMovedView, findRoute } from "./core/routes.js";
@@ -88,3 +89,5 @@ window.addEventListener("load", () => setTimeout(() => window.focus(), 100));
 cockpit.addEventListener("visibilitychange", () => pause(cockpit.hidden));
 followTheme();
 drawWith(draw);
+// The first date loads the locale's data. That is done while the page waits for the node.
+setTimeout(() => time(0));

@@ -6,7 +6,7 @@ begins to load the page's frame, and are medians. Three VMs run, and the others 
 
 The traffic is all that Cockpit passes to the page. The longest block is the longest task of the
 browser's main thread while the page loads, refreshes, searches, sorts and selects all guests.
-Chromium reports only tasks of at least 50 ms.
+Chromium reports only tasks of at least 50 ms. A task also lasts while the nodes have the CPUs.
 
 An ISO is uploaded to the same storage by the web UI, and by curl to the REST API. Both times end
 when the file is stored, and are medians.
@@ -51,6 +51,8 @@ new MutationObserver(() => {
         probe.usable ??= performance.now();
     const counter = document.querySelector('#guest-selection, #usage-guests .slipway-figure');
     if (counter)
+        probe.figures ??= performance.now();
+    if (counter && probe.usable)
         probe[`counted ${parseInt(counter.textContent)}`] ??= performance.now();
 }).observe(document, { childList: true, characterData: true, subtree: true });
 """
@@ -58,13 +60,13 @@ VIEWS = {"Guests": "guests", "Dashboard": ""}
 SORT = "document.querySelectorAll('#guest-table th > button')[arguments[0]].click()"
 
 
-def load(page: Cockpit, path: str, size: int) -> tuple[float, float, float]:
-    """Reload a view. Return the milliseconds until it is usable and complete, and its block."""
+def load(page: Cockpit, path: str, size: int) -> tuple[float, ...]:
+    """Reload a view. Return when it had figures, was usable and was complete, and its block."""
     page.go(path)
     page.reload()
     page.wait(lambda: page.run(f"return window.probe?.['counted {size}']"), f"{size} guests")
     probe = page.run("return probe")
-    return probe["usable"], probe[f"counted {size}"], probe["block"]
+    return probe["figures"], probe["usable"], probe[f"counted {size}"], probe["block"]
 
 
 def use_table(page: Cockpit, size: int) -> None:
@@ -79,8 +81,10 @@ def use_table(page: Cockpit, size: int) -> None:
 
 def measure(page: Cockpit, size: int) -> dict[str, float]:
     figures = {}
+    page.driver.execute_cdp_cmd("Performance.enable", {})
     for title, path in VIEWS.items():
-        usable, complete, blocks = zip(*(load(page, path, size) for _ in range(LOADS)))
+        early, usable, complete, blocks = zip(*(load(page, path, size) for _ in range(LOADS)))
+        figures[f"{title}: first figures, ms"] = statistics.median(early)
         figures[f"{title}: usable, ms"] = statistics.median(usable)
         figures[f"{title}: complete, ms"] = statistics.median(complete)
         time.sleep(2 * REFRESH_SECONDS)
@@ -95,6 +99,11 @@ def measure(page: Cockpit, size: int) -> dict[str, float]:
         block = max(*blocks, page.run("return probe.block"))
         figures[f"{title}: longest block, ms (goal {BLOCK_GOAL_MS})"] = block
         page.screenshot(f"{title.lower()}-{size}")
+    found = page.driver.execute_cdp_cmd("Performance.getMetrics", {})["metrics"]
+    times = {each["name"]: each["value"] for each in found}
+    figures["Main thread: CPU time in its tasks, %"] = (
+        100 * times["ThreadTime"] / times["TaskDuration"]
+    )
     assert page.complaints() == []
     return figures
 

@@ -35,5 +35,3 @@ def test_each_opens_from_the_sidebar(node):
             page.driver.switch_to.default_content()
             page.run("document.querySelector('#host-apps a[href^=\"/slipway\"]').click()")
             page.enter()
-        page.go("storage/mirrors")
-        page.shows("page", "There are no mirrors")

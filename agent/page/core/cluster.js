@@ -16,9 +16,15 @@ export function applyChange(old, [[key, ...rest], ...value]) {
     return rest.length || value.length ? { ...old, [key]: applyChange(part, [rest, ...value]) } : others;
 }
 
+/* Merging the guests now keeps that work out of the redraw, so the browser can handle input in between. */
+function publishMerged(publish, value) {
+    publish(value);
+    guests();
+}
+
 function followOverview(publish, signal) {
     let value;
-    const onMessage = ({ kind, text }) => kind === "output" && publish(value = JSON.parse(text).reduce(applyChange, value));
+    const onMessage = ({ kind, text }) => kind === "output" && publishMerged(publish, value = JSON.parse(text).reduce(applyChange, value));
     return call("overview.follow", {}, { onMessage, signal });
 }
 
@@ -51,7 +57,7 @@ function followNode(name) {
     let known;
     return subscribe(`guests of ${name}`, async (publish, signal) => {
         const reading = await poll("inventory.guests", { known: known?.digest ?? "" }, { node: name, signal });
-        publish(known = { ...reading, guests: reading.guests ?? known.guests });
+        publishMerged(publish, known = { ...reading, guests: reading.guests ?? known.guests });
     }, POLL_SECONDS);
 }
 
@@ -68,6 +74,11 @@ function followNodes() {
 export function readNode(name) {
     const state = followNodes()[name];
     return state?.error ? undefined : state?.value;
+}
+
+/* Those results of all nodes that have one. */
+export function listReadings() {
+    return Object.keys(followNodes()).map(readNode).filter(Boolean);
 }
 
 /* Whether the first list of guests has yet to arrive. */

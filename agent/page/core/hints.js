@@ -20,7 +20,7 @@ const TABS = {
  * @param {string} text */
 export function capitalize(text) {
     const word = /^[a-z]+(?= |$)/.exec(text)?.[0];
-    const isName = () => [...guests(), ...nodes()].some(one => one.name === word);
+    const isName = () => [guests(), nodes()].some(list => list.some(one => one.name === word));
     return word && !isName() ? text.charAt(0).toUpperCase() + text.slice(1) : text;
 }
 

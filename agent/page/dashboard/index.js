@@ -1,6 +1,6 @@
 /* The dashboard: the cluster's health, usage and alerts. */
 
-import { clusterPart, nodes, overview } from "../core/cluster.js";
+import { clusterPart, listReadings, nodes, overview } from "../core/cluster.js";
 import { h } from "../core/dom.js";
 import { count } from "../core/format.js";
 import { cards, header, icon, spinner } from "../widgets/basic.js";
@@ -21,8 +21,9 @@ function health(groups) {
 
 export function view() {
     const { value, error } = overview();
+    // The nodes' own figures arrive before the overview, which lists every guest.
     if (!value)
-        return [header({ title: "Dashboard" }), !error && spinner()];
+        return [header({ title: "Dashboard" }), listReadings().length > 0 && usageTiles(), !error && spinner()];
     const name = clusterPart("cluster")?.name;
     const groups = groupProblems(value.problems);
     return [

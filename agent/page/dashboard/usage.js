@@ -1,6 +1,6 @@
 /* The CPU, memory and storage of the cluster and of each node. */
 
-import { guests, nodes, readNode } from "../core/cluster.js";
+import { guests, listReadings, nodes, readNode } from "../core/cluster.js";
 import { h } from "../core/dom.js";
 import { bytes, count, duration, percent } from "../core/format.js";
 import { KINDS } from "../storage/kinds.js";
@@ -39,7 +39,7 @@ function guestsTile() {
 }
 
 export function usageTiles() {
-    const hosts = nodes().map(hostOf).filter(Boolean);
+    const hosts = (nodes().length ? nodes().map(hostOf) : listReadings().map(reading => reading.host)).filter(Boolean);
     const storages = listStorages();
     const threads = sum(hosts, host => host.threads);
     const space = (id, title, used, total) => usageTile(id, title, used, total, `${bytes(used)} of ${bytes(total)}`);
