@@ -115,7 +115,7 @@ class Node:
 
     def power_off(self) -> None:
         """Pull the plug."""
-        if self._init is None:
+        if self.ended():
             return
         os.kill(self._pid(), signal.SIGKILL)
         self._init.wait(timeout=30)

@@ -38,7 +38,7 @@ for n in 20 30; do
     ip -n switch address add 10.$n.0.1/24 dev vlan$n
 done
 mkdir -p /run/dbus /run/NetworkManager/conf.d
-printf '[keyfile]\\nunmanaged-devices=eth0,vmbr0\\n' >/run/NetworkManager/conf.d/tests.conf
+printf '[keyfile]\\nunmanaged-devices=eth0,peer0,vmbr0\\n' >/run/NetworkManager/conf.d/tests.conf
 """
 OVS = "/usr/share/openvswitch/scripts/ovs-ctl"
 

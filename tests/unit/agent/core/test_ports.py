@@ -19,6 +19,8 @@ def test_the_page_lists_what_the_firewall_closes() -> None:
     closed = {("TCP", str(each)) for each in firewall.TCP} | {("UDP", ports.COROSYNC)}
     # chrony restricts this port to members.
     restricted = closed | {("UDP", str(ports.NTP))}
+    # Each mirror has its own table.
+    restricted |= {("TCP", each) for each in ports.RESERVED["tcp", "DRBD"]}
     assert {(kind, numbers.replace("–", "-")) for kind, numbers in told} == restricted
 
 
