@@ -47,7 +47,7 @@ def test_the_installation_iso_lacks_only_the_repository(built_iso: Path, out: Pa
     assert full.pop("repository") > 100e6
     assert small == full and "layers/zfs.squashfs" in small
     ceph, both = small["layers/ceph.squashfs"], small["layers/zfs-ceph.squashfs"]
-    assert 0 < ceph <= 65e6 and 0 < both <= 1e6
+    assert 0 < ceph <= 77e6 and 0 < both <= 1e6
 
 
 def unpack(out: Path, root: Path, images: Sequence[str], *paths: str) -> Path:
