@@ -13,7 +13,9 @@ from agent.core.cancellation import uninterruptible
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.progress import warn
+from agent.core.wait import poll_until
 
+STOP_SECONDS = 10
 WARNING_PATTERN = re.compile(r"WARNING \S+ \S+ - (?P<function>\S+) \[[^]]*\]: (?P<text>.*)")
 # These describe normal operation, or something that Slipway does itself.
 EXPECTED_WARNINGS = (
@@ -61,11 +63,19 @@ def run_restore_tool(guest: str, folder: Path, call: Callable[[], object]) -> ob
 
 def _stop_nbd_servers(prefix: str) -> None:
     """Stop each qemu-nbd that has an argument with this prefix. They are no descendants of ours."""
+    # qemu-nbd forgets a signal that arrives before its main loop has begun.
+    poll_until(lambda count: not count, lambda: _signal_nbd_servers(prefix), STOP_SECONDS, 0.1)
+
+
+def _signal_nbd_servers(prefix: str) -> int:
+    count = 0
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         with suppress(OSError):
             program, *words = os.fsdecode(path.read_bytes()).split("\0")
             if Path(program).name == "qemu-nbd" and any(x.startswith(prefix) for x in words):
                 os.kill(int(path.parent.name), signal.SIGTERM)
+                count += 1
+    return count
 
 
 def _run_and_report_warnings(guest: str, call: Callable[[], object]) -> object:

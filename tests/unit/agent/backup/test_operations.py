@@ -113,3 +113,20 @@ def test_a_cancelled_backup_leaves_no_job_frozen_file_system_or_disk_lock(tmp_pa
     assert log.read_text().split() == ["backup-dumpxml", "domjobabort", "domfsthaw"]
     assert poll_until(bool, lambda: run(["qemu-img", "check", disk], check=False).status == 0, 10)
     assert not list(tmp_path.glob("web.socket*"))
+
+
+def test_a_server_that_misses_the_first_signal_is_stopped(tmp_path):
+    script = "trap 'trap - TERM' TERM; echo; while :; do read -t 0.05; done"
+    argv, pipe = ["qemu-nbd", "-c", script, tmp_path / "disk"], subprocess.PIPE
+
+    def cancel():
+        raise Cancelled
+
+    with subprocess.Popen(argv, executable="bash", stdin=pipe, stdout=pipe) as server:
+        try:
+            server.stdout.readline()
+            with pytest.raises(Cancelled):
+                virtnbd.run_restore_tool("web", tmp_path, cancel)
+            assert server.wait(10) < 0
+        finally:
+            server.kill()
