@@ -38,6 +38,7 @@ OPERATIONS = (
     "agent.guests.numbers.local",
     "agent.guests.numbers.operations",
     "agent.guests.operations",
+    "agent.guests.placement.load",
     "agent.guests.placement.operations",
     "agent.guests.templates.operations",
     "agent.guests.vm.clones.operations",
@@ -50,9 +51,11 @@ OPERATIONS = (
     "agent.guests.vm.snapshots.operations",
     "agent.guests.volumes",
     "agent.ha.operations",
+    "agent.ha.placement.operations",
     "agent.ha.replication.operations",
     "agent.importing.operations",
     "agent.lifecycle.adoption.operations",
+    "agent.lifecycle.balancing.operations",
     "agent.lifecycle.disk_encryption",
     "agent.lifecycle.disk_replacement.operations",
     "agent.lifecycle.first_boot.operations",
@@ -104,6 +107,7 @@ SECTIONS = (
     "agent.bmc.section",
     "agent.definitions.mappings",
     "agent.guests.templates.section",
+    "agent.ha.placement.section",
     "agent.ha.transfers.section",
     "agent.monitoring.alerts.section",
     "agent.network.firewall.section",
@@ -116,6 +120,7 @@ GUEST_HANDLERS = (
     "agent.network.firewall.handlers",
     "agent.backup.handlers",
     "agent.lifecycle.maintenance.handlers",
+    "agent.ha.placement.section",
     "agent.access.handlers",
     "agent.guests.registration",
 )
@@ -123,3 +128,5 @@ GUEST_HANDLERS = (
 GUEST_DRIVERS = {"vm": "agent.guests.vm.driver", "container": "agent.guests.container.driver"}
 # It has USERS: agent.storage.users.StorageUsers.
 STORAGE_USERS = "agent.definitions.disk_dependencies"
+# It has read_recent_usage; see agent.guests.placement.load.
+RECENT_USAGE = "agent.monitoring.usage.recent"

@@ -19,6 +19,7 @@ from agent.commands.parsers import (
     add_dry_run_option,
     add_json_option,
 )
+from agent.commands.placement import add_balance_commands
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import ChangeRequest, Request
@@ -53,6 +54,7 @@ def add_parser(commands: Subcommands) -> None:
     add_json_option(parser)
     set_handler(parser, show_status)
 
+    add_balance_commands(actions)
     _add_membership(actions)
     parser = add_command(
         actions,

@@ -24,6 +24,7 @@ from agent.commands.parsers import (
     add_dry_run_option,
     add_json_option,
 )
+from agent.commands.placement import add_rule_commands
 from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import is_terminal, set_handler
@@ -62,6 +63,7 @@ def add_parser(commands: Subcommands) -> None:
     set_handler(parser, enable_ha, report="Enabled fencing on all nodes.")
     _add_guests(actions)
     _add_groups(actions)
+    add_rule_commands(actions)
 
 
 def _add_guests(actions: Subcommands) -> None:

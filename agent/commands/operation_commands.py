@@ -25,7 +25,7 @@ def add_operation(
 
 
 def bind_operation(
-    parser: argparse.ArgumentParser, operation: Operation[Any, Plan], *named: str
+    parser: argparse.ArgumentParser, operation: Operation[Any, Any], *named: str
 ) -> Callable[[argparse.Namespace], int]:
     """Add the operation's options, and return the handler that calls it."""
 

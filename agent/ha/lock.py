@@ -8,6 +8,7 @@ from contextlib import ExitStack, contextmanager
 from agent.cluster.membership_lock import HELD_SECONDS, lock_membership
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker.controller import wait_for_failover
 from agent.core.errors import TransientError
 from agent.core.wait import Backoff, retry_with_backoff
 from agent.ha.query import require_quorate_cluster
@@ -32,5 +33,6 @@ def lock_ha_configuration(operation: str, *guests: str, skip: bool = False) -> I
             stack.enter_context(lock_membership(Cib(), own))
 
         if not skip:
+            wait_for_failover()
             retry_with_backoff(acquire, TransientError, lambda _error, _wait: None, LOCK_RETRIES)
         yield

@@ -12,6 +12,7 @@ from contextlib import suppress
 from xml.etree.ElementTree import Element, SubElement
 
 from agent.cluster import floating_ip
+from agent.cluster.pacemaker import attrd
 from agent.cluster.pacemaker.cib import parse_nvpairs, read_configuration
 from agent.cluster.pacemaker.guard import (
     QUORATE_CIB,
@@ -21,35 +22,46 @@ from agent.cluster.pacemaker.guard import (
 )
 from agent.core.errors import SlipwayError
 from agent.core.host import read_ram_bytes
+from agent.core.operation import Request
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.keys import definition_copy_path, parse_guest_key
 from agent.definitions.lxc.config import parse_settings
-from agent.definitions.query import list_ha_markers
+from agent.definitions.operations import list_local_keys
+from agent.definitions.query import list_ha_markers, read_active_guests
 from agent.ha.model import parse_cluster_properties, parse_ha_groups, parse_ha_resources
 
 # In MiB. Pacemaker counts with 32 bits.
 ATTRIBUTE = "slipway-memory"
 RESERVE = 1 << 30
 MAX_GUEST_MEMORY = 1 << 23
+# A private node attribute: the bytes of RAM of the node's active guests that are not HA-managed.
+OTHER_MEMORY = "slipway-other-memory"
 STRATEGY = "placement-strategy"
 # Unless these options are off, the VirtualDomain agent sets utilization that no node provides.
 AUTOSET_OPTIONS = tuple(f"autoset_utilization_{x}" for x in ("cpu", "host_memory", "hv_memory"))
 
 
 def reconcile_memory(own: str) -> None:
-    """Record this node's RAM and the memory of its HA-managed guests. Raises SlipwayError."""
-    cib, guests = read_configuration(), {}
-    for key in list_ha_markers():
-        with suppress(SlipwayError, OSError, ValueError):
-            guests[key] = _read_memory(key)
-    ram = read_ram_bytes()
+    """Record this node's RAM and the memory of its guests. Raises SlipwayError."""
+    cib, guests, ram = read_configuration(), _read_sizes(list_ha_markers()), read_ram_bytes()
     if (change := plan_memory_update(cib, own, ram, guests)) is not None:
         write_cib_with_quorum_check(lambda: modify_cib(*change))
+    if managed := parse_ha_resources(cib).keys():
+        others = _read_sizes(read_active_guests(list_local_keys(Request())).keys() - managed)
+        attrd.write_private_attribute(OTHER_MEMORY, own, str(sum(others.values())))
 
 
-def _read_memory(key: str) -> int:
-    text = definition_copy_path(key).read_text()
+def _read_sizes(keys: Collection[str]) -> dict[str, int]:
+    sizes = {}
+    for key in keys:
+        with suppress(SlipwayError, OSError, ValueError):
+            sizes[key] = parse_memory(key, definition_copy_path(key).read_text())
+    return sizes
+
+
+def parse_memory(key: str, text: str) -> int:
+    """Return the bytes of RAM in a guest's definition; 0 for a container without a limit."""
     if parse_guest_key(key)[0] == "vm":
         # libvirt writes every definition with KiB.
         return int(Vm(text).root.findtext("memory", "0")) << 10

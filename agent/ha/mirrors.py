@@ -39,15 +39,32 @@ def build_constraint(resource: str, name: str) -> Element:
     return constraint
 
 
-def reconcile_constraints(needs: Mapping[str, Collection[str]]) -> None:
-    """`needs` has the mirrors of each HA-managed guest of this node. Raises SlipwayError."""
-    cib = read_configuration()
-    present = {
+def _parse_constraints(cib: Element) -> dict[tuple[str, str], str]:
+    """Return each constraint's ID by its resource and its mirror."""
+    return {
         (each.attrib["rsc"], attribute.removeprefix(PREFIX)): each.attrib["id"]
         for each in cib.iterfind("configuration/constraints/rsc_location[@rsc]")
         for test in each.iterfind("rule/expression")
         if (attribute := test.get("attribute", "")).startswith(PREFIX)
     }
+
+
+def find_barred_nodes(
+    cib: Element, status: Element, members: Collection[str]
+) -> dict[str, dict[str, str]]:
+    """Return the nodes that lack each resource's mirror, with the reason. Pure."""
+    nodes, found = status.iterfind("node_attributes/node"), dict[str, dict[str, str]]()
+    served = {(node.get("name"), each.get("name")) for node in nodes for each in node}
+    for resource, name in _parse_constraints(cib):
+        for node in (x for x in members if (x, PREFIX + name) not in served):
+            found.setdefault(resource, {})[node] = f"it does not serve the mirror {name}"
+    return found
+
+
+def reconcile_constraints(needs: Mapping[str, Collection[str]]) -> None:
+    """`needs` has the mirrors of each HA-managed guest of this node. Raises SlipwayError."""
+    cib = read_configuration()
+    present = _parse_constraints(cib)
     own = {x.id: needs[key] for key, x in parse_ha_resources(cib).items() if key in needs}
     wanted = {(resource, name) for resource, names in own.items() for name in names}
     section = f"{QUORATE_CIB}/configuration/constraints"

@@ -124,23 +124,25 @@ def parse_cluster_properties(cib: Element) -> dict[str, str]:
 
 def parse_ha_resources(cib: Element, folder: Path = COPIES) -> dict[str, HaResource]:
     """Return the resources that start guests from the copies in `folder`, by guest key."""
-    found = {}
+    found, groups = {}, _parse_group_names(cib)
     for element in cib.iterfind("configuration/resources//primitive"):
         options = parse_nvpairs(element, "instance_attributes")
         path = Path(options.get("config", ""))
         if element.get("type") in AGENTS and path.parent == folder:
-            found[path.stem] = _resource(cib, element, options)
+            found[path.stem] = _resource(element, options, groups)
     return dict(sorted(found.items()))
 
 
-def _resource(cib: Element, element: Element, options: Mapping[str, str]) -> HaResource:
+def _resource(
+    element: Element, options: Mapping[str, str], groups: Mapping[str, str]
+) -> HaResource:
     meta = parse_nvpairs(element, "meta_attributes")
     name = element.get("id", "")
     stopped = meta.get("target-role", "Started").lower() == "stopped"
     threshold = meta.get(FAILURE_THRESHOLD_META, "")
     return HaResource(
         id=name,
-        group=_group_of(cib, name),
+        group=groups.get(name),
         wanted="stopped" if stopped else "started",
         failback=meta.get("resource-stickiness") == str(FAILBACK_STICKINESS),
         local=(element.get("type") == "lxc" and meta.get(SHARED_DISKS_META) != "true")
@@ -149,13 +151,15 @@ def _resource(cib: Element, element: Element, options: Mapping[str, str]) -> HaR
     )
 
 
-def _group_of(cib: Element, resource: str) -> str | None:
-    for rule in cib.iterfind(f"configuration/constraints/rsc_location[@rsc='{resource}']/rule"):
-        attribute = rule.get("score-attribute", "")
-        for prefix in (OPEN_GROUP_PREFIX, RESTRICTED_GROUP_PREFIX):
-            if attribute.startswith(prefix):
-                return attribute.removeprefix(prefix)
-    return None
+def _parse_group_names(cib: Element) -> dict[str, str]:
+    """Return the group of each resource that has one."""
+    return {
+        constraint.attrib["rsc"]: attribute.removeprefix(prefix)
+        for constraint in cib.iterfind("configuration/constraints/rsc_location[@rsc]")
+        for rule in constraint
+        for prefix in (OPEN_GROUP_PREFIX, RESTRICTED_GROUP_PREFIX)
+        if (attribute := rule.get("score-attribute", "")).startswith(prefix)
+    }
 
 
 def build_ha_status(found: Mapping[str, HaResource], monitor: Element) -> tuple[HaGuest, ...]:

@@ -20,6 +20,7 @@ from agent.definitions.sync import sync_definitions
 from agent.ha import handover, plan, query
 from agent.ha.lock import lock_ha_configuration
 from agent.ha.model import HaGroup, HaOverview, HaResource
+from agent.ha.placement.enforcement import plan_admission, prepare_groups
 from agent.network.guest_networks.members import check_networks_on_members, read_ha_network_needs
 from agent.network.guest_networks.needs import list_network_needs
 
@@ -103,8 +104,9 @@ def add_ha_guest(request: AddGuestRequest) -> Plan:
         if not request.dry_run and not situation.why_off:
             sync_definitions()
         candidate = query.read_ha_candidate(request.guest)
+        group = situation.groups.get(request.group or "")
         commands = plan.plan_ha_add(
-            candidate,
+            replace(candidate, constraints=plan_admission(candidate.key, group)),
             request.group,
             situation,
             failback=request.failback,
@@ -113,7 +115,7 @@ def add_ha_guest(request: AddGuestRequest) -> Plan:
         )
         if not request.ignore_networks:
             text = definitions.read_local_definition(candidate.key) or ""
-            nodes = plan.select_allowed_nodes(situation.groups.get(request.group or ""), situation)
+            nodes = plan.select_allowed_nodes(group, situation)
             needs = list_network_needs(candidate.key, text)
             check_networks_on_members(candidate.key, needs, nodes - {situation.own})
         if not request.dry_run:
@@ -136,6 +138,8 @@ def change_ha_guest(request: SetGuestRequest) -> Plan:
         )
         if added := after - before:
             check_networks_on_members(key, read_ha_network_needs(key), added)
+        if new.group != old.group:
+            prepare_groups({key: situation.groups.get(new.group or "")}, dry_run=request.dry_run)
         return apply_plan(commands, dry_run=request.dry_run, undo=True)
 
 
@@ -186,9 +190,10 @@ def save_ha_group(request: SetGroupRequest) -> Plan:
         commands = plan.plan_set_group(group, situation)
         before = plan.select_allowed_nodes(situation.groups.get(group.name), situation)
         added = plan.select_allowed_nodes(group, situation) - before
-        for key, resource in situation.resources.items():
-            if resource.group == group.name:
-                check_networks_on_members(key, read_ha_network_needs(key), added)
+        keys = [key for key, each in situation.resources.items() if each.group == group.name]
+        for key in keys:
+            check_networks_on_members(key, read_ha_network_needs(key), added)
+        prepare_groups(dict.fromkeys(keys, group), dry_run=request.dry_run)
         return apply_plan(commands, dry_run=request.dry_run, undo=True)
 
 

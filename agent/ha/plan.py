@@ -102,6 +102,7 @@ class HaCandidate:
         datasets: The ZFS dataset of each local disk of a VM; empty if the disk has none.
         shared: Whether it is a container whose disks are all on shared storage.
         mappings: The nodes of each mapping that it uses.
+        constraints: Those of its placement.
     """
 
     key: str
@@ -113,6 +114,7 @@ class HaCandidate:
     datasets: Mapping[str, str] = field(default_factory=dict)
     shared: bool = False
     mappings: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    constraints: tuple[Element, ...] = ()
 
 
 def plan_ha_add(
@@ -149,9 +151,10 @@ def plan_ha_add(
     meta = [f"resource-stickiness={stickiness}", FAILURE_TIMEOUT]
     meta += [] if max_restarts is None else [_format_threshold(max_restarts)]
     meta += ["target-role=Stopped"] if stopped else []
+    of_group = resource_xml.build_constraints(candidate.key, chosen) if chosen else []
     create = resource_xml.plan_create_resource(
         _build_resource(candidate, meta),
-        resource_xml.build_constraints(candidate.key, chosen) if chosen else (),
+        (*of_group, *candidate.constraints),
         {k: v for k, v in DEFAULT_CLUSTER_PROPERTIES.items() if k not in situation.properties},
     )
     kind, name = parse_guest_key(candidate.key)

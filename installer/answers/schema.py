@@ -15,6 +15,7 @@ from agent.backup.section import SECTION as BACKUP_JOBS
 from agent.bmc.model import NodeBmcs
 from agent.definitions.mappings import Mappings
 from agent.guests.templates.section import SECTION as TEMPLATE_SOURCES
+from agent.ha.placement.rules import PlacementConfig
 from agent.ha.transfers.model import TransfersConfig
 from agent.network.firewall.model import FirewallConfig
 from agent.network.guest_networks.model import GuestNetworks
@@ -109,6 +110,9 @@ class Answer(AnswerTable):
     )
     mappings: Annotated[SectionData, SectionTable(Mappings)] = section_field(
         "The [mappings](devices.md#mappings) of devices and directories, by name"
+    )
+    placement: Annotated[SectionData, SectionTable(PlacementConfig)] = section_field(
+        "The [placement rules](placement.md#rules), and automatic balancing"
     )
     schema_version: Literal[1] = Field(1, description="Version of the answer file format")
 

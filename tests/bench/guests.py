@@ -6,14 +6,18 @@ which Pacemaker writes after it has applied a change. Each figure is a median.
 
 A store write is timed from the moment at which Slipway begins to write a definition. The figures
 for `virsh define` also include the start of the reconciler, and all that it reads.
+
+That is the part `store`. tests.bench.ha has the parts `failover` and `full-size`.
 """
 
 from __future__ import annotations
 
 import statistics
+import sys
 import time
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from uuid import NAMESPACE_DNS, uuid5
 
@@ -21,6 +25,7 @@ from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker.cib import SAVED
 from agent.definitions.keys import hash_definition
 from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from tests.bench import ha
 from tests.cluster.laboratory import laboratory
 from tests.cluster.members import (
     Members,
@@ -136,7 +141,7 @@ def measure(members: Members, repeat: int) -> dict[str, float]:
     return figures | {"virsh define has returned: copied everywhere": copied}
 
 
-def main() -> None:
+def measure_store() -> None:
     columns = []
     with laboratory("bench") as lab:
         members = three_hosts(lab)
@@ -160,4 +165,7 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    failover = partial(ha.measure_failover, add_guests)
+    parts = {"store": measure_store, "failover": failover, "full-size": ha.measure_full_size}
+    for part in sys.argv[1:] or parts:
+        parts[part]()

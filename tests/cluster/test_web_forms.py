@@ -38,7 +38,9 @@ TABS = {
     "nodes/node2": ("summary", "disks", "network", "firewall", "power", "agent"),
     "storage": ("storages", "ceph", "mirrors", "templates", "contents/node2/nas"),
     "backups": ("jobs", "guests", "restore", "repositories"),
-    "cluster": "status ha replication firewall networks mappings alerts users pools tokens".split(),
+    "cluster": (
+        "status ha placement replication firewall networks mappings alerts users pools tokens"
+    ).split(),
     "tasks": ("list", "audit"),
 }
 GUEST_TABS = "summary hardware snapshots backups ha firewall permissions tasks".split()

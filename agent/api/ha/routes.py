@@ -81,7 +81,7 @@ class UpdateParameters(ResourceOptions):
 class DeleteParameters(IdParameters):
     """An HA resource to remove."""
 
-    purge: Flag = Field(True, description="There are no HA rules that could keep it.")
+    purge: Flag = Field(True, description="Rules on resource affinity also hold without HA.")
 
 
 class MigrateParameters(IdParameters):

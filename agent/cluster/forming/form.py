@@ -235,7 +235,7 @@ class _Forming:
         fenced = {sbd.PROPERTY: str(timeout)} if self.kit.ha else {}
         # The next round repeats a write that a change of the membership has interrupted.
         with suppress(NoQuorumError, OutcomeUnknownError):
-            cib.set_missing_properties(cib.SCHEDULER_INPUT_LIMITS | fenced)
+            cib.set_missing_properties(cib.LIMITS | fenced)
             grants.write_first_records(self.kit, grants.read_requests() | requests, shared)
 
     def _install(self, grant: Grant) -> None:

@@ -35,6 +35,9 @@ SCHEDULER_INPUT_LIMITS = {
     "pe-warn-series-max": "200",
     "pe-error-series-max": "200",
 }
+# By default, a daemon that is 500 messages behind is disconnected, and its node may be fenced. Each
+# of at most 8000 probes causes two messages.
+LIMITS = SCHEDULER_INPUT_LIMITS | {"cluster-ipc-limit": "20000"}
 
 
 def parse_nvpairs(element: ElementTree.Element, kind: str) -> dict[str, str]:
@@ -81,7 +84,7 @@ def read_saved_records() -> dict[str, str]:
 
 def limit_scheduler_inputs() -> None:
     """Set the limits that the administrator has not set. Raises SlipwayError."""
-    set_missing_properties(SCHEDULER_INPUT_LIMITS)
+    set_missing_properties(LIMITS)
 
 
 def set_missing_properties(values: Mapping[str, str]) -> None:

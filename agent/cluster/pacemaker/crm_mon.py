@@ -142,12 +142,17 @@ def parse_status(xml: str) -> PacemakerView:
     return PacemakerView(
         quorate=leads and controller is not None and controller.get("with_quorum") == "true",
         controller=controller.get("name", "") if leads and controller is not None else "",
-        nodes=tuple(_node(node) for node in root.iterfind("nodes/node")),
+        nodes=parse_nodes(root),
         resources=tuple(
             each.id for each in parse_resources(root) if each.active and each.id not in devices
         ),
         fenced=tuple(_fenced(event) for event in root.iterfind("fence_history/fence_event")),
     )
+
+
+def parse_nodes(root: ElementTree.Element) -> tuple[NodeState, ...]:
+    """The nodes in crm_mon's XML."""
+    return tuple(map(_node, root.iterfind("nodes/node")))
 
 
 def parse_resources(root: ElementTree.Element) -> tuple[ResourceState, ...]:

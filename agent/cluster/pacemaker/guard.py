@@ -19,6 +19,7 @@ from typing import TypeVar
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element, SubElement
 
+from agent.cluster.pacemaker import controller
 from agent.cluster.pacemaker.query import SECONDS
 from agent.core.command_plan import Command, command
 from agent.core.errors import CommandFailed, CommandTimeout, ErrorCode, TransientError
@@ -38,7 +39,7 @@ RING_PROPERTY = "slipway-membership"
 # Pacemaker adds to admin_epoch as it adds scores, so the value stops growing at one million.
 MAX_EPOCH_STEP = 256
 # In these states the local controller has joined, and its CIB has been synchronized.
-JOINED_STATES = ("S_IDLE", "S_NOT_DC", "S_POLICY_ENGINE", "S_TRANSITION_ENGINE")
+JOINED_STATES = (*controller.DESIGNATED_STATES, "S_NOT_DC")
 JOIN_SECONDS = 60
 POLL_SECONDS = 0.5
 # The ID of a property is its name with a suffix. 0.2.0 appends "-text", which collides with the set
@@ -205,8 +206,7 @@ def _read_cib_state() -> tuple[bool, int]:
 def has_controller_joined(node: str = "") -> bool:
     """Return False while this node, having just rejoined, may still have an outdated CIB."""
     node = node or run(["crm_node", "--name"], check=False, timeout=SECONDS).stdout.strip()
-    argv = ["crmadmin", "--quiet", "--timeout=10s", f"--status={node}"]
-    return run(argv, check=False, timeout=SECONDS).stdout.strip() in JOINED_STATES
+    return controller.read_state(node) in JOINED_STATES
 
 
 def _raise_admin_epoch(ring: int, recorded_ring: int) -> bool:

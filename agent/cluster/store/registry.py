@@ -180,6 +180,8 @@ HOME_NODES = _declare_family("moved-", TEXT, Watcher.GUESTS)
 ARRIVING_CONTAINERS = _declare_family("arriving-", TEXT, Watcher.GUESTS)
 # rule-KEY: whether a drain stops or moves the guest.
 DRAIN_RULES = _declare_family("rule-", TEXT)
+# The migrations that automatic balancing has begun in the last days.
+BALANCED = _declare("balanced", TEXT)
 
 # The plan of the last upgrade, and upgrade-NODE: each node's progress.
 UPGRADE_PLAN = _declare("upgrade", TEXT, Watcher.GUESTS)

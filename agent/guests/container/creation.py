@@ -17,6 +17,7 @@ from agent.definitions import owner
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.parts import DeviceKind
 from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
+from agent.definitions.keys import make_guest_key
 from agent.definitions.lxc import model, nics, query
 from agent.definitions.lxc.model import (
     METADATA_FILE,
@@ -35,9 +36,11 @@ from agent.guests.metadata import MetadataRequest
 from agent.guests.networking import DEFAULT_BRIDGE
 from agent.guests.numbers.holding import reserving_number
 from agent.guests.placement.choice import choose_node
+from agent.guests.placement.new_guests import has_rules
 from agent.guests.placement.operations import GuestNeeds
 from agent.guests.settings.events import creating
 from agent.guests.templates.store import TemplateStore
+from agent.ha.placement.planner import Tenant
 from agent.node import config
 from agent.node.guest_lock import lock_guest, lock_guests
 from agent.storage import registry
@@ -47,16 +50,15 @@ MAX_PASSWORD_BYTES = 256
 
 
 def choose_node_for(request: CreateRequest) -> str:
-    """Return the member with the most room, if the request allows another node than this one.
+    """Return the best member, if the request allows another node than this one.
 
     0.1.0 and 0.2.0 create a container on the calling node, and scripts then use it there. They know
-    no shared storage, so a container on that is placed automatically.
+    neither shared storage nor rules, so a container with those is placed automatically.
     """
     if request.binds or request.devices:
         return ""
-    if not request.any_node and not isinstance(
-        registry.load().get(request.storage or ""), RemoteStorage
-    ):
+    is_shared = isinstance(registry.load().get(request.storage or ""), RemoteStorage)
+    if not (request.any_node or is_shared or has_rules(request.name)):
         return ""
     with suppress(SlipwayError):
         storages = (request.storage, *(volume.storage for volume in request.volumes))
@@ -65,7 +67,8 @@ def choose_node_for(request: CreateRequest) -> str:
             bridges=tuple(x.bridge or DEFAULT_BRIDGE for x in (request, *request.nics)),
             files=(TemplateStore().get(request.template).path,),
         )
-        return choose_node(needs)
+        key = make_guest_key("container", request.name)
+        return choose_node(needs, Tenant(key, memory=parse_size(request.memory, smallest=0)))
     return ""
 
 

@@ -266,7 +266,7 @@ class CreateRequest(MetadataRequest, DnsRequest, WeightRequest, NicSettings, Gra
     ] = ()
     start: Annotated[bool, OPEN, Option("start it now")] = False
     any_node: Annotated[
-        bool, OPEN, Option("choose the member with the most free memory, even for a local storage")
+        bool, OPEN, Option("choose the member with the lowest load, even for a local storage")
     ] = False
     number: Annotated[GuestNumber | None, OPEN, NEW_NUMBER] = None
     pool: Annotated[PoolName | None, OPEN, NEW_POOL] = None

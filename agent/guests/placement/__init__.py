@@ -1,1 +1,1 @@
-"""Chooses the member for a new guest."""
+"""Collects what the planner must know, and applies it to new and migrating guests."""

@@ -1,43 +1,65 @@
-"""Chooses the member with the most room for a new guest."""
+"""Chooses the member for a new guest."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
+from dataclasses import replace
 
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import Cib
+from agent.configuration import read_section
 from agent.core.errors import SlipwayError
+from agent.definitions import mappings
 from agent.definitions.unavailable_nodes import parse_unavailable_nodes
+from agent.guests.placement.new_guests import read_partners
 from agent.guests.placement.operations import GuestNeeds, NodeRoom, measure_room
+from agent.ha.placement.planner import Host, Layout, Tenant, select_node
 from agent.runtime.dispatch import router
 
 # Identical servers report slightly different amounts of RAM.
 EQUAL_WITHIN_BYTES = 64 << 20
 
 
-def choose_node(needs: GuestNeeds) -> str:
-    """Return the member with the most room, for an operation's `locate`.
+def choose_node(
+    needs: GuestNeeds, guest: Tenant = Tenant("vm-"), mapped: Collection[str] = ()
+) -> str:
+    """Return the best member for a guest that uses these mappings, for an operation's `locate`.
 
     Members that are offline, in maintenance or run 0.2.0 are skipped. Returns "", which means this
     node, if it is standalone or no member is suitable; the operation then reports what is missing.
     """
     if not local_daemons.is_cluster_configured():
         return ""
-    rooms = {}
-    for node, answer in router.call_in_parallel(measure_room, needs, _list_available()).items():
+    known, rooms = read_section(mappings.SECTION) if mapped else {}, {}
+    nodes = [
+        x for x in _list_available() if all(y in known and x in known[y].nodes for y in mapped)
+    ]
+    for node, answer in router.call_in_parallel(measure_room, needs, nodes).items():
         with suppress(SlipwayError, OSError):
             rooms[node] = answer.result()
-    return select_roomiest(rooms, local_node_name())
+    partners = read_partners(guest.name) if rooms and guest.name else None
+    return select_roomiest(rooms, local_node_name(), guest, partners)
 
 
-def select_roomiest(rooms: Mapping[str, NodeRoom], own: str) -> str:
-    """Return the suitable node with the most free RAM, or "". Among equals, `own` is preferred."""
-    free = {node: room.free_memory_bytes for node, room in rooms.items() if room.is_suitable}
-    best = [node for node in free if free[node] >= max(free.values()) - EQUAL_WITHIN_BYTES]
-    return own if own in best else min(best, default="")
+def select_roomiest(
+    rooms: Mapping[str, NodeRoom],
+    own: str,
+    guest: Tenant = Tenant("vm-"),
+    partners: Layout | None = None,
+) -> str:
+    """Return the planner's choice, or "". Among equals, `own` is preferred. Pure."""
+    known = partners or Layout((), (), {})
+    hosts = [replace(each, closed="it is unsuitable") for each in known.hosts.values()]
+    largest = max([1, *(max(x.memory_bytes, x.free_memory_bytes) for x in rooms.values())])
+    for node, room in rooms.items():
+        memory = room.memory_bytes or largest + EQUAL_WITHIN_BYTES
+        used = memory - room.free_memory_bytes + (EQUAL_WITHIN_BYTES + 1) * (node != own)
+        if room.is_suitable:
+            hosts.append(Host(node, memory, room.cores, used, room.busy_cores))
+    return select_node(known.revise(hosts, [guest]).rank([guest.key]))
 
 
 def _list_available() -> list[str]:

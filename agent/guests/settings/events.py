@@ -17,6 +17,7 @@ from agent.core.progress import listening, warn
 from agent.definitions.identity import GuestId, identify
 from agent.definitions.keys import GuestKind, make_guest_key
 from agent.definitions.names import is_on_this_node
+from agent.guests.placement.new_guests import check_new_guest
 from agent.guests.settings import attachment, kept, known
 
 RETRYING = "The node keeps trying. See: slipway reconcile status"
@@ -40,6 +41,7 @@ def creating(
     if current_caller().is_delegated:
         attachment.check_new_name(new, own)
     attachment.warn_of_replaced(new, own)
+    check_new_guest(new.key, is_restored=former is not None)
     if dry_run:
         yield
         return

@@ -15,6 +15,7 @@ from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import warn
 from agent.definitions.guest_model.device_change import with_devices
+from agent.definitions.guest_model.device_names import get_pci_device, is_mapping, split_share
 from agent.definitions.guest_model.disks import Bus, find_free_target
 from agent.definitions.guest_model.drives import choose_place, split_slot, with_io_thread
 from agent.definitions.guest_model.hardware import read_hardware
@@ -26,6 +27,7 @@ from agent.definitions.guest_model.new_vm import (
 )
 from agent.definitions.guest_model.nics import with_ovs_ports
 from agent.definitions.guest_model.vm import Vm
+from agent.definitions.keys import make_guest_key
 from agent.definitions.names import check_name_free
 from agent.guests.driver import load_driver
 from agent.guests.images import store
@@ -42,6 +44,7 @@ from agent.guests.vm.disks.attachment import NewDrive
 from agent.guests.vm.disks.ownership import name_disk
 from agent.guests.vm.model import CreateRequest
 from agent.guests.vm.settings import plan_autostart, prepare_edit
+from agent.ha.placement.planner import Tenant
 from agent.ha.query import require_quorate_cluster
 from agent.node.ovs import query as ovs
 from agent.storage.volumes.model import Image, Volume
@@ -57,16 +60,18 @@ def choose_vm_node(request: CreateRequest) -> str:
     """Return the member for a new VM. A request that names this node's files or devices stays."""
     hardware = request.hardware
     names = [*(request.isos or ()), *([request.image.get_secret_value()] if request.image else [])]
-    is_tied = (
-        hardware.pci or hardware.usb or hardware.shares or hardware.pinning or hardware.numa_nodes
-    )
+    devices = [*map(get_pci_device, hardware.pci or ()), *(hardware.usb or ())]
+    devices += [split_share(each).source for each in hardware.shares or ()]
+    is_tied = not all(map(is_mapping, devices)) or hardware.pinning or hardware.numa_nodes
     if is_tied or hardware.hugepages not in (None, "none") or any(x[:1] == "/" for x in names):
         return ""
     files: list[Path] = []
     with suppress(SlipwayError):
         files = [found.path for x in names if "/" not in x and (found := store.search_image(x))]
     bridge = request.nic.bridge or DEFAULT_BRIDGE
-    return choose_node(GuestNeeds(storages=(request.storage,), bridges=(bridge,), files=files))
+    needs = GuestNeeds(storages=(request.storage,), bridges=(bridge,), files=files)
+    memory = hardware.memory_bytes or LINUX_SIZES[0]
+    return choose_node(needs, Tenant(make_guest_key("vm", request.name), memory=memory), devices)
 
 
 def create_vm(request: CreateRequest) -> Plan:

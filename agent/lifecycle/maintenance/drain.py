@@ -32,9 +32,12 @@ from agent.definitions.owner import is_member_responding
 from agent.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests import shutdown
 from agent.guests.container.migration.departure import MigrateRequest, migrate_container
+from agent.guests.placement.moves import check_move
+from agent.guests.placement.new_guests import has_rules
 from agent.guests.vm.migration.executor import migrate_guest
 from agent.guests.vm.migration.plan import plan_ha_move
 from agent.guests.vm.migration.query import read_migrating_guest, read_migration_members
+from agent.ha.placement.enforcement import update_constraints
 from agent.lifecycle.maintenance import containers, query
 from agent.lifecycle.maintenance.model import (
     MAINTENANCE,
@@ -162,6 +165,7 @@ def _leave(own: str, end: float, vms: set[str], shared: RecordStore) -> None:
                 _give(row, own, shared, shutdown.RESUME_DIR)
             except SlipwayError as error:
                 log.warning("%s %s is shut down: %s", row.kind, row.name, error)
+        update_constraints()
     except SlipwayError as error:
         log.warning("cannot drain the node, so its guests are shut down: %s", error)
 
@@ -185,6 +189,10 @@ def _give(
 
 
 def _move(one: str, node: str, own: str, shared: RecordStore, stopped: Path) -> None:
+    # Pacemaker may have moved it together with another guest.
+    if has_rules(parse_guest_key(one)[1]) and query.is_on_node(one, node):
+        return
+    check_move(one, node, others_follow=True)
     if parse_guest_key(one)[0] == "vm":
         migrate_guest(parse_guest_key(one)[1], node, own)
         return
@@ -225,6 +233,8 @@ def _empty(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
                 raise
             log.warning("%s; it starts again when the maintenance ends", error)
             shutdown.shut_down_local_guests(seconds, STOPPED_GUESTS_DIR, only={_key(row)})
+    # Pacemaker must know where the other guests of its guests' rules are now.
+    update_constraints()
     pcs.standby_node(own)
     if own not in parse_maintenance_records(shared.texts()):
         # Maintenance was ended meanwhile, and its unstandby may have preceded this standby.

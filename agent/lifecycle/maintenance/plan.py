@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.obstacle import ProblemWithRemedy
 from agent.definitions.keys import JSON_GUEST_KINDS, parse_guest_key
+from agent.ha.placement.planner import (
+    Host,
+    Layout,
+    Rating,
+    Tenant,
+    describe_obstacles,
+    plan_evacuation,
+    select_node,
+)
 from agent.lifecycle.maintenance.model import DrainPlan, DrainPlanRow
 
 
@@ -30,35 +38,58 @@ class GuestToDrain:
     copied: Collection[str] = ()
 
 
-def plan_drain(node: str, residents: Sequence[GuestToDrain], takers: Sequence[str]) -> DrainPlan:
-    """Plan the drain, spreading the guests over those `takers` that can accept them."""
-    given: Counter[str] = Counter()
-    rows = []
-    for each in sorted(residents, key=lambda one: one.key):
-        row = _row(each, sorted(takers, key=lambda taker: (given[taker], taker)))
-        given[row.node] += 1
-        rows.append(row)
+def plan_drain(
+    node: str,
+    residents: Sequence[GuestToDrain],
+    takers: Sequence[str],
+    layout: Layout | None = None,
+) -> DrainPlan:
+    """Plan the drain. `layout` has the cluster's rules and load; without it, guests are counted."""
+    known, moving = layout or Layout((), (), {}), []
+    for each in residents:
+        guest = known.guests.get(each.key) or Tenant(each.key)
+        barred = dict.fromkeys(set(takers) - _list_reached(each, takers), "it has no replica")
+        barred |= {taker: x.what for taker, x in each.barred.items()}
+        # Outside HA, a failed migration does no harm, so a doubtful node is better than none.
+        if each.managed or set(takers).difference(barred, guest.barred):
+            barred = {**guest.barred, **barred}
+        is_ruled = each.key in known.rules_of
+        if not each.stops and (is_ruled or not _is_left_to_pacemaker(each)):
+            moving.append(replace(guest, node=node, barred=barred))
+    if any(x not in known.hosts or known.hosts[x].closed for x in takers):
+        # A member of an earlier release does not report its load, so all count as empty.
+        guests = (replace(x, memory=0, busy_cores=0) for x in known.guests.values())
+        known = known.revise(map(Host, takers), guests)
+    others = (host for name, host in known.hosts.items() if name not in takers)
+    hosts = [replace(each, closed="it accepts no guests") for each in others]
+    rankings = plan_evacuation(known.revise(hosts, moving), node, [each.key for each in moving])
+    rows = (_row(x, rankings.get(x.key), takers) for x in sorted(residents, key=lambda x: x.key))
     return DrainPlan(node=node, takers=tuple(sorted(takers)), rows=tuple(rows))
 
 
-def _row(each: GuestToDrain, takers: Sequence[str]) -> DrainPlanRow:
+def _is_left_to_pacemaker(guest: GuestToDrain) -> bool:
+    return guest.managed and not guest.barred
+
+
+def _list_reached(guest: GuestToDrain, takers: Sequence[str]) -> set[str]:
+    is_free = guest.managed or parse_guest_key(guest.key)[0] == "vm"
+    return {taker for taker in takers if is_free or taker in guest.copied}
+
+
+def _row(each: GuestToDrain, ranking: list[Rating] | None, takers: Sequence[str]) -> DrainPlanRow:
     kind, name = parse_guest_key(each.key)
-    shown = JSON_GUEST_KINDS[kind]
-    if each.managed and not each.barred:
+    shown, target = JSON_GUEST_KINDS[kind], select_node(ranking or [])
+    if _is_left_to_pacemaker(each) and (target or ranking is None):
         return DrainPlanRow(kind=shown, name=name, fate="moves under HA")
-    reached = [taker for taker in takers if kind == "vm" or each.managed or taker in each.copied]
-    if each.stops or (kind == "container" and not reached):
+    if ranking is None or (kind == "container" and not _list_reached(each, takers)):
         return DrainPlanRow(kind=shown, name=name, fate="is shut down")
-    free = [taker for taker in reached if taker not in each.barred]
-    if free:
-        return DrainPlanRow(kind=shown, name=name, fate="moves", node=free[0])
-    why = "; ".join(f"{taker}: {each.barred[taker].what}" for taker in sorted(takers))
-    todo = f"slipway maintenance rule {name} stop, or: " + " ".join(
-        sorted({each.barred[taker].todo for taker in takers if each.barred[taker].todo})
-    )
-    return DrainPlanRow(
-        kind=shown, name=name, fate="cannot move", why=why, todo=todo.removesuffix(", or: ")
-    )
+    if target:
+        return DrainPlanRow(kind=shown, name=name, fate="moves", node=target)
+    remedies = sorted({x.todo for taker, x in each.barred.items() if x.todo and taker in takers})
+    remedy = " ".join(remedies) or f"slipway cluster placement {name}"
+    todo = f"slipway maintenance rule {name} stop, or: {remedy}"
+    why = describe_obstacles(ranking)
+    return DrainPlanRow(kind=shown, name=name, fate="cannot move", why=why, todo=todo)
 
 
 def check_drain_plan(made: DrainPlan) -> None:

@@ -15,6 +15,7 @@ from agent.definitions.keys import parse_claims, parse_guest_key
 from agent.definitions.lxc.record import parse_metadata
 from agent.definitions.replication_records import parse_replica_nodes
 from agent.definitions.unavailable_nodes import parse_unavailable_nodes
+from agent.guests.placement.survey import survey_cluster
 from agent.guests.vm.migration import plan as migration
 from agent.guests.vm.migration.plan import MigrationMembers, MigrationTarget
 from agent.guests.vm.migration.query import (
@@ -72,7 +73,9 @@ def read_drain_plan(own: str) -> DrainPlan:
     )
     targets = {node: _target(node) for node in free}
     residents = [
-        GuestToDrain(key, managed=True, barred={} if key in stops else _tied(key, members, targets))
+        GuestToDrain(
+            key, True, key in stops, barred={} if key in stops else _tied(key, members, targets)
+        )
         for key in managed
     ]
     for key in others:
@@ -85,7 +88,7 @@ def read_drain_plan(own: str) -> DrainPlan:
             needs = list_network_needs(key, definitions.read_local_definition(key) or "")
             copied = copied.difference(_lacking_networks(key, needs, targets))
         residents.append(GuestToDrain(key, stops=key in stops, barred=barred, copied=copied))
-    return plan_drain(own, residents, free)
+    return plan_drain(own, residents, free, survey_cluster().layout if residents else None)
 
 
 def _tied(

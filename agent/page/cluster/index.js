@@ -9,6 +9,7 @@ import { firewallTab } from "./firewall.js";
 import { haTab } from "./ha.js";
 import { mappingsTab } from "./mappings.js";
 import { networksTab } from "./networks.js";
+import { placementTab } from "./placement.js";
 import { poolsTab } from "./pools.js";
 import { replicationTab } from "./replication.js";
 import { statusTab } from "./status.js";
@@ -19,6 +20,7 @@ import { tokensTab } from "./tokens.js";
 const TABS = [
     { id: "status", title: "Status", render: statusTab },
     { id: "ha", title: "HA", render: haTab, clustered: true },
+    { id: "placement", title: "Placement", render: placementTab, clustered: true, role: "viewer" },
     { id: "replication", title: "Replication", render: replicationTab, clustered: true },
     { id: "firewall", title: "Firewall", render: firewallTab, role: "viewer" },
     { id: "networks", title: "Networks", render: networksTab, role: "viewer" },

@@ -40,6 +40,7 @@ const ROWS = [
     ["Cluster status", "cluster/status", "quorum fencing virtual ip", "cluster status, cluster address", unlimited],
     ["High availability", "cluster/ha", "ha groups failover", "ha", unlimited],
     ["Enable HA", "cluster/ha ha-enable", "fencing", "ha enable", administrator],
+    ["Placement", "cluster/placement", "affinity rules apart together balance load capacity", "ha rule, cluster balance, cluster placement", viewer],
     ["Replication", "cluster/replication", "zfs replicas", "replicate", unlimited],
     ["Firewall", "cluster/firewall", "rules security groups address sets ipset", "firewall", viewer],
     ["Guest networks", "cluster/networks", "vlan nat sdn port forwards dhcp", "network", viewer],

@@ -1,5 +1,6 @@
 /* Quorum, fencing, HA and replication. */
 
+import { capacityFact } from "../cluster/placement.js";
 import { clusterPart } from "../core/cluster.js";
 import { bytes, count, duration } from "../core/format.js";
 import { withoutCommand } from "../core/hints.js";
@@ -32,6 +33,7 @@ export function quorumCard({ cluster, alone }) {
         ["Nodes online", `${quorum.online} of ${quorum.nodes}, ${quorum.needed} needed`],
         ["Failures tolerated", count(quorum.may_fail, "node")],
         ["HA", state.ha ? label("green", "enabled") : [label("orange", "disabled"), ` ${withoutCommand(state.why_off)}`]],
+        capacityFact(),
         ["Fencing", fencing.running
             ? `${fencing.watchdog || "no watchdog"}; a node is reset after ${duration(fencing.watchdog_seconds)}, ` +
               `and its guests fail over after ${duration(fencing.fencing_seconds)}`

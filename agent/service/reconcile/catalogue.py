@@ -25,6 +25,8 @@ from agent.definitions.lxc.model import LXC_DIR
 from agent.guests.settings.reconcile import reconcile_identities
 from agent.guests.vm import usb
 from agent.guests.vm.host_devices import reconcile_addresses
+from agent.ha.placement.section import BALANCING
+from agent.lifecycle.balancing import automatic as balancing
 from agent.lifecycle.upgrade import rollback
 from agent.network.firewall import enforcement
 from agent.network.firewall.section import reconcile_firewall
@@ -178,6 +180,13 @@ RECONCILERS = (
         needs=(mappings.IN_USE,),
         period=3600,
         retry=60,
+    ),
+    Reconciler(
+        "balance",
+        balancing.reconcile_balance,
+        needs=(*IN_SERVICE, MEMBER, BALANCING),
+        period=balancing.PERIOD,
+        retry=balancing.PERIOD,
     ),
     Reconciler("usb", usb.reconcile_usb, inputs=(RUNNING_VMS,), needs=(usb.IN_USE,), timeout=300),
     Reconciler("consoles", _guard_consoles, needs=(config.PATH,), period=60, timeout=60),

@@ -10,6 +10,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import SlipwayError
 from agent.definitions.sync import sync_definitions
 from agent.ha.memory import reconcile_memory
+from agent.ha.placement.enforcement import reconcile_constraints
 from agent.ha.replication.reconcile import reconcile_replication
 from agent.lifecycle.maintenance.drain import start_maintenance_if_needed
 from agent.lifecycle.upgrade.trigger import start_upgrade_if_needed
@@ -18,10 +19,15 @@ from agent.service.reconcile.mirrors import constrain_guests
 log = logging.getLogger(__name__)
 
 
-def reconcile_guests() -> None:
+def reconcile_guests() -> list[str]:
     """Raises TransientError without quorum, and SlipwayError or OSError."""
-    sync_definitions()
-    apply_guest_records()
+    try:
+        sync_definitions()
+        apply_guest_records()
+    finally:
+        # The whole cluster depends on this, whatever fails on this node.
+        waiting = reconcile_constraints(local_node_name())
+    return waiting
 
 
 def apply_guest_records() -> None:

@@ -18,6 +18,7 @@ from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker.controller import wait_for_failover
 from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.records import Record
@@ -63,8 +64,10 @@ def select_lock_record(group: str) -> Record[Holder]:
 @contextmanager
 def lock_volume_group(group: str) -> Iterator[None]:
     """Hold the lock of a shared volume group. Raises SlipwayError, also without quorum."""
+    if is_member := local_daemons.is_cluster_configured():
+        wait_for_failover()
     with local.lock_locally(group), ExitStack() as stack:
-        if local_daemons.is_cluster_configured():
+        if is_member:
             stack.enter_context(hold_record(Cib(), group, local_node_name(), is_abandoned))
         yield
 

@@ -5,8 +5,10 @@ from __future__ import annotations
 from agent.access.scopes import CONTAINER
 from agent.core.caller import Role
 from agent.core.operation import Plan, operation
+from agent.definitions.keys import make_guest_key
 from agent.guests.container.definition import locate_container
 from agent.guests.container.migration.departure import MigrateRequest, migrate_container
+from agent.guests.placement.moves import check_move
 
 
 @operation(
@@ -19,4 +21,5 @@ from agent.guests.container.migration.departure import MigrateRequest, migrate_c
 )
 def migrate_to_node(request: MigrateRequest) -> Plan:
     """Move a container to another member. A running container is restarted."""
+    check_move(make_guest_key("container", request.name), request.node)
     return migrate_container(request)

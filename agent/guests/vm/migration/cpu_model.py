@@ -35,6 +35,15 @@ def compute_baseline_cpu(offers: Sequence[str]) -> str:
     return run(argv, input="\n".join(offers), timeout=TIMEOUT_SECONDS).stdout
 
 
+def can_provide_cpu(node: str, cpu: str) -> bool:
+    """Return whether a node with other CPUs can take over a running VM with this <cpu> element."""
+    root = ElementTree.fromstring(cpu)
+    if root.get("mode") in HOST_CPU_MODES:
+        return False
+    argv = ["virsh", "--connect", libvirt.member_uri(node), "hypervisor-cpu-compare", "/dev/stdin"]
+    return run(argv, input=cpu, check=False, timeout=TIMEOUT_SECONDS).status == 0
+
+
 def format_cpu_option(processor: str) -> str:
     """Convert a <cpu> element to the argument of `virt-install --cpu`. Pure."""
     root = ElementTree.fromstring(processor)

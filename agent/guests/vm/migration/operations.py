@@ -13,6 +13,7 @@ from agent.core.operation import ChangeRequest, Plan, operation
 from agent.core.request_fields import Open
 from agent.definitions.keys import make_guest_key
 from agent.definitions.owner import locate_guest
+from agent.guests.placement.moves import check_move
 from agent.guests.vm.migration.executor import migrate_guest
 from agent.ha.query import locate_if_responding, read_placement
 
@@ -48,4 +49,5 @@ def _locate(request: MigrateRequest) -> str:
 )
 def migrate_vm(request: MigrateRequest) -> Plan:
     """Migrate a VM to another node."""
+    check_move(make_guest_key("vm", request.guest), request.node)
     return migrate_guest(request.guest, request.node, local_node_name(), dry_run=request.dry_run)

@@ -22,6 +22,7 @@ from agent.guests.vm.migration.firmware import send_firmware
 from agent.guests.vm.migration.offline import LocalVolume, plan_replication, plan_upload
 from agent.ha.model import HaGroup, HaResource
 from agent.ha.node_dependencies import HINT as TIES_HINT
+from agent.ha.placement.enforcement import update_constraints
 from agent.ha.plan import MIGRATION_URI, build_migrate_options
 from agent.ha.transfers.model import Route
 from agent.network.guest_networks.needs import NetworkNeed, NodeNetworks, check_network_needs
@@ -287,9 +288,13 @@ def plan_ha_move(
     """
     check_target_node(node, cluster)
     _check_ha(moving, resource, node, cluster)
-    return command(
-        "pcs", "resource", "move", resource.id, node, f"--wait={MIGRATION_TIMEOUT_SECONDS}"
-    )
+
+    def admit(move: Callable[[], object]) -> object:
+        update_constraints({moving.key: node})
+        return move()
+
+    wait = f"--wait={MIGRATION_TIMEOUT_SECONDS}"
+    return replace(command("pcs", "resource", "move", resource.id, node, wait), guard=admit)
 
 
 def _migrate_arguments(moving: MigratingGuest, node: str, channel: Channel) -> tuple[str, ...]:

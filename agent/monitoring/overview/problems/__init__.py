@@ -18,6 +18,7 @@ from agent.monitoring.overview.problems.common import (
 )
 from agent.monitoring.overview.problems.names import evaluate_names
 from agent.monitoring.overview.problems.node import evaluate_node
+from agent.monitoring.overview.problems.placement import evaluate_placement
 from agent.monitoring.overview.problems.upgrade import evaluate_upgrade
 
 __all__ = ["EVALUATION_FAILED_SUFFIX", "is_standalone", "find_problems", "get_section_value"]
@@ -31,6 +32,7 @@ def find_problems(found: Overview) -> tuple[Problem, ...]:
         *_isolate(evaluate_cluster(found), "cluster"),
         *_isolate(evaluate_upgrade(found), "upgrade"),
         *_isolate(evaluate_names(found), "names"),
+        *_isolate(evaluate_placement(found), "placement"),
         *evaluate_ceph(found),
     ]
     for name, answer in found.nodes.items():

@@ -51,5 +51,6 @@ def test_a_node_needs_the_storages_bridges_and_files(monkeypatch, tmp_path):
     assert empty.is_suitable
     for bad in ({"storages": ["down"]}, {"bridges": ["vmbr1"]}, {"files": [tmp_path / "none"]}):
         assert not operations.measure_room(GuestNeeds(**good | bad)).is_suitable
-    monkeypatch.setattr(operations.query, "list_guests", lambda: [SimpleNamespace(memory_bytes=5)])
+    stopped = SimpleNamespace(memory_bytes=5, state="stopped")
+    monkeypatch.setattr(operations.query, "list_guests", lambda: [stopped])
     assert operations.measure_room(GuestNeeds()).free_memory_bytes == empty.free_memory_bytes - 5

@@ -11,10 +11,12 @@ from agent.core.operation import Plan
 from agent.definitions.keys import OwnershipClaim
 from agent.ha import operations, plan, query
 from agent.ha.model import HaOverview, HaResource, _shown
-from tests.root.agent.api.storages.conftest import WEB, give_pool
+from agent.ha.placement import operations as placement
+from tests.root.agent.api.storages.conftest import MAIL, WEB, give_pool
 
 pytestmark = pytest.mark.usefixtures("node")
 GROUPS, RESOURCES = "/cluster/ha/groups", "/cluster/ha/resources"
+RULES = "/cluster/ha/rules"
 CLAIM = OwnershipClaim("node1", ("1" * 64,))
 ANSIBLE = {"comment": "", "max_relocate": 1, "max_restart": 1, "state": "started"}
 
@@ -117,3 +119,36 @@ def test_a_pools_user_manages_only_the_pools_resources(api, cluster):
     assert office.get(RESOURCES).data == []
     assert office.post(RESOURCES, sid=WEB).status == 403
     assert office.delete(f"{RESOURCES}/{WEB}").status == 500 and cluster.resources
+
+
+def test_a_rule_of_resource_affinity(api, monkeypatch):
+    monkeypatch.setattr(placement, "require_corosync_conf", lambda: None)
+    kind = {"type": "resource-affinity"}
+    values = {"rule": "Far_1", "resources": f"ct:{MAIL},vm:{WEB}", "affinity": "negative"} | kind
+    assert api.post(RULES, values, comment="<a>").data is None
+    (found,) = api.get(RULES, resource=WEB).data
+    assert found.items() >= (values | {"comment": "<a>"}).items()
+    assert api.get(RULES, type="node-affinity").data == []
+    assert "already defined" in api.post(RULES, values).message
+    assert "kept apart" in api.post(RULES, values | {"rule": "b", "affinity": "positive"}).message
+    path = f"{RULES}/Far_1"
+    assert list(api.put(path, kind, resources="vm:999").errors) == ["resources"]
+    api.put(path, kind, disable=1, delete="comment", digest=found["digest"])
+    assert api.get(path).data.keys() ^ found.keys() == {"disable", "comment"}
+    assert list(api.put(path, kind, digest=found["digest"]).errors) == ["digest"]
+    api.delete(path)
+    assert api.get(path).message.startswith("no such ha rule")
+
+
+def test_a_rule_of_node_affinity_is_a_group(api, cluster):
+    kind, path = {"type": "node-affinity"}, f"{RULES}/left"
+    values = {"rule": "left", "resources": f"vm:{WEB}", "nodes": "node1:2,node2"} | kind
+    assert "not HA-managed" in api.post(RULES, values).errors["resources"]
+    api.post(RESOURCES, sid=WEB)
+    api.post(RULES, values)
+    assert api.get(path).data.items() >= (values | {"strict": 0}).items()
+    assert "node9" in api.put(path, kind, strict=1, nodes="node9").message
+    api.put(path, kind, strict=1)
+    assert cluster.groups["left"].restricted and cluster.resources["vm-web"].group == "left"
+    api.delete(path)
+    assert not cluster.groups and cluster.resources["vm-web"].group is None

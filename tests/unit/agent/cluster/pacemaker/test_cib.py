@@ -68,6 +68,7 @@ def test_scheduler_inputs_are_limited_unless_the_administrator_has_chosen(cib: C
     process.run(["crm_attribute", "--name", "pe-warn-series-max", "--update", "9000"])
     limit_scheduler_inputs()
     assert read_properties() == {
+        "cluster-ipc-limit": "20000",
         "pe-input-series-max": "400",
         "pe-warn-series-max": "9000",
         "pe-error-series-max": "200",

@@ -6,6 +6,8 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import ProblemWithRemedy
+from agent.ha.placement.planner import Host, Layout, Tenant
+from agent.ha.placement.rules import Rule
 from agent.lifecycle.maintenance.model import (
     MaintenanceRecord,
     format_drain_plan,
@@ -81,3 +83,17 @@ def test_what_the_members_know() -> None:
     }
     assert parse_home_nodes(texts) == {"vm-web": "node1"}
     assert parse_guests_to_stop_on_drain(texts) == {"vm-card"}
+
+
+@pytest.mark.parametrize("managed", [False, True])
+def test_a_drain_obeys_strict_rules(managed):
+    guests = [Tenant("vm-a", "node1", 1), Tenant("vm-b", "node2", 1), Tenant("vm-big", "node3", 5)]
+    hosts = [Host(f"node{number}", 10) for number in (1, 2, 3)]
+    layout = Layout(hosts, guests, {"far": Rule(keep="apart", guests=("a", "b"))})
+
+    def drain(*takers, stops=False):
+        return plan_drain("node1", [GuestToDrain("vm-a", managed, stops)], takers, layout).rows[0]
+
+    assert drain("node2", "node3").node == ("" if managed else "node3")
+    assert "node2: the rule far keeps a apart from b" in drain("node2").why
+    assert drain("node2", stops=True).fate == ("moves under HA" if managed else "is shut down")

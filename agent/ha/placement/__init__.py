@@ -1,0 +1,1 @@
+"""Where guests may run and should run: rules, the planner, and Pacemaker's constraints."""

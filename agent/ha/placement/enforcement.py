@@ -1,0 +1,155 @@
+"""Keeps Pacemaker's constraints in line with the rules, and with the places of the guests."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from xml.etree.ElementTree import Element, fromstring
+
+from agent.cluster import local_daemons
+from agent.cluster.pacemaker import controller, crm_mon, guard
+from agent.cluster.pacemaker.cib import read_section
+from agent.cluster.pacemaker.query import SECONDS, run_query
+from agent.core.errors import ErrorCode, SlipwayError, TransientError
+from agent.core.process import run
+from agent.core.wait import poll_until
+from agent.ha.model import HaGroup, parse_ha_resources
+from agent.ha.placement import constraints
+from agent.ha.placement.constraints import count_probes, is_own, parse_candidates, plan_constraints
+from agent.ha.placement.planner import describe_obstacles, select_node
+from agent.ha.placement.section import read_rules
+from agent.ha.placement.state import Placement, read_state
+from agent.ha.query import read_cib, read_crm_mon
+from agent.runtime.dispatch.operations import CANDIDATE_NODES, have_all_members
+
+UPDATE_SECONDS = 120
+# The IDs are one argument of cibadmin. Each discarded probe costs a read of the whole CIB.
+MAX_DELETIONS, MAX_DISCARDS = 200, 5
+
+
+def _is_concerned() -> bool:
+    """A small cluster without rules needs no constraints, and is spared the queries."""
+    if not local_daemons.is_cluster_configured():
+        return False
+    cib = read_cib()
+    probes = len(parse_ha_resources(cib)) * len(cib.findall("configuration/nodes/node"))
+    has_own = any(map(is_own, cib.iterfind("configuration/constraints/*")))
+    return has_own or probes > constraints.MANY_PROBES or bool(read_rules())
+
+
+def _must_narrow(state: Placement) -> bool:
+    return bool(parse_candidates(state.constraints)) or (
+        count_probes(state, state.constraints) > constraints.MANY_PROBES
+        and have_all_members(CANDIDATE_NODES)
+    )
+
+
+def update_constraints(targets: Mapping[str, str] = {}) -> None:
+    """Write the constraints, which admit some guests to their targets. Raises SlipwayError."""
+    attempt = partial(_try_update, targets)
+    if _is_concerned() and not poll_until(bool, attempt, UPDATE_SECONDS, eager=True):
+        raise TransientError("Pacemaker's configuration keeps changing", hint="Try again.")
+
+
+def reconcile_constraints(own: str) -> list[str]:
+    """On the designated controller, update the constraints. Return what is being waited for."""
+    if controller.read_state(own) not in controller.DESIGNATED_STATES or not _is_concerned():
+        return []
+    if not controller.is_idle(own):
+        return ["Pacemaker to be idle"]
+    update_constraints()
+    if parse_candidates(read_section("constraints")) and controller.is_idle(own):
+        whole = fromstring(run_query("cibadmin", "--query"))
+        for resource, node in list_needless_probes(whole, read_crm_mon())[:MAX_DISCARDS]:
+            argv = ["crm_resource", "--refresh", "--resource", resource, "--node", node]
+            run(argv, timeout=SECONDS)
+    return []
+
+
+def _try_update(targets: Mapping[str, str]) -> bool:
+    """Return whether the constraints were right. A write fails after any other change."""
+    was_idle = controller.is_idle(designated := controller.find_designated())
+    root = fromstring(run_query("cibadmin", "--query", "--xpath", "/cib", "--no-children"))
+    state = read_state(read_rules())
+    is_idle = was_idle and controller.is_idle(designated)
+    new = plan_constraints(state, narrow=_must_narrow(state), is_idle=is_idle, targets=targets)
+    present = {each.attrib["id"] for each in filter(is_own, state.constraints)}
+    obsolete = sorted(present - {each.attrib["id"] for each in new})[:MAX_DELETIONS]
+    new[:] = [each for each in new if each.attrib["id"] not in present]
+    epoch = int(root.attrib["epoch"])
+    section = guard.QUORATE_CIB + "[@epoch='{}']/configuration/constraints"
+
+    def write() -> None:
+        if (not len(new) or guard.modify_cib(section.format(epoch), new)) and obsolete:
+            xpath = section.format(epoch + bool(len(new)))
+            xpath += f"/*[contains(' {' '.join(obsolete)} ', concat(' ', @id, ' '))]"
+            run(["cibadmin", "--delete-all", "--force", "--xpath", xpath], timeout=SECONDS)
+
+    if is_wrong := len(new) or obsolete:
+        guard.write_cib_with_quorum_check(write)
+    return not is_wrong
+
+
+def list_needless_probes(cib: Element, status: Element) -> list[tuple[str, str]]:
+    """Return each resource and online node with a history that nothing depends on. Pure.
+
+    Pacemaker would not find a guest again on a node that is not its candidate.
+    """
+    candidates = parse_candidates(cib.findall("configuration/constraints")[0])
+    nodes = {x.name for x in crm_mon.parse_nodes(status) if x.online and not x.unclean}
+    active = {(x.get("id"), y.get("name")) for x in status.iter("resource") for y in x.iter("node")}
+    return [
+        (resource, node)
+        for state in cib.iterfind("status/node_state")
+        if (node := state.get("uname", "")) in nodes
+        for resource in (each.attrib["id"] for each in state.iter("lrm_resource"))
+        if node not in candidates.get(resource, nodes) and (resource, node) not in active
+    ]
+
+
+def plan_admission(key: str, group: HaGroup | None) -> tuple[Element, ...]:
+    """Return the constraints with which a guest is added to HA. Raises SlipwayError."""
+    if not _is_concerned():
+        return ()
+    state = read_state(read_rules()).with_groups({key: group})
+    _choose_target(state, key)
+    new = plan_constraints(state, narrow=_must_narrow(state), targets={key: ""})
+    if (probes := count_probes(state, new)) > constraints.MAX_PROBES:
+        raise SlipwayError(
+            f"Pacemaker would watch {probes} pairs of a guest and a node, but the limit is "
+            f"{constraints.MAX_PROBES}",
+            hint="Each guest needs only a few nodes once all members are online and fully "
+            "upgraded; see docs/placement.md.",
+            code=ErrorCode.CONFLICT,
+        )
+    # Another guest's bans come in the same write, so that no colocation is without them.
+    present = {each.get("id") for each in state.constraints}
+    return tuple(each for each in new if each.get("id") not in present)
+
+
+def prepare_groups(groups: Mapping[str, HaGroup | None], *, dry_run: bool) -> None:
+    """Make sure that these guests have a node in their new groups. Raises SlipwayError."""
+    if groups and _is_concerned():
+        state, targets = read_state(read_rules()).with_groups(groups), {}
+        for key in groups:
+            targets[key] = _choose_target(state, key)
+        if not dry_run:
+            update_constraints({key: node for key, node in targets.items() if node})
+
+
+def _choose_target(state: Placement, key: str) -> str:
+    """Return the best node for a guest, and put it there if it may not stay on its own."""
+    layout, guest = state.layout, state.layout.guests[key]
+    unit, own = [x for x in layout.list_unit(key) if x in state.resources], layout.places[key]
+    ranking = layout.rank(unit, but=own if own in guest.barred else "")
+    target = select_node(ranking)
+    if own in guest.barred and key in layout.rules_of:
+        if not target:
+            raise SlipwayError(
+                f"no node would be left for {guest.name}: {describe_obstacles(ranking)}",
+                hint="See: slipway ha rule list",
+                code=ErrorCode.CONFLICT,
+            )
+        for each in unit:
+            layout.move(each, target)
+    return target
