@@ -120,7 +120,7 @@ def test_traffic_is_encrypted_and_the_ports_are_closed_to_others(rack, writer):
 @api.CLIENT_WARNINGS
 def test_the_api_and_the_web_ui_show_a_stopped_disk_with_its_remedy(rack, writer):
     first, third = rack[1], rack[3]
-    osd = find_osd(said(first, "ceph", "status"), third)
+    osd, own = (find_osd(said(first, "ceph", "status"), node) for node in (third, first))
     unit = f"ceph-{osd.replace('.', '@')}"
     open_page(first)
     add_account(first, "admin", "sudo")
@@ -134,6 +134,8 @@ def test_the_api_and_the_web_ui_show_a_stopped_disk_with_its_remedy(rack, writer
         page.shows("ceph-status", "healthy")
         third.run(["systemctl", "stop", unit])
         try:
+            assert "must not stop" in refuse(first, "ceph", "osd", "stop", own[4:], "--dry-run")
+            assert f"{osd} is down" in refuse(first, "ceph", "rotate-keys")
             wait_for_problem(first, "OSD_DOWN")
             found = status.get()
             assert (found["osdmap"]["num_osds"], found["osdmap"]["num_up_osds"]) == (3, 2)

@@ -142,7 +142,7 @@ def add_file_system(request: ChangeRequest) -> Plan:
     def create() -> None:
         update_settings(cephfs=True)
         rolling.wait_for("the storage", explain)
-        report_output(f"the storage {FILE_STORAGE_NAME} is ready")
+        report_output(f"each node now mounts {FILE_STORAGE_NAME}; see: slipway storage list")
 
     def explain() -> str:
         if pools.check_storage(FILE_STORAGE_NAME, FILE_STORAGE):
@@ -197,6 +197,9 @@ def rotate_keys(request: RotateRequest) -> Plan:
     rolling.check_all_are_ready(members)
     if reason := rolling.explain_unsettled_monitors():
         raise SlipwayError(reason, hint=STATUS_HINT, code=ErrorCode.CONFLICT)
+    if down := [x.name for x in availability.read_status().disks if x.is_in and not x.is_up]:
+        message = f"the other disks cannot restart safely while {down[0]} is down"
+        raise SlipwayError(message, hint=STATUS_HINT, code=ErrorCode.CONFLICT)
     steps: list[Step] = []
     if request.guest_key:
         rolling.check_guests_are_stopped(members)

@@ -97,7 +97,9 @@ def explain_unsafe_osd_stop(ceph: client.Ceph, osds: Collection[Osd]) -> str:
     running = [each for each in osds if each.is_up]
     try:
         if running:
-            ceph.ask("osd ok-to-stop", ids=[str(each.id) for each in running])
+            # For some seconds, the manager still counts the copies on a disk that has stopped.
+            down = [each for each in query.read_osds(ceph) if each.is_in and not each.is_up]
+            ceph.ask("osd ok-to-stop", ids=[str(each.id) for each in (*running, *down)])
     except client.CephRefusalError as error:
         return f"some data in Ceph would have too few copies ({error.reason.strip()})"
     return ""

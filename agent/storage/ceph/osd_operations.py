@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from typing import Annotated
 
-from pydantic import Field
+from pydantic import AfterValidator
 
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import ChangeRequest, Plan, operation
+from agent.core.progress import report_output
 from agent.core.request_fields import Option
 from agent.core.wait import poll_until
 from agent.storage.ceph import availability, client, disks, osds, query, sync
@@ -16,13 +18,27 @@ from agent.storage.ceph.member_operations import explain_unsafe_osd_stop
 from agent.storage.ceph.model import Osd
 
 START_SECONDS = 300.0
-DeviceClass = Annotated[str, Field(pattern=r"^[a-z][a-z0-9]{0,15}$")]
+
+
+def _parse_class(text: str) -> str:
+    if not re.fullmatch(r"[a-z][a-z0-9]{0,15}", text.lower()):
+        raise ValueError("a class has up to 16 letters and digits, such as ssd")
+    return text.lower()
+
+
+def _parse_osd(text: str) -> str:
+    if not (found := re.fullmatch(r"(?:osd\.)?([0-9]{1,9})", text)):
+        raise ValueError("name an OSD such as osd.3")
+    return f"osd.{found[1]}"
+
+
+DeviceClass = Annotated[str, AfterValidator(_parse_class)]
 
 
 class OsdRequest(ChangeRequest):
     """An OSD, as `osd.NUMBER`."""
 
-    osd: str = Field(pattern=r"^osd\.[0-9]{1,9}$")
+    osd: Annotated[str, AfterValidator(_parse_osd)]
 
 
 class ForceRequest(OsdRequest):
@@ -80,6 +96,7 @@ def start_osd(request: OsdRequest) -> Plan:
     with sync.lock_node():
         osds.set_stopped(osd.id, stopped=False)
     wait_until_up(osd)
+    report_output(f"{osd.name} is up")
     return Plan()
 
 
@@ -89,11 +106,13 @@ def stop_osd(request: ForceRequest) -> Plan:
     osd = _find_own(request)
     with sync.lock_node(), client.connect() as ceph:
         if not request.force and (reason := explain_unsafe_osd_stop(ceph, [osd])):
-            message, hint = f"{osd.name} must not stop now: {reason}", "Wait for the recovery."
+            message = f"{osd.name} must not stop now: {reason}"
+            hint = "Start the disks that are down, and wait for the recovery."
             raise SlipwayError(message, hint=hint, code=ErrorCode.CONFLICT)
         if request.dry_run:
             return Plan(commands=(f"# {osd.node}: stop {osd.name}",))
         osds.set_stopped(osd.id, stopped=True)
+    report_output(f"{osd.name} is stopped")
     return Plan()
 
 

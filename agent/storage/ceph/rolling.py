@@ -222,7 +222,7 @@ def rotate_keys(members: Members) -> None:
         router.call(restart_daemons, RestartRequest(new_keys=True), node)
     report_note("replacing the keys of the monitors and of the administrator")
     keyring = keys.format_monitor_keyring(keys.generate_key())
-    # Every server has the key before any uses it, so the loss of this one locks nobody out.
+    # Every server has the key before any uses it, so they keep access if this one is lost.
     for node in servers:
         router.call(store_next_key, KeyringRequest(keyring=SecretStr(keyring)), node)
     with client.connect(keys.MONITOR, keys.monitor_keyring_path(fsid)) as ceph:
