@@ -101,9 +101,9 @@ class Rack:
         node = self.install(number, ceph=ceph)
         node.boot()
         # Ceph's layer has a package database, which names today's version of Slipway.
-        for deb in self.released.parent.glob("slipway_*.deb") if self.released else ():
-            shutil.copy(deb, node.root / "root")
-            node.run(["dpkg", "--install", f"/root/{deb.name}"])
+        if self.released:
+            run(["cp", *self.released.parent.glob("*.deb"), node.root / "root"])
+            node.run(["sh", "-c", "dpkg --install /root/*.deb"])
         start_hosts([node])
         start_bridge(node)
         node.run(["mknod", "/dev/net/tun", "c", "10", "200"])

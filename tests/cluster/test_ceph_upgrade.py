@@ -21,20 +21,25 @@ def read_state(node):
     return {key: settings[key] for key in KEPT}, {each["pgid"]: each["up"] for each in groups}
 
 
-def test_the_settings_become_the_operators_and_no_data_moves(tmp_path):
-    with ceph.open_rack("cephup", released_layer("0.3.0")) as rack:
-        writer = start_cluster(rack, profile="")
-        first = rack[1]
-        assert sh(first, "slipway --version") == "slipway 0.3.0"
-        before = read_state(first)
-        upgrade(rack, writer, tmp_path)
-        ceph.wait_for_status(first, "a device class", lambda x: x["pools"][0]["device_class"])
-        assert read_state(first) == before
-        assert said(first, "ceph", "status")["profile"] == "fast"
-        sh(first, "slipway ceph set --profile standard")
-        wait(first, f"ceph daemon /run/ceph/ceph-osd.*.asok config get {KEPT[0]} | grep 20")
-        writer.check_writes()
-        # These nodes have no copy of their root, so the request is all that can be checked.
-        requested = has("slipway upgrade status --json", '"returning"|"failed"')
-        rollback = use("upgrade-node3 rollback", requested, confirmation="node3")
-        submit_in_new_session(rack.lab, first, "nodes", rollback)
+@pytest.fixture
+def rack():
+    with ceph.open_rack("cephup", released_layer("0.3.0")) as made:
+        yield made
+
+
+def test_the_settings_become_the_operators_and_no_data_moves(rack, tmp_path):
+    writer = start_cluster(rack, profile="")
+    first = rack[1]
+    assert sh(first, "slipway --version") == "slipway 0.3.0"
+    before = read_state(first)
+    upgrade(rack, writer, tmp_path)
+    ceph.wait_for_status(first, "a device class", lambda x: x["pools"][0]["device_class"])
+    assert read_state(first) == before
+    assert said(first, "ceph", "status")["profile"] == "fast"
+    sh(first, "slipway ceph set --profile standard")
+    wait(first, f"ceph daemon /run/ceph/ceph-osd.*.asok config get {KEPT[0]} | grep 20")
+    writer.check_writes()
+    # These nodes have no copy of their root, so the request is all that can be checked.
+    requested = has("slipway upgrade status --json", '"returning"|"failed"')
+    rollback = use("upgrade-node3 rollback", requested, confirmation="node3")
+    submit_in_new_session(rack.lab, first, "nodes", rollback)
