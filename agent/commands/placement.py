@@ -40,7 +40,9 @@ def add_rule_commands(actions: Subcommands) -> None:
         parser.add_argument("name", metavar="NAME", help="name of the rule")
         if named:
             parser.add_argument("keep", choices=get_args(Affinity), help="where the guests run")
-            parser.add_argument("guests", metavar="GUEST", nargs="+", help="at least two guests")
+            parser.add_argument(
+                "guests", metavar="GUEST", nargs="+", help="at least two, without commas"
+            )
         handler = bind_operation(parser, operation, *named)
         set_handler(parser, handler, report=f"{verb.title()}d placement rule {{name}}.")
 

@@ -30,8 +30,9 @@ def check_move(key: str, node: str, *, others_follow: bool = False) -> None:
     moving = layout.list_unit(key) if others_follow else [key, *followers]
     layouts = layout, state.after_moves({}).layout
     if reason := max(each.find_broken_rule(moving, node) for each in layouts):
+        company = "".join(f" and {parse_guest_key(each)[1]}" for each in followers)
         raise SlipwayError(
-            f"{name} cannot move to {node}: {reason}",
+            f"{name}{company} cannot move to {node}: {reason}",
             hint="Choose another node, or suspend the rule: slipway ha rule set RULE --no-enabled",
             code=ErrorCode.CONFLICT,
         )

@@ -105,6 +105,9 @@ def change_rule(request: SetRuleRequest) -> Change:
     def edit(rules: dict[str, Rule]) -> None:
         rules[request.name] = _update(_take(rules, request.name), request)
 
+    if not request.model_dump(include=set(Rule.model_fields), exclude_none=True):
+        hint = "See: slipway ha rule set --help"
+        raise SlipwayError("name at least one setting to change", hint=hint, code=ErrorCode.INVALID)
     if request.guests is not None:
         _check_guests(request.guests)
     return _commit(edit, request, "change")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import combinations
 from typing import Annotated, Literal
@@ -11,10 +12,15 @@ from pydantic import AfterValidator, Field
 from agent.core.model import Model
 
 Affinity = Literal["apart", "together"]
-RuleName = Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_-]{0,63}$")]
 MAX_RULES, MAX_GUESTS_IN_RULE = 500, 32
 # The work of Pacemaker's scheduler doubles with each further guest that colocations link.
 MAX_LINKED_GUESTS = 8
+
+
+def _check_rule_name(name: str) -> str:
+    if not re.fullmatch(r"[A-Za-z][A-Za-z0-9_-]{0,63}", name):
+        raise ValueError("a rule's name has up to 64 letters, digits, - and _, a letter first")
+    return name
 
 
 def _check_names(names: tuple[str, ...]) -> tuple[str, ...]:
@@ -25,6 +31,7 @@ def _check_names(names: tuple[str, ...]) -> tuple[str, ...]:
     return names
 
 
+RuleName = Annotated[str, AfterValidator(_check_rule_name)]
 GuestNames = Annotated[
     tuple[str, ...], Field(max_length=MAX_GUESTS_IN_RULE), AfterValidator(_check_names)
 ]
@@ -89,7 +96,7 @@ def find_contradictions(
         elif not _can_place(existing, own.values(), allowed):
             yield guests, (
                 f"the nodes on which {', '.join(existing)} may run cannot satisfy their strict "
-                f"rules ({', '.join(own)})"
+                f"rules ({', '.join(own)}); use a preference instead"
             )
 
 

@@ -6,17 +6,20 @@ import { card, facts, failure, label, loaded } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { actionColumn, adminButton, formItem, guestNames, nameField } from "./controls.js";
 
+/** @typedef {Result<"ha.rule.list">[number]} PlacementRule */
+
 const AFFINITIES = { apart: "On different nodes", together: "On one node" };
 
 /* A row of `facts`, or nothing if no HA-managed guest runs. */
 export function capacityFact() {
+    /** @type {Result<"ha.placement">["shortages"]} */
     const shortages = clusterPart("placement")?.shortages;
     return shortages && ["Spare capacity", shortages.length
         ? [label("orange", "too little"), ` if ${shortages.map(one => one.node).join(" or ")} fails`]
         : [label("green", "enough"), " for the loss of any one node"]];
 }
 
-/* `rule` is undefined for a new one. */
+/** @type {(guests: string[], rule?: PlacementRule) => Form} */
 export const placementRuleForm = (guests, rule) => ({
     title: rule ? `Edit rule ${rule.name}` : "Create a placement rule", edit: Boolean(rule), submit: rule ? "Save" : "Create",
     success: "Saved the rule", operation: rule ? "ha.rule.set" : "ha.rule.create",
@@ -28,12 +31,13 @@ export const placementRuleForm = (guests, rule) => ({
         },
         { name: "guests", label: "Guests", type: "checkboxes", options: guests, value: rule?.guests, required: true },
         { name: "strict", label: "Strict", type: "checkbox", value: rule?.strict ?? true, help: "A guest stays stopped rather than break a strict rule." },
-        rule && { name: "enabled", label: "Enabled", type: "checkbox", value: rule.enabled },
+        rule !== undefined && { name: "enabled", label: "Enabled", type: "checkbox", value: rule.enabled },
         { name: "description", label: "Notes", value: rule?.description },
     ],
     request: (values, changed) => rule ? { ...changed, name: rule.name } : { ...changed, keep: values.keep },
 });
 
+/** @param {PlacementRule} rule */
 export const deletePlacementRuleForm = ({ name }) => ({
     title: `Delete rule ${name}?`, text: "Its guests stay where they are.", submit: "Delete", success: `Deleted rule ${name}`,
     operation: "ha.rule.delete", request: { name },
@@ -44,6 +48,7 @@ export const balanceForm = () => ({
     text: "Running VMs on shared storage migrate live, one after another, until the rules hold and the load is even.",
 });
 
+/** @param {boolean} automatic */
 export const automaticBalanceForm = automatic => ({
     title: `Turn automatic balancing ${automatic ? "on" : "off"}?`, submit: automatic ? "Turn on" : "Turn off",
     text: "The automatic mode migrates one VM at a time, once a node has been out of balance for 15 minutes.",
@@ -53,6 +58,7 @@ export const automaticBalanceForm = automatic => ({
 
 function loadCard() {
     const report = query("cluster.placement", {}, { seconds: 30 });
+    /** @param {number} share */
     const percent = share => `${Math.round(100 * share)}%`;
     const automatic = report.value?.automatic;
     const actions = report.value && [
@@ -73,8 +79,11 @@ function loadCard() {
 }
 
 function rulesCard() {
+    /** @param {PlacementRule} row */
     const key = row => `placement-rule-${row.name}`;
+    /** @param {PlacementRule} [row] */
     const form = row => placementRuleForm(guestNames(row?.guests), row);
+    /** @param {PlacementRule} row */
     const state = row => row.violation ? label("orange", "violated") : row.enabled ? label("green", "holds") : "disabled";
     return card({ title: "Rules", actions: adminButton("placement-rules-add", "Create rule", form) }, loaded(query("ha.rule.list"), rows => table({
         id: "placement-rules", label: "Rules", rows, key, empty: "There are no rules. A rule keeps guests apart or together.",

@@ -16,7 +16,7 @@ def evaluate_placement(found: Overview) -> Iterator[Problem]:
         yield Problem(
             name=f"placement/rule/{each.rule}",
             level="warning" if each.strict else "info",
-            what=each.what,
+            what=f"a placement rule is violated: {each.what}",
             todo="slipway cluster balance",
         )
     if status.shortages:
