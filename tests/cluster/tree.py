@@ -121,6 +121,10 @@ def lay_checkout(root: Path) -> None:
     render_package_files(root)
     shutil.rmtree(root / "DEBIAN")
     run(["systemd-sysusers", f"--root={root}"])
+    # Otherwise each node compiles the agent itself, and a confined service does so at every start.
+    run(
+        ["chroot", root, "python3", "-I", "-m", "compileall", "-q", Path("/", LIBRARY_DIR, "agent")]
+    )
 
 
 def prepare(root: Path) -> None:
