@@ -1,4 +1,4 @@
-"""The pytest plugin of `./build.sh test`: builds the ISO first if a selected test needs it."""
+"""The pytest plugin of `./build.sh test`: builds the ISO if a test needs it, and orders them."""
 
 from __future__ import annotations
 
@@ -8,20 +8,52 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 import pytest
+from xdist.scheduler import LoadGroupScheduling
 
 from tests.places import INTEGRATION_FOLDERS
 
 if TYPE_CHECKING:
     from xdist.workermanage import WorkerController
 
-# An emulated server keeps one core busy. Quick tests spend much of their time waiting.
-WORKERS, QUICK_WORKERS = 2, 4
+# Quick tests spend much of their time waiting. An emulated server keeps one core busy.
+WORKERS, INTEGRATION_WORKERS = 4, 2
+# In each of the two phases, long groups come first, so that none is left to run alone at the end.
+ORDER = (
+    *("tests/test_", "tests/unit/image/", "tests/root/", "tests/serve/", "tests/unit/"),
+    *("tests/kernel/", "tests/cluster/test_upgrade.py", "tests/lab/", ""),
+)
+
+
+class PhasedScheduling(LoadGroupScheduling):
+    """All workers run the tests that need no ISO. Then only some of them run the others."""
+
+    def _assign_work_unit(self, node: WorkerController) -> None:
+        scope = min(self.workqueue, key=lambda each: _rank(next(iter(self.workqueue[each]))))
+        others = (work.values() for each, work in self.assigned_work.items() if each is not node)
+        is_heavy = _needs_iso(self.workqueue[scope])
+        if is_heavy and sum(any(map(_needs_iso, x)) for x in others) >= INTEGRATION_WORKERS:
+            node.shutdown()
+        else:
+            self.workqueue.move_to_end(scope, last=False)
+            super()._assign_work_unit(node)
+
+
+def _rank(test: str) -> int:
+    return next(index for index, prefix in enumerate(ORDER) if test.startswith(prefix))
+
+
+def _needs_iso(ids: Iterable[str]) -> bool:
+    return any(each.startswith(INTEGRATION_FOLDERS) for each in ids)
 
 
 # Runs before xdist's own hook, which counts CPUs.
 @pytest.hookimpl(tryfirst=True)
-def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
-    return QUICK_WORKERS if config.getoption("quick") else WORKERS
+def pytest_xdist_auto_num_workers() -> int:
+    return WORKERS
+
+
+def pytest_xdist_make_scheduler(config: pytest.Config) -> PhasedScheduling:
+    return PhasedScheduling(config)
 
 
 def pytest_xdist_node_collection_finished(node: WorkerController, ids: list[str]) -> None:
@@ -37,7 +69,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 
 
 def _build_if_needed(ids: Iterable[str]) -> None:
-    if not any(each.startswith(INTEGRATION_FOLDERS) for each in ids):
+    if not _needs_iso(ids):
         return
     sys.stdout.flush()
     if subprocess.run([sys.executable, "-m", "image", "build"], check=False).returncode:

@@ -30,8 +30,7 @@ from tests.cluster.upgrades import (
 )
 from tests.lab import writers
 
-# xdist starts the groups with most tests first. Alone, this long one would end the run on one core.
-pytestmark = [pytest.mark.lab, pytest.mark.xdist_group("tests.unit.test_operations_layer")]
+pytestmark = pytest.mark.lab
 
 BACKUPS = "/srv/backups"
 CSYNC2_KEY = "etc/slipway/csync2/key"
