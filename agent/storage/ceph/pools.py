@@ -95,7 +95,10 @@ def classify_in_place(ceph: Ceph, osds: Sequence[Osd]) -> None:
     classes = {each.device_class for each in osds}
     if len(classes) != 1 or "" in classes:
         return
-    version = ceph.ask("osd dump")["crush_version"]
+    dump = ceph.ask("osd dump")
+    # The hosts get new IDs, and a flag such as `noout` would stay with the old one.
+    if dump["crush_node_flags"]:
+        return
     with TemporaryDirectory() as folder:
         old, new = Path(folder, "old"), Path(folder, "new")
         old.write_bytes(ceph.read("osd getcrushmap"))
@@ -104,7 +107,7 @@ def classify_in_place(ceph: Ceph, osds: Sequence[Osd]) -> None:
             if run(["crushtool", "-i", old, *words], check=False).status:
                 return
         log.info("limiting the pools to the class %s", *classes)
-        ceph.read("osd setcrushmap", new.read_bytes(), prior_version=version)
+        ceph.read("osd setcrushmap", new.read_bytes(), prior_version=dump["crush_version"])
 
 
 def add_class_pools(ceph: Ceph, osds: Sequence[Osd], copies: int) -> None:
