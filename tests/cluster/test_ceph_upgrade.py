@@ -4,8 +4,9 @@ import json
 
 import pytest
 
+from agent.storage.ceph.node_files import PINNED
 from tests.cluster import ceph
-from tests.cluster.ceph_steps import sh, start_cluster, upgrade, wait
+from tests.cluster.ceph_steps import recover, sh, start_cluster, upgrade, wait
 from tests.cluster.forms import has, submit_in_new_session, use
 from tests.cluster.members import said
 from tests.cluster.released import released_layer
@@ -33,11 +34,15 @@ def test_the_settings_become_the_operators_and_no_data_moves(rack, tmp_path):
     assert sh(first, "slipway --version") == "slipway 0.3.0"
     before = read_state(first)
     upgrade(rack, writer, tmp_path)
+    for node in rack.lab.nodes.values():
+        wait(node, f"test ! -e {PINNED}")
+    recover(rack, writer)
     ceph.wait_for_status(first, "a device class", lambda x: x["pools"][0]["device_class"])
     assert read_state(first) == before
     assert said(first, "ceph", "status")["profile"] == "fast"
     sh(first, "slipway ceph set --profile standard")
-    wait(first, f"ceph daemon /run/ceph/ceph-osd.*.asok config get {KEPT[0]} | grep 20")
+    for node in rack.lab.nodes.values():
+        wait(node, f"ceph daemon /run/ceph/ceph-osd.*.asok config get {KEPT[0]} | grep 20")
     writer.check_writes()
     # These nodes have no copy of their root, so the request is all that can be checked.
     requested = has("slipway upgrade status --json", '"returning"|"failed"')

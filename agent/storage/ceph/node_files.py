@@ -19,6 +19,8 @@ from agent.storage.ceph.model import GUEST_STORAGE, MONITOR_HOSTS, CephCluster, 
 RULES = Path("/etc/slipway/ceph.nft")
 HOSTS_BLOCK = hosts.Block("# Ceph's monitors, kept by slipway", "# End of Ceph's monitors")
 MANAGED = "# Managed by Slipway."
+# The running daemons have read the tunables in 0.3.0's file, which override the monitors' database.
+PINNED = Path("/run/slipway/ceph/pinned")
 
 
 def render_config(cluster: CephCluster, name: str, address: str, memory: object = None) -> str:
@@ -69,6 +71,8 @@ def write_node_files(members: Members, cluster: CephCluster, node: CephNode) -> 
     run(["nft", "--file", "-"], input=rules)
     write_if_changed(RULES, rules)
     _write_hosts(format_monitor_hosts(cluster))
+    if "osd heartbeat grace" in _read(client.CONFIG):
+        write_if_changed(PINNED, "")
     write_if_changed(client.CONFIG, render_config(cluster, members.own, node.address))
 
 

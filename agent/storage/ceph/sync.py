@@ -21,6 +21,7 @@ from agent.core.hints import request_run
 from agent.core.host import read_ram_bytes
 from agent.core.lock import file_lock
 from agent.core.obstacle import describe_error_with_remedy
+from agent.core.process import run
 from agent.node import ceph as node_ceph
 from agent.node import ceph_packages
 from agent.runtime.dispatch import router
@@ -149,7 +150,18 @@ def _run_server(members: Members, cluster: CephCluster) -> list[str]:
         crashes.report_crashes(ceph)
     if failures:
         raise failures[0]
-    return waiting
+    return waiting + _restart_pinned_daemons(members)
+
+
+def _restart_pinned_daemons(members: Members) -> list[str]:
+    """After the upgrade's reboot, the daemons start before their file has been replaced."""
+    if node_files.PINNED.exists():
+        stopping = servers.StopRequest(nodes=sorted({members.own, *members.in_maintenance}))
+        if reason := servers.explain_unsafe_stop(stopping):
+            return [f"a safe moment to restart the daemons: {reason}"]
+        run(["systemctl", "try-restart", "ceph-mon@*", "ceph-mgr@*", "ceph-osd@*"])
+        node_files.PINNED.unlink()
+    return []
 
 
 def _write_tunables(ceph: Ceph, members: Members, cluster: CephCluster) -> None:
