@@ -500,7 +500,7 @@ parse_arguments() {
     done
     case $command in
     bench)
-        [[ ${arguments[0]-} =~ ^(cluster|commands)$ || ${arguments[*]-} =~ ^(api|backup|firewall|storage( ceph| drbd)?|ui|serve|guests|import|build( zfs)?)$ ]] ||
+        [[ ${arguments[0]-} =~ ^(cluster|commands)$ || ${arguments[*]-} =~ ^(api|backup|firewall|storage( ceph| drbd)?|ui|serve|guests( store| failover| full-size)*|import|build( zfs)?)$ ]] ||
             fail "the benchmarks are: ./build.sh bench api, ./build.sh bench backup, ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench commands, ./build.sh bench firewall, ./build.sh bench import, ./build.sh bench serve, ./build.sh bench storage, ./build.sh bench ui, and ./build.sh bench guests"
         ;;
     clean)

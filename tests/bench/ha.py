@@ -6,6 +6,7 @@ Pacemaker, sbd, the definitions and the nodes' services are real.
 
 import base64
 import random
+import re
 import statistics
 import time
 from contextlib import ExitStack
@@ -14,6 +15,7 @@ from tempfile import TemporaryDirectory
 from uuid import UUID
 from xml.etree.ElementTree import Element, SubElement, tostring
 
+from agent.cluster.pacemaker.fencing import choose_timeouts
 from agent.cluster.pacemaker.guard import add_property
 from agent.core.cli_table import format_table
 from agent.core.process import run
@@ -30,7 +32,7 @@ from tests.cluster.members import said, start_hosts, wait_until_idle
 from tests.cluster.watchdog import watchdog
 from tests.generated_cib import build_cib, build_resource
 
-SIZES, WATCHDOG_SECONDS, SECONDS = (10, 300), 15, 900
+SIZES, SECONDS = (10, 300), 900
 AGENT = "usr/lib/ocf/resource.d/heartbeat/VirtualDomain"
 STAND_IN = """#!/bin/sh
 marker=/run/stand-in-$OCF_RESOURCE_INSTANCE
@@ -125,7 +127,13 @@ def make_managed(members, numbers):
         node.run(["virsh", "; ".join(f"undefine vm{n}" for n in numbers[index :: len(members)])])
 
 
-def fail_over(members, size):
+def read_warnings(members):
+    logs = [node.run(["journalctl", "--quiet", "--identifier=sbd"]).stdout for node in members]
+    assert all(logs)
+    return set(re.findall(".*(?:Latency|outdated|No liveness).*", "".join(logs)))
+
+
+def fail_over(members, size, warnings):
     """Cut the controller's power, and return the seconds until the first and the last start."""
 
     def count_starts():
@@ -137,6 +145,7 @@ def fail_over(members, size):
     assert [each["state"] for each in guests] == ["started"] * size
     victim = next(node for node in members if node.name == leader(members[0]))
     lost, before = sum(each["node"] == victim.name for each in guests), count_starts()
+    warnings |= read_warnings([victim])
     begin, times = time.monotonic(), []
     victim.power_off()
     for goal in (before + 1, before + lost):
@@ -160,8 +169,10 @@ def fail_over(members, size):
 
 def measure_failover(add_guests):
     with laboratory("bench") as lab, ExitStack() as stack:
-        members, times = [lab.machine(number) for number in (1, 2, 3)], []
-        resets = [stack.enter_context(watchdog(node, WATCHDOG_SECONDS)) for node in members]
+        members, times, warnings = [lab.machine(number) for number in (1, 2, 3)], [], set()
+        resets = [
+            stack.enter_context(watchdog(node, choose_timeouts(3).watchdog)) for node in members
+        ]
         for node in members:
             script = f"cp /{AGENT} /{AGENT}.real; cat >/{AGENT}; : >/root/starts"
             node.run(["sh", "-ec", script], input=STAND_IN)
@@ -175,13 +186,10 @@ def measure_failover(add_guests):
         for before, size in zip((0, *SIZES), SIZES):
             add_guests(members, range(before, size))
             make_managed(members, range(before, size))
-            times.append(fail_over(members, size))
-        search = ["journalctl", "-q", "-t", "sbd", "--grep=Latency|outdated|No liveness"]
-        warnings = [
-            x for node in members for x in node.run(search, check=False).stdout.splitlines()
-        ]
+            times.append(fail_over(members, size, warnings))
+        warnings |= read_warnings(members)
         print(
-            *warnings,
+            *sorted(warnings),
             f"watchdog warnings: {len(warnings)}; resets: {sum(map(len, resets))}",
             sep="\n",
         )

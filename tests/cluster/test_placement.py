@@ -2,6 +2,7 @@
 
 import pytest
 
+from agent.ha.memory import OTHER_MEMORY
 from tests.cluster.ceph import refuse
 from tests.cluster.ceph_steps import sh, wait
 from tests.cluster.forms import has, lacks, submit_in_new_session, use
@@ -29,6 +30,10 @@ HURRY = """from agent.ha.placement import automatic
 from agent.lifecycle.balancing.automatic import reconcile_balance
 automatic.LASTING, automatic.MIN_DIFFERENCE = 0, 0.005
 reconcile_balance()"""
+# Pretends that Pacemaker is still busy.
+DELAY = """from agent.cluster.pacemaker import controller
+controller.is_idle, controller.report_note = lambda _, x=[True, False]: x.pop(), print
+controller.wait_for_failover()"""
 # Treats three nodes as a large cluster.
 NARROW = """from agent.ha.placement import constraints, enforcement
 constraints.CANDIDATES, constraints.MANY_PROBES = 1, 0
@@ -81,6 +86,7 @@ def test_rules_hold_at_creation_and_migration_and_follow_a_rename(members):
     assert said(first, "ha", "rule", "show", "db")["guests"] == ["db1", "db2", "db4", "spare"]
     assert "apart from spare" in refuse(first, "maintenance", "on", "node1")
     wait(first, "slipway problems | grep 'not all HA-managed guests would fit'")
+    wait(first, f"attrd_updater --query --all --name {OTHER_MEMORY} | grep 'node3.*{512 << 20}'")
     sh(first, "slipway vm delete spare --yes")
     wait(first, "slipway cluster placement | grep 'All HA-managed guests would fit'")
 
@@ -99,6 +105,7 @@ def test_guests_stay_apart_in_a_failover(members):
     first.power_off()
     wait_for_ha(second, "db1", "node3")
     assert running(second) == ["db2"]
+    assert "Waiting for the failover" in second.run(["python3", "-c", PYTHON + DELAY]).stdout
     first.boot()
     wait_online(second, {node.name for node in members})
     assert count_starts(members) == [2, 1, 1, 1]

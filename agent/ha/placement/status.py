@@ -28,7 +28,7 @@ class Violation(LenientModel):
 
 
 class PlacementStatus(LenientModel):
-    """`shortages` is None if no HA-managed guest runs, or a node's RAM is not known."""
+    """`shortages` is None if no guest could fail over, or a node's RAM is not known."""
 
     violations: tuple[Violation, ...] = ()
     shortages: tuple[Shortage, ...] | None = None
@@ -48,7 +48,7 @@ def assess(state: Placement) -> PlacementStatus:
     """Check the rules, and play through the loss of each node."""
     layout = state.layout
     is_known = all(host.memory > 1 for host in layout.hosts.values())
-    is_needed = any(layout.places[key] for key in state.resources)
+    is_needed = len(state.members) > 1 and any(layout.places[key] for key in state.resources)
     shortages = tuple(_find_shortages(state)) if is_known and is_needed else None
     return PlacementStatus(violations=tuple(find_violations(layout)), shortages=shortages)
 
