@@ -13,6 +13,7 @@ from xdist.scheduler import LoadGroupScheduling
 from tests.places import INTEGRATION_FOLDERS
 
 if TYPE_CHECKING:
+    from xdist.remote import Producer
     from xdist.workermanage import WorkerController
 
 # Quick tests spend much of their time waiting. An emulated server keeps one core busy.
@@ -52,8 +53,8 @@ def pytest_xdist_auto_num_workers() -> int:
     return WORKERS
 
 
-def pytest_xdist_make_scheduler(config: pytest.Config) -> PhasedScheduling:
-    return PhasedScheduling(config)
+def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> PhasedScheduling:
+    return PhasedScheduling(config, log)
 
 
 def pytest_xdist_node_collection_finished(node: WorkerController, ids: list[str]) -> None:
