@@ -73,8 +73,11 @@ def _try_update(targets: Mapping[str, str]) -> bool:
     state = read_state(read_rules())
     is_idle = was_idle and controller.is_idle(designated)
     new = plan_constraints(state, narrow=_must_narrow(state), is_idle=is_idle, targets=targets)
-    present = {each.attrib["id"] for each in filter(is_own, state.constraints)}
-    obsolete = sorted(present - {each.attrib["id"] for each in new})[:MAX_DELETIONS]
+    present = {x.attrib["id"]: x.attrib["rsc"] for x in filter(is_own, state.constraints)}
+    obsolete = sorted(present.keys() - {each.attrib["id"] for each in new})
+    # A guest that has lost only some of its candidates could be banned from its own node.
+    batch = {present[name] for name in obsolete[:MAX_DELETIONS]}
+    obsolete = [name for name in obsolete if present[name] in batch]
     new[:] = [each for each in new if each.attrib["id"] not in present]
     epoch = int(root.attrib["epoch"])
     section = guard.QUORATE_CIB + "[@epoch='{}']/configuration/constraints"

@@ -261,3 +261,10 @@ def test_a_new_guest_has_its_candidates_at_once_or_is_refused(large, monkeypatch
     monkeypatch.setattr(constraints, "MAX_PROBES", 15)
     with pytest.raises(SlipwayError, match="16 pairs of a guest and a node, but the limit is 15"):
         enforcement.plan_admission("vm-more", None)
+
+
+def test_a_guest_with_another_constraint_gets_all_nodes_in_one_write(large, monkeypatch):
+    monkeypatch.setattr(enforcement, "MAX_DELETIONS", 1)
+    run(["crm_resource", "-r", "vm-a", "--ban", "--node", "node9"])
+    enforcement._try_update({})
+    assert list(large.candidates) == ["vm-b"]
