@@ -9,7 +9,7 @@ from typing import get_args
 from agent.commands import output
 from agent.commands.calls import call_change, call_operation
 from agent.commands.operation_commands import add_change_options, bind_operation
-from agent.commands.parsers import Subcommands, add_command_group, add_json_option
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.commands.request_options import read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -20,7 +20,10 @@ from agent.lifecycle.balancing import operations as balancing
 
 
 def add_rule_commands(actions: Subcommands) -> None:
-    """Add `ha rule`."""
+    """Add `ha rule`, and the command for the dashboard's section."""
+    about = "Print the violated rules and the lack of spare capacity as JSON."
+    parser = add_command(actions, "placement", INTERNAL, about, "slipway ha placement")
+    set_handler(parser, show_status)
     verbs = add_command_group(
         actions,
         "rule",
@@ -76,6 +79,11 @@ def add_balance_commands(actions: Subcommands) -> None:
     )
     add_change_options(parser, ChangeRequest)
     set_handler(parser, balance)
+
+
+def show_status(options: argparse.Namespace) -> int:
+    """Print the dashboard's section."""
+    return output.print_json(call_operation(options, rules.read_placement_status, Request()))
 
 
 def show_rules(options: argparse.Namespace) -> int:

@@ -61,7 +61,7 @@ class Placement:
     def after_moves(self, targets: Mapping[str, str]) -> Placement:
         """Return the placement after these moves, and after those that pcs has requested."""
         nodes = {each.get("id"): each.get("node", "") for each in self.constraints}
-        places = {}
+        places: dict[str, str] = {}
         for key, resource in self.resources.items():
             if node := targets.get(key) or nodes.get(MOVE_PREFIX + resource):
                 places |= dict.fromkeys((key, *self.list_followers(key)), node)

@@ -59,7 +59,7 @@ SECTIONS: Mapping[ReportSubject, Mapping[str, Section]] = {
         "cluster": _query("cluster.status", "cluster status --json"),
         "guests": _query("guest.list-cluster", "guest list --cluster --json"),
         "ha": _query("ha.list", "ha list --json"),
-        "placement": _query("ha.placement", "cluster placement --json"),
+        "placement": _query("ha.placement", "ha placement"),
         "replicas": _query("replicate.list", "replicate list --json"),
         "address": _query("cluster.address.show", "cluster address show --json"),
         "maintenance": _query("maintenance.status", "maintenance status --json"),

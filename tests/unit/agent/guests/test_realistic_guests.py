@@ -91,6 +91,7 @@ def node(monkeypatch):
         (migration_query, "run", lambda _argv: SimpleNamespace(stdout=here.snapshots)),
         (maintenance, "Cib", lambda: cib),
         (maintenance, "read_migration_members", lambda _own: CLUSTER),
+        (maintenance, "survey_cluster", lambda: SimpleNamespace(layout=None)),
         (maintenance, "read_migration_target", lambda _node: TARGET),
         (maintenance, "list_local_ha_guests", lambda _own: frozenset(here.managed)),
         (maintenance, "parse_replica_nodes", lambda _texts: dict.fromkeys(TEXTS, MEMBERS)),

@@ -11,6 +11,7 @@ XML_READERS = {
         "storage/ceph/blocklist.py",
         "cluster/floating_ip.py",
         "backup/local_guests.py",
+        "ha/placement/enforcement.py",
         "ha/query.py",
         "backup/disaster_recovery.py",
         "monitoring/health/fail_counts.py",

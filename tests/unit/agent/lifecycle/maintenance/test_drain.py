@@ -56,6 +56,9 @@ class Node:
             "read_drain_plan",
             lambda own: plan_drain(own, self.residents, ["node2"]),
         )
+        monkeypatch.setattr(drain, "update_constraints", lambda: None)
+        monkeypatch.setattr(drain, "has_rules", lambda _name: False)
+        monkeypatch.setattr(drain, "check_move", lambda *_, **__: None)
         self.home = set[str]()
         monkeypatch.setattr(drain.query, "is_on_node", lambda one, _node: one in self.home)
         monkeypatch.setattr(drain.query, "list_local_ha_guests", lambda _own: frozenset())
@@ -229,6 +232,8 @@ def test_guests_may_take_longest_without_a_cut_of_power(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     limits: list[float] = []
+    # A thread that nobody joins would run on into the next test.
+    monkeypatch.setattr(drain.threading.Thread, "start", lambda _self: None)
     monkeypatch.setattr(drain.threading.Thread, "join", lambda _self, limit: limits.append(limit))
     for seconds in (300, 1500):
         drain.drain_for_shutdown("node1", seconds, node.shared)
