@@ -5,6 +5,7 @@ from __future__ import annotations
 from agent.access.references import find_guest_key
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.corosync_conf import require_corosync_conf
+from agent.cluster.pacemaker.query import cached_queries
 from agent.configuration import Change, change_section, read_section
 from agent.core.caller import Role
 from agent.core.cancellation import raise_if_cancelled
@@ -68,7 +69,9 @@ def _survey() -> Survey:
 @operation("cluster.placement", role=Role.VIEWER, changes=False)
 def explain_placement(request: PlacementRequest) -> PlacementReport:
     """Return the members' load and spare capacity, and how each of them suits a guest."""
-    survey = _survey()
+    with cached_queries():
+        survey = _survey()
+        status, automatic = dict(read_placement_status(Request())), read_section(SECTION).balance
     layout, fixed = survey.layout, ""
     notes = {name: host.closed for name, host in sorted(layout.hosts.items())}
     if request.guest:
@@ -86,7 +89,6 @@ def explain_placement(request: PlacementRequest) -> PlacementReport:
         )
         for name, note in notes.items()
     )
-    status, automatic = dict(read_placement_status(Request())), read_section(SECTION).balance
     return PlacementReport(automatic=automatic, nodes=tuple(nodes), fixed=fixed, **status)
 
 
