@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from xdist.remote import Producer
     from xdist.workermanage import WorkerController
 
+pytest_plugins = ["tests.results.recording"]
 # Quick tests spend much of their time waiting. An emulated server keeps one core busy.
 WORKERS, INTEGRATION_WORKERS = 4, 2
 # In each of the two phases, long groups come first, so that none is left to run alone at the end.

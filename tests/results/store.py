@@ -1,0 +1,38 @@
+"""Reads and writes the results file, which has one line for each long test."""
+
+import csv
+import io
+from dataclasses import astuple, dataclass, fields
+from pathlib import Path
+
+from agent.core.files import write_atomically
+
+RESULTS = Path("tests/results/latest.tsv")
+PASSED, FAILED, SKIPPED, NOT_RUN = "passed", "failed", "skipped", "not run"
+
+
+@dataclass(frozen=True)
+class Result:
+    """`commit` ends with + if the checkout had changes. A skipped test's `reason` is its need."""
+
+    test: str
+    outcome: str = NOT_RUN
+    reason: str = ""
+    commit: str = ""
+    time: str = ""
+    seconds: int = 0
+
+
+def read_results(top):
+    """Return the results by the tests' IDs."""
+    path = top / RESULTS
+    rows = csv.DictReader(path.read_text().splitlines() if path.exists() else (), delimiter="\t")
+    return {row["test"]: Result(**row | {"seconds": int(row["seconds"])}) for row in rows}
+
+
+def write_results(top, results):
+    text = io.StringIO()
+    writer = csv.writer(text, delimiter="\t", lineterminator="\n")
+    writer.writerow(each.name for each in fields(Result))
+    writer.writerows(sorted(map(astuple, results.values())))
+    write_atomically(top / RESULTS, text.getvalue())
