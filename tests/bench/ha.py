@@ -10,6 +10,7 @@ import re
 import statistics
 import time
 from contextlib import ExitStack
+from itertools import cycle
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from uuid import UUID
@@ -114,17 +115,34 @@ def measure_full_size():
 
 
 def make_managed(members, numbers):
-    """Do in bulk what `slipway ha add` does."""
-    resources = Element("resources")
-    resources.extend([build_resource(f"vm-vm{number}") for number in numbers])
-    for index, node in enumerate(members):
-        names = [f"vm{number}" for number in numbers[index :: len(members)]]
-        node.run(["touch", *(f"/run/stand-in-vm-{name}" for name in names)])
+    """Do in bulk what `slipway ha add` does, and have each guest start on its own node.
+
+    The guests are stopped, because each probe that finds a running one aborts the transition.
+    """
+    first, update = members[0], Element("configuration")
+    resources, homes = SubElement(update, "resources"), SubElement(update, "constraints")
+    for number, node in zip(numbers, cycle(members)):
+        resources.append(build_resource(key := f"vm-vm{number}"))
+        SubElement(homes, "rsc_location", id=f"home-{key}", rsc=key, node=node.name, score="1")
     create = plan_create_resource(resources[0], (), DEFAULT_CLUSTER_PROPERTIES)
-    members[0].run(create.argv, input=create.input)
-    members[0].run(["cibadmin", "-M", "-o", "resources", "-p"], input=tostring(resources).decode())
+    first.run(create.argv, input=create.input)
+    first.run(["cibadmin", "-M", "-o", "configuration", "-p"], input=tostring(update).decode())
     for index, node in enumerate(members):
         node.run(["virsh", "; ".join(f"undefine vm{n}" for n in numbers[index :: len(members)])])
+    print(f"starting {len(numbers)} guests", flush=True)
+    # `crm_resource --wait` would run the scheduler every two seconds meanwhile.
+    wait_until(
+        lambda: count_running(members) == numbers.stop or None,
+        SECONDS,
+        "starts",
+        where="cluster",
+        interval=5,
+    )
+    first.run(["cibadmin", "--delete-all", "--force", "--xpath=//*[starts-with(@id,'home-')]"])
+
+
+def count_running(members):
+    return sum(node.run(["ls", "/run"]).stdout.count("stand-in-") for node in members)
 
 
 def read_warnings(members):
