@@ -11,9 +11,9 @@ from agent.core.process import run
 from agent.core.progress import format_bytes
 from agent.node import ceph as node_ceph
 from agent.node.disk import query as disk_query
-from agent.node.disk.arrays import list_arrays
 from agent.node.disk.devices import wait_for_devices
 from agent.storage.ceph import osds
+from agent.storage.new_partitions import list_arrays_on
 from agent.storage.partitions import PARTITIONS
 from agent.storage.users import load_users
 
@@ -55,7 +55,7 @@ def check_new_database(name: str, size_bytes: int | None, data_bytes: int) -> Ne
     diskseq, disk = disk_query.read_kernel_diskseq(path), disk_query.read_disk(path)
     size = (size_bytes or max(int(data_bytes * SHARE), MIN_BYTES)) // node_ceph.MIB * node_ceph.MIB
     found = _read_partitions(path)
-    arrays = [group.name for group in list_arrays() for x in group.members if x.disk == path]
+    arrays = list_arrays_on(path)
     is_shared = found and all(each["type"].lower() == PARTITION_TYPE for each in found)
     if not is_shared and (uses := (*disk.contents, *disk.used_by, *arrays)):
         message = f"a disk for databases must hold nothing else: {', '.join(uses)}"

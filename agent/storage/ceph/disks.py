@@ -20,7 +20,6 @@ from agent.core.wait import poll_until
 from agent.node import ceph as node_ceph
 from agent.node import ceph_packages
 from agent.node.disk import query as disk_query
-from agent.node.disk.arrays import list_arrays
 from agent.node.disk.execute import write_single_partition
 from agent.node.disk.model import Disk
 from agent.storage.ceph import client, databases, node_files, osds, plan, query, sync
@@ -28,6 +27,7 @@ from agent.storage.ceph.availability import explain_unsafe_loss, read_status
 from agent.storage.ceph.coordination import update_cluster
 from agent.storage.ceph.model import STATUS_HINT, CephCluster, CephStatus, Osd
 from agent.storage.drbd.state import list_mirrors_on
+from agent.storage.new_partitions import explain_change, list_arrays_on
 from agent.storage.users import load_users
 
 START_SECONDS = 600.0
@@ -76,8 +76,7 @@ def check_new_disk(
     """Raise SlipwayError unless the disk can be added. `replaces` is the UUID of the old disk."""
     path = disk_query.disk_path(name)
     diskseq, disk = disk_query.read_kernel_diskseq(path), disk_query.read_disk(path)
-    arrays = [group.name for group in list_arrays() for x in group.members if x.disk == path]
-    if users := (*disk.used_by, *arrays, *list_mirrors_on(path)):
+    if users := (*disk.used_by, *list_arrays_on(path), *list_mirrors_on(path)):
         raise _refuse(path, f"the disk is in use: {', '.join(users)}")
     load_users().check_unused(path)
     _check_has_no_database(path)
@@ -155,10 +154,8 @@ def add_disk(new: NewDisk, settings: dict[str, object]) -> str:
 
 def _partition(new: NewDisk) -> str:
     disk = new.disk
-    # Another command may have used the disk, or another disk may have its name, since the checks.
-    now = disk_query.read_kernel_diskseq(disk.path), disk_query.read_disk(disk.path)
-    if now != (new.diskseq, disk):
-        raise _refuse(disk.path, "the disk has changed since it was checked; nothing was written")
+    if reason := explain_change(disk, new.diskseq):
+        raise _refuse(disk.path, reason)
     osds.forget_disks([read_partition_uuid(disk.path)])
     return write_single_partition(disk, node_ceph.PARTITION_TYPE, node_ceph.PARTITION_NAME)
 

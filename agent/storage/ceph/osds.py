@@ -30,6 +30,7 @@ from agent.storage.ceph.daemons import (
 )
 from agent.storage.ceph.keys import fetch_daemon_key
 from agent.storage.ceph.model import Osd
+from agent.storage.new_partitions import encrypt_partition
 from agent.storage.partitions import PARTITIONS, locate_data
 
 UDEV_RULES = Path("/etc/udev/rules.d/90-slipway-ceph.rules")
@@ -109,9 +110,7 @@ def _encrypt_partition(uuid: str, *, has_run: bool) -> None:
         if locate_data(uuid).exists():
             return
         if not has_run and not find_signatures([str(partition)]):
-            sector_bytes = int(run(["blockdev", "--getss", partition]).stdout)
-            label = format_pool_label(keys.label, f"osd-{uuid[:8]}")
-            devices.format_luks_device(str(partition), uuid, label, sector_bytes, keys)
+            encrypt_partition(uuid, "osd", keys)
             return
     devices.open_luks_devices()
     if not locate_data(uuid).exists():

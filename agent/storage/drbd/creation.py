@@ -42,6 +42,7 @@ from agent.storage.management.operations import check_new_name
 from agent.storage.management.plan import name_conflict_error
 from agent.storage.management.section import SECTION
 from agent.storage.model import DEFAULT_RESYNC_MIB, Drbd, ResyncRate
+from agent.storage.new_partitions import read_sector_size
 from agent.storage.partitions import PARTITIONS
 from agent.storage.reachability import check_peers_answer
 
@@ -205,7 +206,7 @@ def read_offered_side(request: MirrorRequest) -> Side:
         host=local_node_name(),
         address=_find_address(offer.network),
         capacity_mib=disks.compute_capacity(read_device_size(str(partition))),
-        sector_bytes=disks.read_sector_size(partition),
+        sector_bytes=read_sector_size(partition.name),
         partition=partition.name,
     )
 

@@ -3,23 +3,22 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from pathlib import Path
 
 from agent.cluster.names import local_node_name
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.node import drbd as node_drbd
 from agent.node.disk import query as disk_query
-from agent.node.disk.arrays import list_arrays
 from agent.node.disk.devices import wait_for_devices
 from agent.node.disk.execute import read_device_size, write_single_partition
 from agent.node.disk.model import Disk
 from agent.node.disk.wipe import zero_ends
 from agent.node.encryption import devices, keyring
-from agent.node.encryption.names import HEADER_KIB, format_pool_label
+from agent.node.encryption.names import HEADER_KIB
 from agent.storage.ceph.databases import list_databases
 from agent.storage.ceph.disks import is_ceph_disk
 from agent.storage.drbd.state import list_mirrors_on
+from agent.storage.new_partitions import encrypt_partition, explain_change, list_arrays_on
 from agent.storage.partitions import PARTITIONS, is_on_disk, locate_data
 from agent.storage.users import load_users
 
@@ -50,7 +49,7 @@ def check_disk(name: str, *, wipe: bool, replaces: str = "") -> CheckedDisk:
     """Raise SlipwayError unless a disk may be erased. It may have the partition `replaces`."""
     path = disk_query.disk_path(name)
     diskseq, disk = disk_query.read_kernel_diskseq(path), disk_query.read_disk(path)
-    users = [group.name for group in list_arrays() for x in group.members if x.disk == path]
+    users = list_arrays_on(path)
     users += ["Ceph"] if is_ceph_disk(path) or list_databases(path) else []
     if not (replaces and is_on_disk(replaces, path)):
         users += [*disk.used_by, *list_mirrors_on(path)]
@@ -72,9 +71,8 @@ def _refuse(path: str, reason: str, hint: str | None = None) -> SlipwayError:
 
 def erase_disk(checked: CheckedDisk) -> str:
     """Give the disk one partition with a blank copy, and return its UUID. Raises SlipwayError."""
-    path = checked.disk.path
-    if CheckedDisk(disk_query.read_disk(path), disk_query.read_kernel_diskseq(path)) != checked:
-        raise _refuse(path, "the disk has changed since it was checked; nothing was written")
+    if reason := explain_change(checked.disk, checked.diskseq):
+        raise _refuse(checked.disk.path, reason)
     uuid = write_single_partition(checked.disk, node_drbd.PARTITION_TYPE, "slipway-drbd")
     erase_partition(uuid)
     return uuid
@@ -87,12 +85,6 @@ def erase_partition(uuid: str) -> None:
     if keyring.is_encrypted():
         with keyring.lock_keyring() as keys:
             devices.close_containers([partition])
-            label = format_pool_label(keys.label, f"drbd-{uuid[:8]}")
-            devices.format_luks_device(partition, uuid, label, read_sector_size(partition), keys)
+            encrypt_partition(uuid, "drbd", keys)
     zero_ends(data, 0, read_device_size(data))
     run(["drbdmeta", "--force", "-", "v08", data, "internal", "create-md"])
-
-
-def read_sector_size(device: str | Path) -> int:
-    """Return the bytes of a device's logical sector."""
-    return int(run(["blockdev", "--getss", device]).stdout)

@@ -13,7 +13,7 @@ from agent.definitions import disk_dependencies
 from agent.node import ceph as node_ceph
 from agent.node.disk import execute
 from agent.node.disk import query as disk_query
-from agent.storage import partitions
+from agent.storage import new_partitions, partitions
 from agent.storage.ceph import databases, disks, node_files, osds, replacement
 from agent.storage.ceph.model import Osd
 from tests.unit.agent.own_node import own_folders
@@ -29,7 +29,7 @@ def known(tmp_path, monkeypatch):
     monkeypatch.setattr(disks, "read_ram_bytes", lambda: 8 << 30)
     monkeypatch.setattr(execute, "wait_for_devices", lambda _devices: None)
     monkeypatch.setattr(disk_query, "parse_disk", lambda x, y: parse(x | {"type": "disk"}, y))
-    for module in (disks, replacement):
+    for module in (new_partitions, replacement):
         monkeypatch.setattr(module, "list_arrays", tuple)
     (tmp_path / "memory").mkdir()
     with own_folders(tmp_path / "memory"):
@@ -131,7 +131,6 @@ def test_no_empty_osd_takes_the_place_of_one_that_had_data(plug, tmp_path, monke
 
 
 def test_a_disk_with_a_database_takes_others_and_is_not_erased(plug, known, monkeypatch):
-    monkeypatch.setattr(databases, "list_arrays", tuple)
     monkeypatch.setattr(databases, "wait_for_devices", lambda _devices: None)
     device = plug(partitions=True)
     for uuid in "ab":
