@@ -19,13 +19,12 @@ from agent.core.operation import Request, operation
 from agent.definitions.disk_locations import list_vm_disks
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.guest_model.policy import GuestOperation
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.keys import SUFFIXES, parse_guest_key
 from agent.definitions.query import read_active_guests
 from agent.features import RECENT_USAGE
+from agent.guests.vm.migration.query import find_live_ties
 from agent.ha.memory import parse_memory
-from agent.ha.node_dependencies import describe_node_dependencies
 from agent.ha.query import read_storage_kinds
 from agent.network.guest_networks.needs import NetworkNeed, NodeNetworks, list_network_needs
 from agent.network.guest_networks.operations import read_node_networks
@@ -126,8 +125,6 @@ def _read_guest(key: str, state: str, kinds: Mapping[str, StorageKind]) -> Guest
 
 
 def _find_ties(name: str, vm: Vm, kinds: Mapping[str, StorageKind]) -> Iterator[str]:
-    yield from describe_node_dependencies(vm.parts, GuestOperation.MIGRATION, kinds)
-    yield from (f"it has the {part}" for part in vm.parts_of(DeviceKind.MAPPING))
+    yield from find_live_ties(name, vm, kinds)
     disks = list_vm_disks(vm.xml, kinds)
     yield from (f"its disk {x.target} is local" for x in disks if x.disk and not x.shared)
-    yield from hypervisor.list_vm_snapshots_and_saved_state(name)

@@ -11,6 +11,7 @@ from agent.access.references import list_existing_keys, list_possible_keys
 from agent.access.scopes import ListScope
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.corosync_conf import require_corosync_conf
+from agent.cluster.pacemaker.query import cached_queries
 from agent.configuration import Change, change_section, read_section
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
@@ -67,7 +68,8 @@ class ListedRule(Rule):
 @operation("ha.rule.list", role=Role.VIEWER, changes=False)
 def list_rules(_request: Request) -> tuple[ListedRule, ...]:
     """List the placement rules."""
-    rules, broken = sorted(read_section(SECTION).rules.items()), _read_violations()
+    with cached_queries():
+        rules, broken = sorted(read_section(SECTION).rules.items()), _read_violations()
     return tuple(ListedRule(name=x, violation=broken.get(x, ""), **dict(y)) for x, y in rules)
 
 

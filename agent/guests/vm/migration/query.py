@@ -173,13 +173,16 @@ def _managed_ties(key: str, node: str) -> tuple[str, ...]:
         )
     there = _select_uri(node)
     xml = hypervisor.read_definition(name, there)
-    if not xml:
-        return ()
-    ties = describe_node_dependencies(
-        Vm(xml).parts, GuestOperation.MIGRATION, ha.read_storage_kinds()
-    )
-    saved = hypervisor.list_vm_snapshots_and_saved_state(name, there)
-    return (*ties, *_describe_mappings(Vm(xml)), *saved)
+    return tuple(find_live_ties(name, Vm(xml), ha.read_storage_kinds(), there)) if xml else ()
+
+
+def find_live_ties(
+    name: str, vm: Vm, kinds: Mapping[str, StorageKind], uri: str = hypervisor.SYSTEM_URI
+) -> Iterator[str]:
+    """Yield what prevents the live migration of a running VM, wherever its disks are."""
+    yield from describe_node_dependencies(vm.parts, GuestOperation.MIGRATION, kinds)
+    yield from _describe_mappings(vm)
+    yield from hypervisor.list_vm_snapshots_and_saved_state(name, uri)
 
 
 def _zfs_snapshots(disks: Sequence[VmDisk]) -> Iterator[str]:
