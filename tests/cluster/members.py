@@ -45,14 +45,20 @@ def three_hosts(lab: Laboratory) -> Members:
     return made
 
 
-def boot_with_share(lab: Laboratory, number: int, nas: Path, *, guests: bool = False) -> Node:
-    """Boot a blank node whose shared storage `nas` is a folder of this host. guests: see Node."""
+def blank_with_share(lab: Laboratory, number: int, nas: Path, *, guests: bool = False) -> Node:
+    """Install a node whose shared storage `nas` is a folder of this host. guests: see Node."""
     node = lab.blank(number, guests=guests)
     (node.root / NAS.lstrip("/")).mkdir(parents=True)
     run(["mount", "--bind", nas, node.root / NAS.lstrip("/")])
     (node.root / "etc/slipway/storages").mkdir()
     declared = 'kind = "nfs"\nserver = "nas.example.org"\nexport = "/guests"\n'
     (node.root / "etc/slipway/storages/nas.toml").write_text(declared)
+    return node
+
+
+def boot_with_share(lab: Laboratory, number: int, nas: Path, *, guests: bool = False) -> Node:
+    """The same, and boot it."""
+    node = blank_with_share(lab, number, nas, guests=guests)
     node.boot()
     return node
 

@@ -1,0 +1,1 @@
+"""The site, users and faults of the soak test."""

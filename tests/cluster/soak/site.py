@@ -1,0 +1,134 @@
+"""Three members with watchdogs, small system disks, the API, and HA-managed VMs that write."""
+
+import json
+import re
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from itertools import groupby
+
+from agent.cluster.pacemaker.fencing import choose_timeouts
+from agent.core.process import run
+from image.tryout.wait import wait_until
+from tests.cluster.api import is_serving
+from tests.cluster.ceph_steps import sh
+from tests.cluster.guests import BRIDGE, Shell, start_bridge
+from tests.cluster.kits import wait_until_kit_is_closed
+from tests.cluster.laboratory import Laboratory, laboratory, online
+from tests.cluster.members import NAS, blank_with_share, running, said, start_hosts, wait_until_idle
+from tests.cluster.person import add_account, cable
+from tests.cluster.watchdog import watchdog
+from tests.lab import writers
+
+WRITERS = ("db", "web")
+ACCOUNTS = {"shell": "sudo", "script": "sudo", "mover": "slipway-operators"}
+SECONDS = 420
+QEMU_LOGS = "var/log/libvirt/qemu"
+
+
+@dataclass
+class Site:
+    lab: Laboratory
+
+    @property
+    def members(self):
+        return list(self.lab.nodes.values())
+
+    @property
+    def share(self):
+        return self.lab.folder / "nas"
+
+    def locate_logs(self, node):
+        """This evidence is outside the node, whose disk fills up."""
+        return self.lab.folder / "logs" / node.name
+
+    def wait(self, condition, what):
+        wait_until(lambda: condition() or None, SECONDS, what, where="the site", interval=2)
+
+    def recover(self):
+        """Give members their power back, as after a reset, and wait until the cluster is idle."""
+        names = {node.name for node in self.members}
+
+        def is_whole():
+            for node in self.members:
+                if node.ended():
+                    node.boot()
+            return all(online(node) == names and is_serving(node) for node in self.members)
+
+        def has_no_task():
+            found = said(self.members[0], "task", "list")
+            return not found["errors"] and all(x["state"] != "running" for x in found["tasks"])
+
+        self.wait(is_whole, "all members to be online")
+        for node in self.members:
+            if node.run(["ip", "link", "show", BRIDGE], check=False).status:
+                start_bridge(node)
+        self.wait(has_no_task, "all tasks to end")
+        sh(self.members[0], "crm_resource --wait")
+        wait_until_idle(self.members)
+
+    def read_writes(self, name):
+        """Return each number that a VM has confirmed, with the node on which it did."""
+        logs = {node.name: (self.locate_logs(node) / name).read_text() for node in self.members}
+        found = {node: re.findall("(?m)^([0-9A-F]{4}) $", text) for node, text in logs.items()}
+        return sorted((int(word, 16), node) for node, words in found.items() for word in words)
+
+    def check_writer(self, name):
+        before = self.read_writes(name)
+        self.wait(lambda: self.read_writes(name) != before, f"{name} to write")
+        numbers, nodes = zip(*self.read_writes(name), strict=True)
+        assert len(set(numbers)) == len(numbers), f"{name} has lost a write"
+        # Two instances would take turns, unless QEMU's lock of the image has refused the second.
+        turns = "".join("ls"[len(list(turn)) < 3] for _, turn in groupby(nodes))
+        assert "sss" not in turns, f"{name} has run twice"
+        for log in self.lab.folder.glob(f"logs/*/{name}.log"):
+            assert "Is another process using the image" not in log.read_text(), log
+        assert sum(name in running(node) for node in self.members) == 1
+
+    def list_alerts(self):
+        """A fencing is meant to be reported for a day."""
+        done = self.members[0].run(["slipway", "problems", "--json"], check=False)
+        names = {each["name"] for each in json.loads(done.stdout) if each["level"] != "info"}
+        return {name for name in names if not name.endswith("/fenced")}
+
+
+def add_member(site, number, mounts):
+    disk, folder = site.lab.folder / f"disk{number}", site.lab.folder / f"node{number}"
+    run(["mkfs.ext4", "-q", "-m0", disk, "4G"])
+    run(["mount", "--mkdir", "-o", "loop", disk, folder])
+    mounts.callback(run, ["umount", "--lazy", folder])
+    node = blank_with_share(site.lab, number, site.share)
+    (logs := site.locate_logs(node)).mkdir(parents=True)
+    run(["mount", "--bind", "--mkdir", logs, node.root / QEMU_LOGS])
+    for name in WRITERS:
+        run(["touch", logs / name, inside := node.root / writers.LOG.format(name).lstrip("/")])
+        run(["mount", "--bind", logs / name, inside])
+    node.boot()
+    for name, group in ACCOUNTS.items():
+        add_account(node, name, group)
+    return node
+
+
+@contextmanager
+def open_site():
+    with ExitStack() as mounts, laboratory("soak") as lab, ExitStack() as stack:
+        site = Site(lab)
+        site.share.mkdir()
+        members = [add_member(site, number, mounts) for number in (1, 2, 3)]
+        for node in members:
+            stack.enter_context(watchdog(node, choose_timeouts(len(members)).watchdog))
+        lab.form(members, kit := lab.kit(lab.nodes, ha=True))
+        start_hosts(members)
+        for node in members:
+            sh(node, f"virsh pool-define-as nas dir --target {NAS}; virsh pool-autostart nas")
+            sh(node, "virsh pool-start nas")
+            sh(node, "systemctl enable --now slipway-overview.socket slipway-watch.service")
+        for name, node in zip(WRITERS, members):
+            writers.make_disk(site.share / name)
+            writers.define_machine(Shell(node), name, writers.in_file(f"{NAS}/{name}"))
+        wait_until_kit_is_closed(members, kit)
+        for name, node in zip(WRITERS, members):
+            sh(node, f"slipway ha add {name}")
+        sh(members[0], "slipway api enable")
+        stack.enter_context(cable(lab.switch))
+        site.recover()
+        yield site
