@@ -25,6 +25,8 @@ usage: ./build.sh [COMMAND] [OPTIONS]
   docs                    build the manual as a static site into out/manual/
   test [--quick] [-- PYTEST ARGS]
                           run the linters, the unit tests and the integration tests
+  test --stale [--minutes N]
+                          run the long tests that passed longest ago, or never
   try [--nodes N] [--keep] ...
                           install the ISO image on emulated servers
   serve --site FILE       install servers over the network (PXE)
@@ -133,11 +135,15 @@ HELP
     test)
         cat <<HELP
 usage: ./build.sh test [--quick] [-- PYTEST ARGS]
+       ./build.sh test --stale [--minutes N] [PATH ...]
 
 Run the linters, the type checker, the unit tests and the integration tests.
 The ISO image is built first if a selected test needs it.
 
   --quick         run only the tests that need no ISO image
+  --stale         run the long tests one at a time, beginning with those that
+                  have never passed or passed longest ago
+  --minutes N     start only the tests that should end within N minutes
 
 example:
   ./build.sh test --quick -- tests/unit/installer
@@ -530,8 +536,12 @@ main() {
     case $command in
     build | lock | outdated | why-big | docs) enter python3 -m image "$command" "${arguments[@]}" ;;
     test)
-        enter python3 -m pytest -p tests.build --numprocesses auto --dist loadgroup --durations 40 \
-            "${arguments[@]}"
+        if [[ " ${arguments[*]-} " == *" --stale "* ]]; then
+            enter python3 -m tests.results.stale "${arguments[@]}"
+        else
+            enter python3 -m pytest -p tests.build --numprocesses auto --dist loadgroup \
+                --durations 40 "${arguments[@]}"
+        fi
         ;;
     try) enter python3 -m image try "${arguments[@]}" ;;
     serve) enter python3 -m image serve "${arguments[@]}" ;;

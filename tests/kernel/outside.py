@@ -137,7 +137,8 @@ def pytest_runtest_protocol(item, nextitem):
         reports = list(run_inside(item))
     except (OSError, ValueError, SlipwayError) as error:
         text, nextitem = f"the VM has failed: {error!r}; see {FOLDER}", None
-        reports = [pytest.TestReport(item.nodeid, item.location, {}, "failed", text, "call")]
+        keywords = dict.fromkeys(item.keywords, 1)
+        reports = [pytest.TestReport(item.nodeid, item.location, keywords, "failed", text, "call")]
     for report in reports:
         item.ihook.pytest_runtest_logreport(report=report)
     item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
