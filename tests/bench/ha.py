@@ -20,6 +20,7 @@ from agent.cluster.pacemaker.fencing import choose_timeouts
 from agent.cluster.pacemaker.guard import add_property
 from agent.core.cli_table import format_table
 from agent.core.process import run
+from agent.core.wait import poll_until
 from agent.ha.placement.balance import plan_balance
 from agent.ha.placement.constraints import parse_candidates, plan_constraints
 from agent.ha.placement.planner import Host, Layout, Tenant
@@ -29,12 +30,14 @@ from agent.ha.resource_xml import plan_create_resource
 from image.tryout.wait import wait_until
 from tests.cluster.kits import wait_until_kit_is_closed
 from tests.cluster.laboratory import laboratory, leader, wait_online
-from tests.cluster.members import said, start_hosts, wait_until_idle
+from tests.cluster.members import said, start_hosts
 from tests.cluster.watchdog import watchdog
 from tests.generated_cib import build_cib, build_resource
+from tests.lab.background import repeated
 
-SIZES, SECONDS = (10, 300), 900
+SIZES, SECONDS, CLAIM_SECONDS = (10, 300), 1800, 5
 AGENT = "usr/lib/ocf/resource.d/heartbeat/VirtualDomain"
+WARNINGS = "Latency|outdated|UNHEALTHY|Disconnected from CIB|reconnect failed|connection terminated"
 STAND_IN = """#!/bin/sh
 marker=/run/stand-in-$OCF_RESOURCE_INSTANCE
 case $1 in
@@ -146,50 +149,61 @@ def count_running(members):
 
 
 def read_warnings(members):
-    logs = [node.run(["journalctl", "--quiet", "--identifier=sbd"]).stdout for node in members]
+    folders = (node.root / "var/log/journal" for node in members)
+    logs = [run(["journalctl", "-q", "-D", each, "--identifier=sbd"]).stdout for each in folders]
     assert all(logs)
-    return set(re.findall(".*(?:Latency|outdated|No liveness).*", "".join(logs)))
+    return set(re.findall(f".*(?:{WARNINGS}).*", "".join(logs)))
 
 
-def fail_over(members, size, warnings):
+def report_watchdogs(members, resets, gaps):
+    """sbd logs nothing if it is late itself, so the watchdogs measure that."""
+    warnings = sorted(read_warnings(members))
+    print(*warnings, f"watchdog warnings: {len(warnings)}", sep="\n", end="; ")
+    print(f"resets: {sum(map(len, resets))}; longest time without a signal: {max(gaps):.1f} s")
+
+
+def fail_over(members, size):
     """Cut the controller's power, and return the seconds until the first and the last start."""
 
     def count_starts():
         return sum((node.root / "root/starts").stat().st_size for node in members)
 
+    def wait_for_starts(count):
+        assert poll_until(bool, lambda: count_starts() >= before + count, SECONDS, 0.1)
+        times.append(time.monotonic() - begin)
+
+    def write_claims():
+        """The nodes claim real VMs that have started, and each batch aborts the transition."""
+        survivor = next(node for node in members if node is not victim)
+        survivor.run(["crm_attribute", "--name=claims", f"--update={count_starts()}"])
+
     members[0].run(["crm_resource", "--wait"], timeout=SECONDS)
-    wait_until_idle(members)
     guests = said(members[0], "ha", "list")["guests"]
     assert [each["state"] for each in guests] == ["started"] * size
     victim = next(node for node in members if node.name == leader(members[0]))
     lost, before = sum(each["node"] == victim.name for each in guests), count_starts()
-    warnings |= read_warnings([victim])
     begin, times = time.monotonic(), []
     victim.power_off()
-    for goal in (before + 1, before + lost):
-        wait_until(
-            lambda x=goal: count_starts() >= x or None,
-            SECONDS,
-            "starts",
-            where="cluster",
-            interval=0.1,
-        )
-        times.append(time.monotonic() - begin)
+    wait_for_starts(1)
+    with repeated(write_claims, CLAIM_SECONDS):
+        wait_for_starts(lost)
     print(
         f"{size} HA guests: the first of {lost} restarts after {times[0]:.1f} s, "
         f"the last after {times[1]:.1f} s",
         flush=True,
     )
-    victim.boot()
-    wait_online(victim, {node.name for node in members}, SECONDS)
+    if size != SIZES[-1]:
+        victim.boot()
+        wait_online(victim, {node.name for node in members}, SECONDS)
     return times[0]
 
 
 def measure_failover(add_guests):
     with laboratory("bench") as lab, ExitStack() as stack:
-        members, times, warnings = [lab.machine(number) for number in (1, 2, 3)], [], set()
+        members, times, gaps = [lab.machine(number) for number in (1, 2, 3)], [], []
         resets = [
-            stack.enter_context(watchdog(node, choose_timeouts(3).watchdog)) for node in members
+            stack.enter_context(watchdog(node, choose_timeouts(3).watchdog, gaps))
+            for node in members
         ]
         for node in members:
             script = f"cp /{AGENT} /{AGENT}.real; cat >/{AGENT}; : >/root/starts"
@@ -201,14 +215,9 @@ def measure_failover(add_guests):
         lab.form(members, kit := lab.kit(lab.nodes, ha=True))
         start_hosts(members)
         wait_until_kit_is_closed(members, kit)
+        stack.callback(report_watchdogs, members, resets, gaps)
         for before, size in zip((0, *SIZES), SIZES):
             add_guests(members, range(before, size))
             make_managed(members, range(before, size))
-            times.append(fail_over(members, size, warnings))
-        warnings |= read_warnings(members)
-        print(
-            *sorted(warnings),
-            f"watchdog warnings: {len(warnings)}; resets: {sum(map(len, resets))}",
-            sep="\n",
-        )
+            times.append(fail_over(members, size))
     print(f"first restart, {SIZES[1]} / {SIZES[0]} guests: {times[1] / times[0]:.2f} (goal 2)")

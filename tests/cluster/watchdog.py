@@ -20,9 +20,9 @@ DISARM = b"V"
 
 
 @contextmanager
-def watchdog(node: Node, seconds: float) -> Iterator[list[float]]:
+def watchdog(node: Node, seconds: float, gaps: list[float] | None = None) -> Iterator[list[float]]:
     """Before sbd starts: give the node a watchdog that waits so long. Yields when it took the
-    node's power away, in time.monotonic().
+    node's power away, in time.monotonic(). `gaps` gets the seconds between sbd's signals.
     """
     pipe = node.root / PIPE
     os.mkfifo(pipe)
@@ -35,6 +35,8 @@ def watchdog(node: Node, seconds: float) -> Iterator[list[float]]:
     def look() -> None:
         nonlocal last, armed
         if select.select([descriptor], [], [], 0)[0]:
+            if gaps is not None and armed and armed == node.life:
+                gaps.append(time.monotonic() - last)
             armed = None if DISARM in os.read(descriptor, 4096) else node.life
             last = time.monotonic()
         elif armed and time.monotonic() - last > seconds:
