@@ -1,7 +1,8 @@
 """For two hours, three users work on three members that lose power, links and free space.
 
 Each round has one fault. After the recovery, every acknowledged write and change must be there. The
-seed decides the faults and each user's choices, but not how their timing interleaves.
+seed decides the faults and each user's choices, but not how their timing interleaves. A power cut
+kills a node's processes, but loses none of the host's cached writes.
 """
 
 import os
@@ -16,17 +17,21 @@ from agent.core.wait import poll_until
 from tests.cluster.api import CLIENT_WARNINGS
 from tests.cluster.ceph_steps import sh
 from tests.cluster.soak.faults import FAULTS
-from tests.cluster.soak.site import SECONDS, WRITERS, open_site
-from tests.cluster.soak.users import ApiUser, Operator, ShellUser, log, read_facts
+from tests.cluster.soak.site import WRITERS, log, open_site
+from tests.cluster.soak.users import ApiUser, Operator, ShellUser, read_facts
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix, CLIENT_WARNINGS]
 
 MINUTES = int(os.environ.get("SLIPWAY_SOAK_MINUTES", "120"))
 SEEDS = os.environ.get("SLIPWAY_SOAK_SEED", "1 2 3").split()
+# Pacemaker forgets a failure after ten minutes.
+ALERT_SECONDS = 720
 # The allocator and the caches vary this much without a leak.
 MEMORY_TOLERANCE, FILES_TOLERANCE = 1.1, 4
-USAGE = """cd /proc/$(systemctl show --value --property MainPID slipway-api); basename $PWD
-awk '/^RssAnon/ { print $2 }' status; ls fd | wc -l"""
+USAGE = """main() { systemctl show --value --property MainPID "$@" | grep '^[1-9]'; }
+for pid in $(main slipway-api slipway-rest slipway-watch) $(pgrep -o -P $(main slipway-api)); do
+    echo $pid $(awk '/^RssAnon/ { print $2 }' /proc/$pid/status) $(ls /proc/$pid/fd | wc -l)
+done"""
 
 
 # The ID has the duration, so that a short run is not recorded as the long one.
@@ -41,6 +46,11 @@ def seed(request):
 def site(seed):
     with open_site() as made:
         yield made
+
+
+def read_agreed_facts(site):
+    first, *others = map(read_facts, site.members)
+    return all(each == first for each in others) and first
 
 
 def run_round(site, users, fault, victim, chance):
@@ -59,7 +69,7 @@ def run_round(site, users, fault, victim, chance):
     for each in working:
         each.result()
     site.recover()
-    facts = read_facts(victim)
+    facts = site.wait(lambda: read_agreed_facts(site), "all members to agree")
     for user in users:
         user.check(facts)
     for name in WRITERS:
@@ -67,8 +77,9 @@ def run_round(site, users, fault, victim, chance):
 
 
 def read_usage(node):
-    """Return the service's PID, its KiB of RAM, and its number of open files."""
-    return tuple(map(int, sh(node, USAGE).split()))
+    """Return the KiB of RAM and the number of open files of each lasting process, by its PID."""
+    rows = (map(int, line.split()) for line in sh(node, USAGE).splitlines())
+    return {pid: (memory, files) for pid, memory, files in rows}
 
 
 def check_nothing_is_left(site):
@@ -97,10 +108,12 @@ def test_nothing_is_lost_or_left_behind(site, seed):
     log("confirmed:", *(user.confirmed for user in users), "PID, KiB and files:", *usages)
     assert all(user.confirmed.total() >= len(usages) / 2 for user in users)
     for user in administrators:
+        assert user.confirmed.keys() >= {"create_vm", "set_vm", "create_pool"}
         user.delete_all()
     site.recover()
     check_nothing_is_left(site)
-    assert poll_until(alerts.issuperset, site.list_alerts, SECONDS, 10) <= alerts
-    (pid, memory, files), last = usages[len(usages) // 4], read_usage(steady)
-    assert last[0] == pid, "the service has restarted"
-    assert last[1] <= memory * MEMORY_TOLERANCE and last[2] <= files + FILES_TOLERANCE
+    assert poll_until(alerts.issuperset, site.list_alerts, ALERT_SECONDS, 10) <= alerts
+    warm, last = usages[len(usages) // 4], read_usage(steady)
+    assert last.keys() == warm.keys(), "a service has restarted"
+    for pid, (memory, files) in warm.items():
+        assert last[pid][0] <= memory * MEMORY_TOLERANCE and last[pid][1] <= files + FILES_TOLERANCE

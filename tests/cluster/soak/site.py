@@ -2,11 +2,13 @@
 
 import json
 import re
+import time
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from itertools import groupby
 
 from agent.cluster.pacemaker.fencing import choose_timeouts
+from agent.core.errors import CommandFailed
 from agent.core.process import run
 from image.tryout.wait import wait_until
 from tests.cluster.api import is_serving
@@ -14,7 +16,7 @@ from tests.cluster.ceph_steps import sh
 from tests.cluster.guests import BRIDGE, Shell, start_bridge
 from tests.cluster.kits import wait_until_kit_is_closed
 from tests.cluster.laboratory import Laboratory, laboratory, online
-from tests.cluster.members import NAS, blank_with_share, running, said, start_hosts, wait_until_idle
+from tests.cluster.members import NAS, blank_with_share, running, said, start_hosts
 from tests.cluster.person import add_account, cable
 from tests.cluster.watchdog import watchdog
 from tests.lab import writers
@@ -23,6 +25,10 @@ WRITERS = ("db", "web")
 ACCOUNTS = {"shell": "sudo", "script": "sudo", "mover": "slipway-operators"}
 SECONDS = 420
 QEMU_LOGS = "var/log/libvirt/qemu"
+
+
+def log(*words):
+    print(time.strftime("%T"), *words, flush=True)
 
 
 @dataclass
@@ -42,29 +48,33 @@ class Site:
         return self.lab.folder / "logs" / node.name
 
     def wait(self, condition, what):
-        wait_until(lambda: condition() or None, SECONDS, what, where="the site", interval=2)
+        """Return the condition's first true value. Its commands may fail until then."""
+
+        def attempt():
+            try:
+                return condition() or None
+            except CommandFailed as error:
+                return log(f"waiting for {what}:", error)
+
+        return wait_until(attempt, SECONDS, what, where="the site", interval=2)
 
     def recover(self):
         """Give members their power back, as after a reset, and wait until the cluster is idle."""
         names = {node.name for node in self.members}
 
-        def is_whole():
+        def is_settled():
             for node in self.members:
                 if node.ended():
                     node.boot()
-            return all(online(node) == names and is_serving(node) for node in self.members)
-
-        def has_no_task():
+                if node.run(["ip", "link", "show", BRIDGE], check=False).status:
+                    start_bridge(node)
+            if not all(online(node) == names and is_serving(node) for node in self.members):
+                return False
+            sh(self.members[0], "crm_resource --wait")
             found = said(self.members[0], "task", "list")
             return not found["errors"] and all(x["state"] != "running" for x in found["tasks"])
 
-        self.wait(is_whole, "all members to be online")
-        for node in self.members:
-            if node.run(["ip", "link", "show", BRIDGE], check=False).status:
-                start_bridge(node)
-        self.wait(has_no_task, "all tasks to end")
-        sh(self.members[0], "crm_resource --wait")
-        wait_until_idle(self.members)
+        self.wait(is_settled, "all members to be online, and all tasks to end")
 
     def read_writes(self, name):
         """Return each number that a VM has confirmed, with the node on which it did."""
@@ -80,15 +90,15 @@ class Site:
         # Two instances would take turns, unless QEMU's lock of the image has refused the second.
         turns = "".join("ls"[len(list(turn)) < 3] for _, turn in groupby(nodes))
         assert "sss" not in turns, f"{name} has run twice"
-        for log in self.lab.folder.glob(f"logs/*/{name}.log"):
-            assert "Is another process using the image" not in log.read_text(), log
+        for path in self.lab.folder.glob(f"logs/*/{name}.log"):
+            assert "Is another process using the image" not in path.read_text(), path
         assert sum(name in running(node) for node in self.members) == 1
 
     def list_alerts(self):
-        """A fencing is meant to be reported for a day."""
+        """A fencing is meant to be reported for a day, and repeated restarts for an hour."""
         done = self.members[0].run(["slipway", "problems", "--json"], check=False)
         names = {each["name"] for each in json.loads(done.stdout) if each["level"] != "info"}
-        return {name for name in names if not name.endswith("/fenced")}
+        return {name for name in names if not re.search("/fenced$|restarts/", name)}
 
 
 def add_member(site, number, mounts):
@@ -102,6 +112,7 @@ def add_member(site, number, mounts):
     for name in WRITERS:
         run(["touch", logs / name, inside := node.root / writers.LOG.format(name).lstrip("/")])
         run(["mount", "--bind", logs / name, inside])
+    run(["mount", "-t", "tmpfs", "tmp", node.root / "tmp"])
     node.boot()
     for name, group in ACCOUNTS.items():
         add_account(node, name, group)

@@ -1,6 +1,6 @@
 """Users who make random changes through random members, and remember what was acknowledged."""
 
-import time
+import re
 from collections import Counter, defaultdict
 from itertools import count
 
@@ -9,17 +9,15 @@ from requests import RequestException
 
 from tests.cluster.api import connect, create_token
 from tests.cluster.members import said
-from tests.cluster.soak.site import SECONDS, WRITERS
+from tests.cluster.soak.site import SECONDS, WRITERS, log
 
 MAX_OBJECTS = 2
+# No fault explains these errors.
+NEVER = "Traceback|unexpected error|^(403|501) "
 
 
 class UnconfirmedError(Exception):
     """An operation was refused, has failed, or has an unknown outcome."""
-
-
-def log(*words):
-    print(time.strftime("%T"), *words, flush=True)
 
 
 def read_facts(node):
@@ -51,6 +49,7 @@ class User:
             action(node, *arguments)
         except UnconfirmedError as error:
             log(self.name, node.name, action.__name__, *arguments, "FAILED:", *str(error).split())
+            assert not re.search(NEVER, str(error)), error
             return False
         log(self.name, node.name, action.__name__, *arguments)
         self.confirmed[action.__name__] += 1
@@ -62,7 +61,7 @@ class User:
             done = node.run(argv, check=False, timeout=SECONDS)
         except (AssertionError, IndexError, OSError) as error:
             raise UnconfirmedError(f"{node.name} is off") from error
-        assert "Traceback" not in done.stderr and done.status != 2, done
+        assert done.status != 2, done
         if done.status:
             raise UnconfirmedError(done.stderr)
 
