@@ -1,6 +1,5 @@
 """The results file and `./build.sh test --stale`, with the real pytest on a small project."""
 
-from tests.results.table import PAGE, render_page
 import sys
 from dataclasses import replace
 
@@ -9,6 +8,7 @@ import pytest
 from agent.core.process import run
 from tests.places import TOP
 from tests.results.store import RESULTS, Result, read_results, write_results
+from tests.results.table import PAGE, render_page
 
 OUTCOMES = """import pytest
 @pytest.fixture
