@@ -28,8 +28,10 @@ from agent.storage.space import Space
 from agent.storage.volumes.nbd import connect_to_export
 
 # Ends the job of the VM $1 if it has the socket $2, and deletes the files that begin with $3.
-END_JOB_SCRIPT = """if virsh backup-dumpxml --domain "$1" | grep -qF "$2"; then
-    virsh domjobabort --domain "$1"
+# An aborted job ends a little later, and libvirt refuses the next backup until then.
+END_JOB_SCRIPT = """has_job() { virsh backup-dumpxml --domain "$1" 2>/dev/null | grep -qF "$2"; }
+if has_job "$@" && virsh domjobabort --domain "$1"; then
+    for _ in $(seq 100); do has_job "$@" && sleep 0.1 || break; done
 fi
 rm --force "$3"*"""
 # libvirt would keep the job and the freeze of a killed process forever. This script waits for the
