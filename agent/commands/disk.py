@@ -5,10 +5,10 @@ from __future__ import annotations
 import argparse
 
 from agent.commands.calls import add_no_wait_option, call_operation
-from agent.commands.parsers import Subcommands, add_command_group
+from agent.commands.parsers import Subcommands, add_command_group, add_dry_run_option
 from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
-from agent.core.cli_terminal import set_handler
+from agent.core.cli_terminal import is_dry_run, set_handler
 from agent.lifecycle.disk_replacement import operations
 
 
@@ -38,6 +38,7 @@ def add_parser(commands: Subcommands) -> None:
     )
     parser.add_argument("new", metavar="NEW", help="the new disk, such as /dev/sdb")
     add_request_options(parser, operations.DisksRequest)
+    add_dry_run_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, replace_disk, question=_prepare_question)
 
@@ -59,6 +60,9 @@ def _read_plan(options: argparse.Namespace) -> operations.ReplacementPlan:
 def replace_disk(options: argparse.Namespace) -> int:
     """Replace a disk, printing each action before it runs."""
     plan = getattr(options, "plan", None) or _read_plan(options)
+    if is_dry_run(options):
+        print(*plan.steps, sep="\n")
+        return 0
     call_operation(options, operations.run_replacement, plan.request)
     print("slipway disk: done; to refresh the status, run: systemctl restart slipway-agent")
     return 0

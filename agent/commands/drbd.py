@@ -79,7 +79,7 @@ def show_status(options: argparse.Namespace) -> int:
     if options.json:
         print(status.model_dump_json(indent=2))
         return 0
-    header = ("NAME", "NODE", "ADDRESS", "SIZE", "DISK", "GUESTS", "STATE")
+    header = ("NAME", "NODE", "ADDRESS", "SIZE", "RESYNC", "DISK", "GUESTS", "STATE")
     print(format_table(header, map(_format_row, status.copies)))
     for each in status.copies:
         if each.condition.todo not in ("", "slipway drbd status"):
@@ -92,7 +92,8 @@ def _format_row(copy: operations.MirrorCopy) -> tuple[str, ...]:
     if state and state.percent is not None:
         what += f": {state.percent} %, {math.ceil((state.seconds_left or 0) / 60)} min left"
     known = (state.disk, "can run" if state.is_serving else "cannot run") if state else ("", "")
-    return copy.name, copy.node, copy.address, format_bytes(copy.size_bytes), *known, what
+    sizes = format_bytes(copy.size_bytes), f"{copy.resync_mib} MiB/s"
+    return copy.name, copy.node, copy.address, *sizes, *known, what
 
 
 def exclude_peer(options: argparse.Namespace) -> int:

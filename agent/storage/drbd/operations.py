@@ -12,7 +12,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.hints import request_run
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, operation
-from agent.core.progress import report_output, warn
+from agent.core.progress import report_note, report_output, warn
 from agent.core.request_fields import Option
 from agent.core.wait import poll_until
 from agent.storage.drbd import availability, device, peers
@@ -109,6 +109,8 @@ def verify_mirror(request: NamedRequest) -> Plan:
         if request.dry_run:
             return Plan(commands=(f"drbdadm verify {mirror.volume_group}",))
         device.start_verification(mirror)
+        rate = f"at most {mirror.resync_mib} MiB/s"
+        report_note(f"verifying {name} with {rate}; this continues if the command is interrupted")
         state = poll_until(lambda x: not x.connection.startswith("Verify"), look, math.inf, 1)
     if (found := assess_copy(name, state)).level != "ok":
         raise SlipwayError(f"the mirror {name} {found.what}", hint=found.todo)

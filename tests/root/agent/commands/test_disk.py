@@ -69,6 +69,14 @@ def test_another_disk_with_the_name_is_left_alone(disks, monkeypatch, capsys, af
     assert content(other) == before
 
 
+def test_a_dry_run_prints_the_steps_and_writes_nothing(disks, capsys):
+    old, _, new = disks
+    before = content(new)
+    assert main(("disk", "replace", old, new, "--wipe", "--dry-run")) == 0
+    assert f"{new}p1 takes its place" in capsys.readouterr().out
+    assert content(new) == before
+
+
 def test_a_disk_that_a_machine_has_is_left_alone(disks, monkeypatch, capsys):
     """It carries nothing that the node knows, and the machine is off."""
     old, _, new = disks
