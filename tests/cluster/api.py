@@ -71,9 +71,9 @@ def is_serving(node: Node) -> bool:
         return False
 
 
-def slipway(node: Node, line: str, *, user: str = "root", check: bool = True):
+def slipway(node: Node, line: str, *, user: str = "root", check: bool = True, timeout=TASK_SECONDS):
     argv = ["runuser", "-u", user, "--", "env", "-C", "/"] if user != "root" else []
-    return node.run([*argv, "slipway", *line.split()], check=check, timeout=TASK_SECONDS)
+    return node.run([*argv, "slipway", *line.split()], check=check, timeout=timeout)
 
 
 def create_token(node: Node, name: str, user: str = "root", role: str = "administrator") -> dict:

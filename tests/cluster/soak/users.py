@@ -7,7 +7,7 @@ from itertools import count
 from proxmoxer import ResourceException
 from requests import RequestException
 
-from tests.cluster.api import connect, create_token
+from tests.cluster.api import connect, create_token, slipway
 from tests.cluster.members import said
 from tests.cluster.soak.site import SECONDS, WRITERS, log
 
@@ -56,9 +56,8 @@ class User:
         return True
 
     def command(self, node, line):
-        argv = ["runuser", "-u", self.name, "--", "env", "-C", "/", "slipway", *line.split()]
         try:
-            done = node.run(argv, check=False, timeout=SECONDS)
+            done = slipway(node, line, user=self.name, check=False, timeout=SECONDS)
         except (AssertionError, IndexError, OSError) as error:
             raise UnconfirmedError(f"{node.name} is off") from error
         assert done.status != 2, done
