@@ -38,6 +38,10 @@ SCHEDULER_INPUT_LIMITS = {
 # By default, a daemon that is 500 messages behind is disconnected, and its node may be fenced. Each
 # of at most 8000 probes causes two messages.
 LIMITS = SCHEDULER_INPUT_LIMITS | {"cluster-ipc-limit": "20000"}
+# Without a delay, a newly elected controller reads the whole CIB once for each entry in a member's
+# history. The delay is short, because the controller calls itself idle meanwhile, and because each
+# write restarts it.
+LIMITS["transition-delay"] = "10ms"
 
 
 def parse_nvpairs(element: ElementTree.Element, kind: str) -> dict[str, str]:

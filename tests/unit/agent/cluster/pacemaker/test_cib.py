@@ -69,6 +69,7 @@ def test_scheduler_inputs_are_limited_unless_the_administrator_has_chosen(cib: C
     limit_scheduler_inputs()
     assert read_properties() == {
         "cluster-ipc-limit": "20000",
+        "transition-delay": "10ms",
         "pe-input-series-max": "400",
         "pe-warn-series-max": "9000",
         "pe-error-series-max": "200",
