@@ -2,5 +2,5 @@
 
 from agent import released_names
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 released_names.install()
