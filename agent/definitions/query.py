@@ -29,6 +29,7 @@ from agent.definitions.lxc.model import LXC_DIR as LXC
 from agent.definitions.mixed_versions import find_old_members, parse_copy_requests, read_receipts
 from agent.definitions.plan import DefinitionsState
 from agent.definitions.sealing import DefinitionCipher
+from agent.definitions.unfinished import list_notes
 from agent.node import hypervisor
 
 # libvirt stores persistent definitions here.
@@ -209,7 +210,9 @@ def read_definitions_state(refused: Path, folder: Path = COPIES) -> DefinitionsS
     by_pacemaker = list_ha_guests() if claimed else frozenset()
     defined = exclude_ha_container_configs(found, by_pacemaker)
     left = list_leftover_definitions(defined, by_pacemaker)
-    defined = {name: text for name, text in defined.items() if name not in left}
+    # These were deleted on the node to which they migrated while this one failed.
+    departed = {note.key for note in list_notes() if note.kind == "departure"} - claimed.keys()
+    defined = {name: defined[name] for name in defined.keys() - left - departed}
     active = read_active_guests([*defined, *claimed])
     running = frozenset(name for name, runs in active.items() if runs)
     own, members = local_node_name(), frozenset(node.name for node in made.nodes)

@@ -17,6 +17,7 @@ from agent.core.progress import listening, warn
 from agent.definitions.identity import GuestId, identify
 from agent.definitions.keys import GuestKind, make_guest_key
 from agent.definitions.names import is_on_this_node
+from agent.definitions.unfinished import forget_own_volumes
 from agent.guests.placement.new_guests import check_new_guest
 from agent.guests.settings import attachment, kept, known
 
@@ -47,7 +48,10 @@ def creating(
         return
     attachment.clear_name(new)
     known.forget(new.key)
-    yield
+    try:
+        yield
+    finally:
+        forget_own_volumes(new.key)
     guest = identify(new.key)
     with uninterruptible():
         try:
@@ -106,6 +110,8 @@ def deleting(guest: GuestId, *, dry_run: bool = False, successor: str = "") -> I
         else:
             _retire(guest, own, pool, successor)
         raise
+    finally:
+        forget_own_volumes(guest.key)
     _retire(guest, own, pool, successor)
 
 

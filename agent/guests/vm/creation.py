@@ -41,6 +41,7 @@ from agent.guests.vm import capabilities, osinfo
 from agent.guests.vm.definition import plan_new_definition
 from agent.guests.vm.disks.allocation import plan_allocation
 from agent.guests.vm.disks.attachment import NewDrive
+from agent.guests.vm.disks.orphans import noting_creation
 from agent.guests.vm.disks.ownership import name_disk
 from agent.guests.vm.model import CreateRequest
 from agent.guests.vm.settings import plan_autostart, prepare_edit
@@ -109,7 +110,7 @@ def _plan_exact_vm(request: CreateRequest, kind: str) -> list[Command]:
         storage = disk.storage or request.storage
         new = plan_allocation(storages, storage, disk, request.name, drive.target, volumes)
         volumes.append(new.volume)
-        commands += new.commands
+        commands += noting_creation(request.name, new.volume, new.commands)
         vm = drive.add_to(vm, new.volume)
     return [*commands, *plan_new_definition(edit(vm))]
 
@@ -136,11 +137,10 @@ def _plan_recommended_vm(request: CreateRequest, kind: str) -> list[Command]:
         target = find_free_target(vm, bus)
         volume = name_disk(storages, request.storage, request.name, target, volumes)
         if image and not volumes:
-            commands += volume.plan_fill(
-                Image(image.source, ""), size, f"Copying {image.path.name}"
-            )
+            steps = volume.plan_fill(Image(image.source, ""), size, f"Copying {image.path.name}")
         else:
-            commands += volume.plan_allocate(size)
+            steps = volume.plan_allocate(size)
+        commands += noting_creation(request.name, volume, steps)
         volumes.append(volume)
         vm = with_io_thread(NewDrive(bus, target).add_to(vm, volume), target)
     return [*commands, *plan_new_definition(edit(vm))]

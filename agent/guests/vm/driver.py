@@ -17,6 +17,7 @@ from agent.guests.power import VIRSH
 from agent.guests.vm import removal, renaming
 from agent.guests.vm.definition import lock_vm, read_vm
 from agent.guests.vm.host_devices import has_other_addresses, update_addresses
+from agent.guests.vm.migration.interrupted import settle_departures
 from agent.guests.vm.model import STOP_SECONDS
 from agent.guests.vm.operations import delete_vm_leftovers
 from agent.guests.vm.power import HA_SECONDS, require_running
@@ -64,9 +65,13 @@ class _VmDriver(Driver):
         if hypervisor.is_hibernated(name):
             hint = f"Start it, and then shut it down: slipway vm start {name}"
             raise SlipwayError(f"the VM {name} is hibernated", hint=hint, code=ErrorCode.CONFLICT)
+        if not dry_run:
+            settle_departures(make_guest_key("vm", name))
         return renaming.plan_local_rename(read_vm(name), new)
 
     def plan_deletion(self, name: str, *, dry_run: bool) -> Sequence[Command]:
+        if not dry_run:
+            settle_departures(make_guest_key("vm", name))
         return removal.plan_local_deletion(read_vm(name), delete_vm_leftovers)
 
 

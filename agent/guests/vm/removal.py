@@ -36,7 +36,8 @@ from agent.guests.metadata import check_unprotected
 from agent.guests.power import VIRSH
 from agent.guests.registration import find_registration
 from agent.guests.vm.definition import VmState, plan_publish
-from agent.guests.vm.disks.ownership import plan_delete_volumes
+from agent.guests.vm.disks.orphans import note_volume
+from agent.guests.vm.disks.ownership import is_managed, list_owned_sources, plan_delete_volumes
 from agent.guests.vm.model import LeftoversRequest
 from agent.guests.vm.power import require_stopped
 from agent.node import hypervisor
@@ -70,6 +71,9 @@ def plan_local_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
 
     def archive_and_run(step: Callable[[], object]) -> object:
         archive_definition(LIBVIRT_DEFINITIONS_DIR / f"{vm.name}.xml")
+        for volume in filter(is_managed, map(read_storages().find_volume, list_owned_sources(vm))):
+            if seen := volume.inspect():
+                note_volume(vm.name, volume, seen.identity)
         return step()
 
     nodes = registration.job.nodes if registration.job else ()

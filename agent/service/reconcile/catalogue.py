@@ -21,6 +21,7 @@ from agent.core.operation import Request
 from agent.core.process import run
 from agent.definitions import mappings
 from agent.definitions import query as definitions
+from agent.definitions import unfinished
 from agent.definitions.lxc.model import LXC_DIR
 from agent.guests.settings.reconcile import reconcile_identities
 from agent.guests.vm import usb
@@ -39,6 +40,7 @@ from agent.service.reconcile.mirrors import reconcile_mirrors
 from agent.service.reconcile.model import Reconciler, Repair
 from agent.service.reconcile.records import reconcile_records
 from agent.service.reconcile.storages import reconcile_discard, reconcile_guest_devices
+from agent.service.reconcile.unfinished import reconcile_unfinished
 from agent.storage import guest_devices, registry
 from agent.storage.ceph import client, node_files
 from agent.storage.ceph import sync as ceph
@@ -167,6 +169,7 @@ RECONCILERS = (
         period=60,
         retry=5,
     ),
+    Reconciler("unfinished", reconcile_unfinished, needs=(unfinished.FOLDER,), period=60, retry=5),
     Reconciler(
         "fence-device",
         bmc.reconcile_fencing,

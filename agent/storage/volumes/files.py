@@ -41,6 +41,13 @@ class FileVolume(ImageVolume):
         # ZFS. Many FUSE file systems reject O_DIRECT.
         return self.shared or not find_mount(self.folder)[2].startswith(("btrfs", "zfs", "fuse"))
 
+    def identify_new(self) -> str:
+        return replace(self, name=self._partial.name)._read_identity(0)
+
+    def is_unique(self, identity: str) -> bool:
+        # Inodes are reused, and NFS reports no creation time.
+        return not identity.endswith(" 0.")
+
     def measure_space(self) -> Space:
         return measure_folder(self.folder)
 
@@ -60,10 +67,10 @@ class FileVolume(ImageVolume):
         delete = destructive_command("rm", self.path, proofs=[self._prove(seen)])
         return delete, *self._plan_refresh()
 
-    def plan_delete_if_exists(self) -> Commands:
+    def plan_delete_partial(self) -> Commands:
         # No guest uses a file with this name.
         left = destructive_command("rm", "--force", self._partial, proofs=())
-        return (*((left,) if self._partial.exists() else ()), *super().plan_delete_if_exists())
+        return (left,) if self._partial.exists() else ()
 
     def _plan_create(self, size: int, *options: str, fill: Commands = ()) -> Commands:
         partial, taken = self._partial, f"{self.path} already exists"

@@ -123,6 +123,15 @@ class Volume(ABC):
     def inspect(self) -> VolumeInfo | None:
         """Read the volume's state; None if it does not exist. Raises SlipwayError."""
 
+    def identify_new(self) -> str:
+        """Read the identity that a volume being created will have; empty if it has none yet."""
+        seen = self.inspect()
+        return seen.identity if seen else ""
+
+    def is_unique(self, identity: str) -> bool:
+        """Return whether no later volume can have this identity, however much time passes."""
+        return True
+
     def round_size(self, size: int) -> int:
         """Return the size that the volume gets if `size` bytes are requested."""
         return -(-size // self.GRANULARITY) * self.GRANULARITY
@@ -166,10 +175,14 @@ class Volume(ABC):
     def plan_delete(self, seen: VolumeInfo) -> Commands:
         """Delete the volume and its snapshots, if it is still the one that was inspected."""
 
+    def plan_delete_partial(self) -> Commands:
+        """Plan to delete what an interrupted creation on this node has left under another name."""
+        return ()
+
     def plan_delete_if_exists(self) -> Commands:
         """Inspect the volume, and plan to delete it or what an interrupted creation has left."""
         seen = self.inspect()
-        return self.plan_delete(seen) if seen else ()
+        return *self.plan_delete_partial(), *(self.plan_delete(seen) if seen else ())
 
     @abstractmethod
     def plan_grow(self, seen: VolumeInfo, size: int) -> Commands:

@@ -32,6 +32,9 @@ class NetworkVolume(ImageVolume):
     def _delete_argv(self) -> tuple[str, ...]:
         return "virsh", "vol-delete", "--pool", self.storage, "--vol", self.name
 
+    def is_unique(self, identity: str) -> bool:
+        return False
+
     def _read_identity(self, size: int) -> str:
         # Neither libvirt nor qemu-img reports an identifier of such a volume.
         return f'"virtual-size": {size},'

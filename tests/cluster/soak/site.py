@@ -71,6 +71,8 @@ class Site:
             if not all(online(node) == names and is_serving(node) for node in self.members):
                 return False
             sh(self.members[0], "crm_resource --wait")
+            if any(any(x.root.glob("var/lib/slipway/unfinished-1/*.json")) for x in self.members):
+                return False
             found = said(self.members[0], "task", "list")
             return not found["errors"] and all(x["state"] != "running" for x in found["tasks"])
 

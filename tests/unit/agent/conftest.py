@@ -14,6 +14,7 @@ from agent.access.sign_in import query as sign_in_query
 from agent.configuration import paths
 from agent.core import event_log
 from agent.core.cli_progress import printing_messages
+from agent.definitions import unfinished
 from agent.guests.settings import kept, known
 from agent.runtime.tasks import files, runner
 from tests.unit.agent.configuration.members import Members
@@ -46,6 +47,7 @@ def operations_in_this_process(tmp_path_factory: pytest.TempPathFactory) -> Iter
         patched.setattr(paths, "INITIAL_FILE", folder / "initial-configuration.toml")
         patched.setattr(kept, "FOLDER", folder / "kept")
         patched.setattr(known, "PATH", folder / "identities/known.json")
+        patched.setattr(unfinished, "FOLDER", folder / "unfinished")
         patched.setattr(sign_in_query, "ROOT", folder / "sign-in")
         yield
     shutil.rmtree(folder, ignore_errors=True)

@@ -27,6 +27,7 @@ from agent.guests.vm.definition import VmState, lock_vm, plan_definition_change
 from agent.guests.vm.disks import checks
 from agent.guests.vm.disks.changes import apply_with_new_volumes
 from agent.guests.vm.disks.live import virsh_argv
+from agent.guests.vm.disks.orphans import noting_creation
 from agent.guests.vm.disks.ownership import check_exclusive, list_owned_sources
 from agent.guests.vm.model import NewName, StorageName, VmRequest, VolumeNaming, locate_vm
 from agent.node.guest_lock import lock_guests
@@ -84,7 +85,13 @@ def clone_vm(request: CloneRequest) -> Plan:
         copies = plan.choose_volumes(
             vm, name, request.storage, storages, request, keeps_format=not linked
         )
-        create = tuple(plan.plan_volumes(vm, copies, linked=linked))
+        create = tuple(
+            step
+            for target, x in copies.items()
+            for step in noting_creation(
+                name, x.new, plan.plan_volumes(vm, {target: x}, linked=linked)
+            )
+        )
         define = plan.plan_definition(vm, name, copies, request.description, linked=linked)
         steps = (*plan.plan_live_copy(vm, copies), *define)
         volumes = [each.new for each in copies.values()]

@@ -17,8 +17,9 @@ from agent.core.process import Argument, ProcessResult, run
 from agent.core.progress import Meter, metering, report_note
 from agent.core.wait import poll_until
 from agent.definitions.disk_dependencies import check_unused_by_guests, resolve_disk_path
-from agent.definitions.keys import parse_guest_key
+from agent.definitions.keys import make_guest_key, parse_guest_key
 from agent.guests.vm.migration.channel import Channel, prepare_channel
+from agent.guests.vm.migration.interrupted import noting_departure, settle_departures
 from agent.guests.vm.migration.plan import (
     MigratingGuest,
     MigrationPlan,
@@ -45,6 +46,8 @@ ABORT_SECONDS = 60.0
 def migrate_guest(name: str, node: str, own: str, *, dry_run: bool = False) -> Plan:
     """Migrate a guest of this node, or an HA-managed one. Raises SlipwayError."""
     with lock_guest(name, "migration", skip=dry_run):
+        if not dry_run:
+            settle_departures(make_guest_key("vm", name))
         here, what = read_migration_members(own), read_migrating_guest(name, may_fail=True)
         check_migration(what, node, here)
         # Pacemaker would restart the VM if libvirt on the target does not respond yet.
@@ -57,7 +60,7 @@ def migrate_guest(name: str, node: str, own: str, *, dry_run: bool = False) -> P
         _check_disks(what)
         text = f"Migrating {name} to {node}"
         with metering(Meter(text, lambda: read_migration_progress(name, what.claim.node))):
-            _run_migration(move, what, node, channel.route)
+            _run_migration(noting_departure(move, what, node), what, node, channel.route)
         return Plan()
 
 

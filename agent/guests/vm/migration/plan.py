@@ -16,6 +16,7 @@ from agent.definitions.disk_locations import VmDisk
 from agent.definitions.keys import OwnershipClaim, format_guest_key, parse_guest_key
 from agent.definitions.mappings import check_mapped_on
 from agent.definitions.start_guard import transfer_claim
+from agent.definitions.unfinished import Note
 from agent.guests.vm.migration.allocation import plan_allocation
 from agent.guests.vm.migration.channel import Channel, adapt_options
 from agent.guests.vm.migration.firmware import send_firmware
@@ -72,6 +73,7 @@ class MigratingGuest:
     zfs_snapshots: tuple[str, ...] = ()
     networks: tuple[NetworkNeed, ...] = ()
     mappings: dict[str, frozenset[str]] = field(default_factory=dict)
+    uuid: str = ""
 
 
 @dataclass(frozen=True)
@@ -291,7 +293,11 @@ def plan_ha_move(
 
     def admit(move: Callable[[], object]) -> object:
         update_constraints({moving.key: node})
-        return move()
+        note = Note(key=moving.key, kind="ha-move", identity=resource.id, node=node)
+        note.save()
+        result = move()
+        note.forget()
+        return result
 
     wait = f"--wait={MIGRATION_TIMEOUT_SECONDS}"
     return replace(command("pcs", "resource", "move", resource.id, node, wait), guard=admit)

@@ -122,6 +122,7 @@ def read_migrating_guest(name: str, *, may_fail: bool = False) -> MigratingGuest
         zfs_snapshots=list_zfs_snapshots(Vm(stored)),
         networks=list_network_needs(key, stored, current),
         mappings=list_used_mappings(parts),
+        uuid=Vm(stored).uuid,
     )
 
 

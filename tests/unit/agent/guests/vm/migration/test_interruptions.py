@@ -18,7 +18,7 @@ from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import ProcessResult
 from agent.definitions.disk_locations import VmDisk
 from agent.definitions.keys import OwnershipClaim
-from agent.guests.vm.migration import allocation, executor, plan
+from agent.guests.vm.migration import allocation, executor, interrupted, plan
 from agent.guests.vm.migration.channel import Channel
 from agent.guests.vm.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.node.hypervisor import Volume
@@ -58,6 +58,7 @@ class Both:
             ("check_unused_by_guests", self.check_unneeded),
         ):
             monkeypatch.setattr(executor, name, stand_in)
+        monkeypatch.setattr(interrupted, "settle_departure", lambda _note: None)
         monkeypatch.setattr(allocation.router, "call", lambda *_: self.run(["allocate"]))
         monkeypatch.setattr(plan, "transfer_claim", lambda *words: self.run(["give", *words]))
         monkeypatch.setattr(executor.hypervisor, "list_active_vms", self.running)

@@ -1,0 +1,79 @@
+"""A migration's process dies at its critical steps, and the cluster removes what is left."""
+
+import pytest
+
+from tests.cluster.ceph_steps import sh, wait
+from tests.cluster.laboratory import wait_online
+from tests.cluster.members import (
+    define,
+    domain,
+    said,
+    three_hosts_with_ha,
+    wait_for_ha,
+    wait_for_owner,
+)
+
+pytestmark = [pytest.mark.lab, pytest.mark.matrix]
+
+SECONDS = 180
+# At the chosen call, it does the given work instead, and then hangs.
+TRAP = """#!/bin/sh
+case "$*" in "{words} "*) {work}; rm "$0"; : >/run/trapped; exec sleep infinity ;; esac
+exec {path} "$@"
+"""
+
+
+@pytest.fixture(scope="module")
+def members(lab):
+    return three_hosts_with_ha(lab)
+
+
+def cut_power_in(node, command, trap, work):
+    program, words = trap.split(maxsplit=1)
+    script = TRAP.format(words=words, work=work, path=sh(node, f"command -v {program}"))
+    node.run(["install", "/dev/stdin", f"/usr/local/sbin/{program}"], input=script)
+    sh(node, f"systemd-run slipway {command}")
+    wait(node, "test -e /run/trapped")
+    node.power_off()
+
+
+def boot(node, members):
+    node.boot()
+    wait_online(node, {each.name for each in members}, SECONDS)
+    wait(node, 'test -z "$(ls /var/lib/slipway/unfinished-1)"')
+
+
+def list_defined(members):
+    return [sh(node, "virsh list --all --name") for node in members]
+
+
+def test_a_vm_that_was_not_handed_over_stays(members):
+    first, second, _ = members
+    define(first, domain("db"))
+    wait_for_owner(second, "db", first.name)
+    cut_power_in(first, "migrate db node2", "virsh migrate", '/usr/bin/virsh "$@"')
+    assert list_defined([second]) == ["db"]
+    boot(first, members)
+    assert list_defined(members) == ["db", "", ""]
+
+
+def test_a_vm_that_was_deleted_on_the_target_does_not_return(members):
+    first, second, _ = members
+    cut_power_in(first, "migrate db node2", "virsh undefine", ":")
+    wait(second, "slipway vm delete db --yes >&2")
+    boot(first, members)
+    assert list_defined(members) == ["", "", ""]
+    assert said(second, "guest", "list", "--cluster")["guests"] == []
+
+
+def test_an_ha_managed_vm_is_not_tied_to_the_target(members):
+    first, second, _ = members
+    define(first, domain("web"))
+    wait_for_owner(second, "web", first.name)
+    sh(first, "virsh start web; slipway ha add web")
+    wait_for_ha(second, "web", first.name)
+    cut_power_in(first, "migrate web node2", "pcs resource move", "crm_resource -M -r $3 -N $4")
+    assert "cli-prefer" in sh(second, "cibadmin --query --scope constraints")
+    boot(first, members)
+    assert "cli-prefer" not in sh(second, "cibadmin --query --scope constraints")
+    wait_for_ha(second, "web", second.name)

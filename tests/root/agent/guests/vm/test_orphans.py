@@ -1,0 +1,57 @@
+"""The power fails while a VM is created, cloned or deleted, with real libvirt."""
+
+from itertools import count
+
+import pytest
+
+from agent.core.process import run
+from agent.definitions.unfinished import list_notes
+from agent.node import hypervisor
+from agent.service.reconcile.unfinished import reconcile_unfinished
+from tests.accidents.tools import Accident, slipway
+from tests.root.agent.guests.vm.real_node import POOL, SMALL, node, vm
+
+__all__ = ["node", "vm"]
+
+CREATE = f"create web {' '.join(SMALL)}"
+
+
+def cut_at_each_program(line):
+    for number in count():
+        ended = slipway(["vm", *line.split()], Accident(number, "cut after"))
+        if not ended.cut:
+            assert number and not ended.status and not list_notes(), ended.said
+            return
+        yield
+
+
+def count_disks():
+    """Until a file has content, it is not noted."""
+    return sum(path.stat().st_size > 0 for path in POOL.iterdir() if path.is_file())
+
+
+def count_vms():
+    return len(hypervisor.list_domain_definitions())
+
+
+@pytest.mark.parametrize("line", ["create new {}", "clone web new", "delete web --yes"])
+def test_each_vm_has_its_disk_and_no_other_is_left(vm, line):
+    vm(*CREATE.split())
+    orphans = 0
+    for _ in cut_at_each_program(line.format(" ".join(SMALL))):
+        orphans += count_disks() - count_vms()
+        reconcile_unfinished()
+        assert count_disks() == count_vms() and not list_notes()
+        if count_vms() != 1:
+            vm(*("delete new --yes" if count_vms() else CREATE).split())
+    assert orphans
+
+
+def test_a_later_volume_of_the_same_name_is_kept(vm):
+    vm(*CREATE.split())
+    next(None for _ in cut_at_each_program("delete web --yes") if not count_vms())
+    (disk,) = POOL.glob("web*")
+    run(["qemu-img", "create", "-f", "qcow2", POOL / "other", "1M"])
+    (POOL / "other").rename(disk)
+    reconcile_unfinished()
+    assert disk.exists() and not list_notes()
