@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
 from collections.abc import Iterator
 from dataclasses import replace
@@ -28,7 +29,9 @@ from tests.lab.conftest import empty_folder
 from tests.lab.containers import LIMITS, Containers
 from tests.lab.nodes import with_guests
 
-pytestmark = [pytest.mark.lab, pytest.mark.matrix]
+# With fewer, the emulated OSDs miss their heartbeats, and the pool does not stay healthy.
+FOUR_CORES = pytest.mark.skipif(len(os.sched_getaffinity(0)) < 4, reason="needs four cores")
+pytestmark = [pytest.mark.lab, pytest.mark.matrix, FOUR_CORES]
 
 NODES = 3
 LAYOUT = DiskLayout(
