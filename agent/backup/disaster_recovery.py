@@ -58,7 +58,7 @@ from agent.ha.model import parse_cluster_properties, parse_ha_groups, parse_ha_r
 from agent.node import config, template_logins
 from agent.node.storage import GuestStorage
 from agent.storage import registry
-from agent.storage.model import Iscsi
+from agent.storage.model import Drbd, Iscsi
 from agent.storage.sources import DeviceSource, is_stored_on
 from agent.storage.volumes.query import DEFAULT_STORAGE
 from agent.storage.zvols import ZVOLS
@@ -200,8 +200,11 @@ def build_recovery_commands(folder: Path, place: str) -> tuple[str, ...]:
     return (
         "# on every node",
         *map(shlex.join, _storages(folder / STORAGES_DIR.name, present)),
+        *_mirrors(folder / STORAGES_DIR.name),
         *_apply_configuration(folder / CONFIGURATION_NAME),
         *(_standalone(state, restorer) if cib is None else _cluster(cib, restorer)),
+        # A restored guest is new, so the grants and jobs that named it have lost its name.
+        *_apply_configuration(folder / CONFIGURATION_NAME),
         # This replaces the repository from which the guests are restored, which may be a copy.
         *_apply_configuration(folder / REPOSITORIES_NAME),
         *_schedules(texts),
@@ -243,6 +246,8 @@ def _apply_configuration(path: Path) -> tuple[str, ...]:
 def _storages(folder: Path, present: str) -> Iterator[Sequence[str]]:
     for path in sorted(x for x in folder.glob("*.toml") if x.stem != present):
         known = tomllib.loads(path.read_text())
+        if known["kind"] == "drbd":
+            continue
         words = ["slipway", "storage", "add", str(known.pop("kind")), path.stem]
         for name, value in known.items():
             several = isinstance(value, list)
@@ -252,6 +257,15 @@ def _storages(folder: Path, present: str) -> Iterator[Sequence[str]]:
             ]
         secret = path.with_suffix(".secret")
         yield [*words, *(["--secret-file", str(secret)] if secret.exists() else [])]
+
+
+def _mirrors(folder: Path) -> Iterator[str]:
+    for name, storage in registry.load(folder).items():
+        if isinstance(storage, Drbd):
+            yield f"# on one node, unless the installer has created {name}; replace each DISK"
+            yield "slipway ha enable"
+            disks = (f"{host}:/dev/DISK" for host in storage.hosts)
+            yield shlex.join(["slipway", "storage", "create", "drbd", name, *disks])
 
 
 class _GuestRestorer:
@@ -351,6 +365,9 @@ def _cluster(cib: ElementTree.Element, restorer: _GuestRestorer) -> Iterator[str
             if one := managed.get(key):
                 options = ["--group", one.group] if one.group else []
                 options += ["--failback"] if one.failback else []
+                options += ["--stopped"] if one.wanted == "stopped" else []
+                if one.max_restarts is not None:
+                    options += ["--max-restarts", str(one.max_restarts)]
                 yield shlex.join(["slipway", "ha", "add", name, *options])
 
 

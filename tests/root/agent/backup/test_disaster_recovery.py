@@ -6,6 +6,7 @@ import shlex
 import tarfile
 from collections.abc import Iterator
 from pathlib import Path
+from uuid import UUID
 
 import pytest
 
@@ -195,3 +196,25 @@ def test_settings_are_not_written_through_a_link(key: Path, tmp_path: Path) -> N
         disaster_recovery.back_up_configuration(tmp_path / "place", 2).is_file()
         and not other.exists()
     )
+
+
+def test_a_mirror_is_created_again_and_a_stopped_guest_stays_stopped(tmp_path):
+    meta = """<meta_attributes id="m"><nvpair id="t" name="target-role" value="Stopped"/>
+    <nvpair id="u" name="migration-threshold" value="3"/></meta_attributes>"""
+    cib = CIB.format("".join(PAIR.format(*each) for each in TEXTS.items()))
+    (tmp_path / "cib.xml").write_text(cib.replace('"VirtualDomain">', f'"VirtualDomain">{meta}'))
+    (tmp_path / "storages").mkdir()
+    (tmp_path / "storages/mirror.toml").write_text(
+        f"""kind = "drbd"
+        volume_group = "mirror"
+        number = 0
+        hosts = ["node1", "node2"]
+        addresses = ["192.0.2.1", "192.0.2.2"]
+        partitions = ["{UUID(int=1)}", "{UUID(int=2)}"]
+        size_mib = 1024"""
+    )
+    lines = [x for x in disaster_recovery.build_recovery_commands(tmp_path, "nas") if x[0] != "#"]
+    assert "slipway storage create drbd mirror node1:/dev/DISK node2:/dev/DISK" in lines
+    assert "slipway ha add web --group prod --stopped --max-restarts 2" in lines
+    for _, *words in map(shlex.split, lines):
+        make_parser(words[0]).parse_args(words)

@@ -6,9 +6,11 @@ import tarfile
 import pytest
 
 from agent.__main__ import main, make_parser
+from agent.access.section import SECTION
 from agent.api.authentication import operations as tokens
 from agent.api.authentication import records
 from agent.backup import disaster_recovery, schedule
+from agent.configuration import read_section
 from agent.core.process import run
 from tests.unit.agent.backup.transfer.guests import MIB, make_disk
 from tests.unit.agent.own_node import define, stand_in
@@ -58,3 +60,18 @@ def test_guests_schedules_and_tokens_are_recovered(tmp_path, monkeypatch):
     assert "lack the node's guests" in str(
         disaster_recovery.build_recovery_commands(folder, "vault")
     )
+
+
+def test_a_recovered_guest_keeps_its_grants(tmp_path):
+    administrator = Administrator(tmp_path / "key")
+    disaster_recovery.set_backup_encryption_cert(administrator.certificate)
+    define("web", make_disk("web", "vda", "raw", MIB))
+    for line in ("backup run web --to vault", "acl grant operator --user nobody --guest web"):
+        assert main(line.split()) == 0
+    (grant,) = read_section(SECTION).grants
+    archive = disaster_recovery.back_up_configuration(tmp_path, 1)
+    folder = unpack(archive, administrator.key, tmp_path / "found")
+    run(["virsh", "undefine", "web"])
+    for line in disaster_recovery.build_recovery_commands(folder, "vault"):
+        assert line[0] == "#" or main(shlex.split(line)[1:]) == 0
+    assert read_section(SECTION).grants == (grant,)
