@@ -10,6 +10,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import SlipwayError
 from agent.definitions.sync import sync_definitions
 from agent.ha.memory import reconcile_memory
+from agent.ha.migration_history import reconcile_migrations
 from agent.ha.placement.enforcement import reconcile_constraints
 from agent.ha.replication.reconcile import reconcile_replication
 from agent.lifecycle.maintenance.drain import start_maintenance_if_needed
@@ -27,6 +28,7 @@ def reconcile_guests() -> list[str]:
     finally:
         # The whole cluster depends on this, whatever fails on this node.
         waiting = reconcile_constraints(local_node_name())
+        reconcile_migrations(local_node_name())
     return waiting
 
 

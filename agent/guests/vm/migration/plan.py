@@ -21,6 +21,7 @@ from agent.guests.vm.migration.allocation import plan_allocation
 from agent.guests.vm.migration.channel import Channel, adapt_options
 from agent.guests.vm.migration.firmware import send_firmware
 from agent.guests.vm.migration.offline import LocalVolume, plan_replication, plan_upload
+from agent.ha.migration_history import forget_migrations
 from agent.ha.model import HaGroup, HaResource
 from agent.ha.node_dependencies import HINT as TIES_HINT
 from agent.ha.placement.enforcement import update_constraints
@@ -293,6 +294,7 @@ def plan_ha_move(
 
     def admit(move: Callable[[], object]) -> object:
         update_constraints({moving.key: node})
+        forget_migrations(resource.id)
         note = Note(key=moving.key, kind="ha-move", identity=resource.id, node=node)
         note.save()
         result = move()
