@@ -5,15 +5,20 @@ from __future__ import annotations
 import logging
 from collections import defaultdict
 from collections.abc import Iterable
+from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 
 from agent.access.model import AccessConfig, Grant
 from agent.access.references import is_same_guest, parse_reference
 from agent.access.section import SECTION
-from agent.configuration import read_local_section
 from agent.configuration.records import SECTIONS
-from agent.configuration.store import UnreadableSectionError, open_local_store
+from agent.configuration.store import (
+    UnreadableSectionError,
+    decode_section,
+    open_local_store,
+    open_unsaved_store,
+)
 from agent.core.caller import Caller, Role
 
 log = logging.getLogger(__name__)
@@ -74,18 +79,19 @@ def _select_role(caller: Caller, grants: Iterable[Grant]) -> Role:
 
 def read_rights() -> Rights:
     """Return the current rights. The object stays the same until the section changes."""
-    path = open_local_store().folder / SECTIONS[SECTION.name].name
-    try:
-        status = path.stat()
-    except FileNotFoundError:
-        return _load_rights(path, 0, 0)
-    return _load_rights(path, status.st_ino, status.st_mtime_ns)
+    # A full disk must not keep a revoked grant in force.
+    for store in (open_unsaved_store(), open_local_store()):
+        with suppress(FileNotFoundError):
+            status = (store.folder / SECTIONS[SECTION.name].name).stat()
+            return _load_rights(store.folder, status.st_ino, status.st_mtime_ns)
+    return _load_rights(store.folder, 0, 0)
 
 
 @lru_cache(maxsize=1)
 def _load_rights(_path: Path, _inode: int, _modified: int) -> Rights:
     try:
-        return Rights(read_local_section(SECTION))
+        unsaved = open_unsaved_store().texts()
+        return Rights(decode_section(SECTION, open_local_store().texts() | unsaved))
     except UnreadableSectionError as error:
         log.error("no grant applies: %s", error.message)
         return Rights(AccessConfig())

@@ -19,7 +19,13 @@ from agent.configuration.model import NodeStatus, Section, SectionStatus, Stored
 from agent.configuration.records import SECTIONS
 from agent.configuration.secrets import files
 from agent.configuration.secrets.references import make_references
-from agent.configuration.store import Snapshot, decode_section, open_local_store, read_stored
+from agent.configuration.store import (
+    Snapshot,
+    decode_section,
+    open_local_store,
+    open_unsaved_store,
+    read_stored,
+)
 from agent.configuration.values import dump_value
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
@@ -58,8 +64,12 @@ def _read_file(kind: type[StatusT], path: Path) -> StatusT:
 
 def copy_section(section: Section[Any], snapshot: Snapshot) -> None:
     """Update this node's copy of a section that is taken over. Raises SlipwayError or OSError."""
-    if not snapshot.cluster:
-        return
+    if snapshot.cluster:
+        _save_section(section, snapshot)
+    SECTIONS[section.name].delete(open_unsaved_store())
+
+
+def _save_section(section: Section[Any], snapshot: Snapshot) -> None:
     record = SECTIONS[section.name]
     own, wanted = record.read(snapshot.local), read_stored(section.name, snapshot.texts)
     if section.records or wanted is None:
@@ -71,7 +81,11 @@ def copy_section(section: Section[Any], snapshot: Snapshot) -> None:
         files.save_secrets(new_secrets)
         wanted = StoredSection(value=data)
     if wanted != own:
-        record.write(open_local_store(), wanted)
+        try:
+            record.write(open_local_store(), wanted)
+        except OSError:
+            record.write(open_unsaved_store(), wanted)
+            raise
 
 
 def apply_section(section: Section[Any], *, force: bool = False) -> tuple[str, ...]:

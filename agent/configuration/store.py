@@ -76,6 +76,11 @@ def open_local_store() -> LocalRecordStore:
     return LocalRecordStore(paths.STATE / "records")
 
 
+def open_unsaved_store() -> LocalRecordStore:
+    """Return the store in RAM of newer sections that this node's disk has refused."""
+    return LocalRecordStore(paths.RUNTIME / "unsaved")
+
+
 @dataclass(frozen=True)
 class Snapshot:
     """The records at one moment. `texts` are the cluster's, or else the same as `local`."""
