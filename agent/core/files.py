@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
+from tempfile import TemporaryFile
 
 
 def temporary_path(path: Path) -> Path:
@@ -51,6 +52,12 @@ def write_if_changed(path: Path, text: str | bytes, *, mode: int = 0o644) -> boo
             return False
     write_atomically(path, text, mode=mode)
     return True
+
+
+def check_free_space(folder: Path) -> None:
+    """Raise OSError unless 16 MiB can be written there. Reported sizes include reserves."""
+    with TemporaryFile(dir=folder) as probe:
+        os.posix_fallocate(probe.fileno(), 0, 16 << 20)
 
 
 def _private(path: str, flags: int) -> int:

@@ -129,7 +129,8 @@ def check_owned_locally(kind: GuestKind, name: str, shared: RecordStore = Cib())
         ) from error
     if claim and claim.node != own:
         raise SlipwayError(
-            f"{format_guest_key(guest)} is on {claim.node}: {own} has only its replica",
-            hint=f"run the command on {claim.node}; to end replication: slipway replicate delete",
+            f"{format_guest_key(guest)} is on {claim.node}: {own} has at most a replica",
+            hint=f"if it has just migrated, try again, or run the command on {claim.node}; "
+            "to end replication: slipway replicate delete",
             code=ErrorCode.CONFLICT,
         )

@@ -12,6 +12,7 @@ from tests.cluster.members import (
     wait_for_ha,
     wait_for_owner,
 )
+from tests.lab.background import repeated
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
@@ -77,3 +78,24 @@ def test_an_ha_managed_vm_is_not_tied_to_the_target(members):
     boot(first, members)
     assert "cli-prefer" not in sh(second, "cibadmin --query --scope constraints")
     wait_for_ha(second, "web", second.name)
+
+
+def test_a_full_target_is_refused_before_pacemaker_would_restart_the_vm(members):
+    _, second, third = members
+    before = sh(second, "virsh domid web")
+    sh(third, "mount -t tmpfs -o size=1M full /var/lib/libvirt")
+    refused = second.run(["slipway", "migrate", "web", third.name], check=False)
+    sh(third, "umount /var/lib/libvirt")
+    assert "No space left" in refused.stderr and sh(second, "virsh domid web") == before
+
+
+def test_a_repeated_migration_is_completed_although_the_cib_changes(members):
+    _, second, third = members
+    with repeated(lambda: sh(second, "crm_attribute --name=noise --update=$(date +%s)"), 4):
+        for target in (third, second, third):
+            sh(second, f"slipway migrate web {target.name}")
+    assert sh(third, "virsh domstate --reason web") == "running (migrated)"
+    assert (
+        sh(third, "journalctl -q -t pacemaker-controld | grep -c 'Result of migrate_from'") == "2"
+    )
+    wait(second, "! cibadmin --query | grep 'operation=.migrate_to'")

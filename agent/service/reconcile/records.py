@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import json
-import os
 import time
 from contextlib import suppress
-from tempfile import TemporaryFile
 from xml.etree import ElementTree
 
 from agent.cluster.pacemaker import cib
@@ -14,12 +12,11 @@ from agent.cluster.pacemaker.query import run_query
 from agent.cluster.store.digests import get_digests_path, select_digests
 from agent.cluster.store.registry import SAVE_REQUEST, Watcher
 from agent.core.errors import CommandFailed, TransientError
-from agent.core.files import write_if_changed
+from agent.core.files import check_free_space, write_if_changed
 from agent.core.process import run
 from agent.core.wait import poll_until
 
 SAVING_SECONDS = 5
-PROBE_BYTES = 16 << 20
 
 
 def reconcile_records() -> list[str]:
@@ -52,8 +49,7 @@ def _resume_saving() -> None:
     Raises TransientError while the disk would refuse that, so that no change is made in vain.
     """
     try:
-        with TemporaryFile(dir=cib.SAVED.parent) as probe:
-            os.posix_fallocate(probe.fileno(), 0, PROBE_BYTES)
+        check_free_space(cib.SAVED.parent)
     except OSError as error:
         reason = f"Pacemaker has not saved the CIB in {cib.SAVED}: {error.strerror}"
         raise TransientError(reason) from None

@@ -108,7 +108,7 @@ def add_member(site, number, mounts):
     run(["mkfs.ext4", "-q", "-m0", disk, "4G"])
     run(["mount", "--mkdir", "-o", "loop", disk, folder])
     mounts.callback(run, ["umount", "--lazy", folder])
-    node = blank_with_share(site.lab, number, site.share)
+    node = blank_with_share(site.lab, number, site.share, guests=True)
     (logs := site.locate_logs(node)).mkdir(parents=True)
     run(["mount", "--bind", "--mkdir", logs, node.root / QEMU_LOGS])
     for name in WRITERS:

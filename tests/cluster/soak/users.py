@@ -13,7 +13,7 @@ from tests.cluster.soak.site import SECONDS, WRITERS, log
 
 MAX_OBJECTS = 2
 # No fault explains these errors.
-NEVER = "Traceback|unexpected error|^(403|501) "
+NEVER = "Traceback|/dev/net/tun|unexpected error|^(403|501) "
 
 
 class UnconfirmedError(Exception):

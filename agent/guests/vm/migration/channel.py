@@ -11,12 +11,19 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.caller import Role, acting_as, current_caller
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Request
 from agent.core.ports import format_host
 from agent.core.progress import warn
 from agent.core.wait import Backoff, retry_with_backoff
 from agent.definitions.mixed_versions import find_old_members
 from agent.guests.vm.migration import certificates
-from agent.guests.vm.migration.target import TrustReply, TrustRequest, exchange_certificates
+from agent.guests.vm.migration.target import (
+    TrustReply,
+    TrustRequest,
+    check_room,
+    exchange_certificates,
+)
 from agent.ha.plan import MIGRATION_URI
 from agent.ha.transfers.model import Route
 from agent.ha.transfers.query import find_route
@@ -82,6 +89,16 @@ def acting_as_administrator() -> AbstractContextManager[None]:
     """An operator may migrate a VM, but may not call the target's operations directly."""
     caller = current_caller()
     return acting_as(replace(caller, role=max(caller.role, Role.ADMINISTRATOR)))
+
+
+def check_target_room(node: str) -> None:
+    """Raise SlipwayError if the target reports a full disk. An older release reports nothing."""
+    try:
+        with acting_as_administrator():
+            router.call(check_room, Request(), node)
+    except SlipwayError as error:
+        if error.code is ErrorCode.CONFLICT:
+            raise
 
 
 def _exchange_certificates(node: str, dry_run: bool) -> str:

@@ -18,7 +18,7 @@ from agent.core.progress import Meter, metering, report_note
 from agent.core.wait import poll_until
 from agent.definitions.disk_dependencies import check_unused_by_guests, resolve_disk_path
 from agent.definitions.keys import make_guest_key, parse_guest_key
-from agent.guests.vm.migration.channel import Channel, prepare_channel
+from agent.guests.vm.migration.channel import Channel, check_target_room, prepare_channel
 from agent.guests.vm.migration.interrupted import noting_departure, settle_departures
 from agent.guests.vm.migration.plan import (
     MigratingGuest,
@@ -50,9 +50,11 @@ def migrate_guest(name: str, node: str, own: str, *, dry_run: bool = False) -> P
             settle_departures(make_guest_key("vm", name))
         here, what = read_migration_members(own), read_migrating_guest(name, may_fail=True)
         check_migration(what, node, here)
-        # Pacemaker would restart the VM if libvirt on the target does not respond yet.
+        # Pacemaker would restart the VM if libvirt on the target cannot accept it.
         is_vm = parse_guest_key(what.key)[0] == "vm"
         target = read_migration_target(node) if is_vm else MigrationTarget()
+        if what.resource:
+            check_target_room(node)
         channel = _choose_channel(what, node, own, dry_run)
         move = plan_migration(what, node, here, replace(target, channel=channel))
         if dry_run:

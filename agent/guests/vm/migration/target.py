@@ -13,6 +13,7 @@ from agent.cluster.pacemaker import corosync_conf
 from agent.core.caller import Role, current_caller
 from agent.core.command_plan import run_plan
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.files import check_free_space
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Request, operation
 from agent.guests.vm.migration import certificates, uploads
@@ -56,6 +57,19 @@ class UploadOffer(SessionOffer):
     """Also names the volume's file or device, without symbolic links."""
 
     path: Path
+
+
+@operation("migrate.check", role=Role.ADMINISTRATOR, changes=False)
+def check_room(_request: Request) -> None:
+    """Refuse a VM whose state and logs libvirt could not write on this node."""
+    try:
+        check_free_space(Path("/var/lib/libvirt"))
+    except OSError as error:
+        raise SlipwayError(
+            f"the system disk cannot take the VM's state: {error.strerror}",
+            hint="Free some space there, or choose another node.",
+            code=ErrorCode.CONFLICT,
+        ) from error
 
 
 @operation("migrate.trust", role=Role.ADMINISTRATOR, changes=True)

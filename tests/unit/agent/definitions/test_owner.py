@@ -27,7 +27,7 @@ def belongs_to(cib, node):
 
 def test_the_replica_of_another_members_guest_stays(cib):
     belongs_to(cib, "another")
-    with pytest.raises(SlipwayError, match="container mail is on another: .* its replica"):
+    with pytest.raises(SlipwayError, match="container mail is on another: .* a replica"):
         owner.check_owned_locally("container", "mail", cib)
 
 
