@@ -11,19 +11,19 @@ from agent.cluster.pacemaker import controller
 from agent.cluster.pacemaker.query import SECONDS
 from agent.core.process import run
 
-# A successful stop has superseded these, so the next election would drop them too.
-_FINISHED = (
-    "--xpath=/cib/status/node_state/lrm/lrm_resources/lrm_resource[@type='VirtualDomain']{}"
-    "/lrm_rsc_op[starts-with(@operation, 'migrate_')][@rc-code=0]"
+# The VM has left that node since. A `migrate_to` stays, as it may be the only sign of the VM on
+# its target. A failure stays until it expires, together with its count.
+_SUPERSEDED = (
+    "--xpath=/cib/status/node_state/lrm/lrm_resources/lrm_resource[@type='VirtualDomain']"
+    "/lrm_rsc_op[@operation='migrate_from'][@rc-code=0]"
     "[@call-id < ../lrm_rsc_op[@operation='stop'][@rc-code=0]/@call-id]"
 )
 
 
-def forget_migrations(resource: str = "") -> None:
-    """Delete the finished migrations of one resource, or of all. Raises SlipwayError."""
-    xpath = _FINISHED.format(resource and f"[@id='{resource}']")
-    if not run(["cibadmin", "--query", xpath], check=False, timeout=SECONDS).status:
-        run(["cibadmin", "--delete-all", "--force", xpath], timeout=SECONDS)
+def forget_migrations() -> None:
+    """Call this before anything that makes Pacemaker move guests. Raises SlipwayError."""
+    if not run(["cibadmin", "--query", _SUPERSEDED], check=False, timeout=SECONDS).status:
+        run(["cibadmin", "--delete-all", "--force", _SUPERSEDED], timeout=SECONDS)
 
 
 def reconcile_migrations(own: str) -> None:

@@ -85,8 +85,10 @@ def test_a_full_target_is_refused_before_pacemaker_would_restart_the_vm(members)
     before = sh(second, "virsh domid web")
     sh(third, "mount -t tmpfs -o size=1M full /var/lib/libvirt")
     refused = second.run(["slipway", "migrate", "web", third.name], check=False)
+    drain = sh(second, "slipway maintenance on node2 --dry-run")
     sh(third, "umount /var/lib/libvirt")
     assert "No space left" in refused.stderr and sh(second, "virsh domid web") == before
+    assert "node1" in drain and "under HA" not in drain
 
 
 def test_a_repeated_migration_is_completed_although_the_cib_changes(members):
@@ -98,4 +100,4 @@ def test_a_repeated_migration_is_completed_although_the_cib_changes(members):
     assert (
         sh(third, "journalctl -q -t pacemaker-controld | grep -c 'Result of migrate_from'") == "2"
     )
-    wait(second, "! cibadmin --query | grep 'operation=.migrate_to'")
+    wait(second, "test $(cibadmin --query | grep -c operation=.migrate_from) = 1")

@@ -37,6 +37,7 @@ from agent.guests.placement.new_guests import has_rules
 from agent.guests.vm.migration.executor import migrate_guest
 from agent.guests.vm.migration.plan import plan_ha_move
 from agent.guests.vm.migration.query import read_migrating_guest, read_migration_members
+from agent.ha.migration_history import forget_migrations
 from agent.ha.placement.enforcement import update_constraints
 from agent.lifecycle.maintenance import containers, query
 from agent.lifecycle.maintenance.model import (
@@ -80,6 +81,7 @@ def leave_maintenance(node: str, shared: RecordStore) -> None:
             hint="slipway maintenance status",
             code=ErrorCode.CONFLICT,
         )
+    forget_migrations()
     MAINTENANCE[node].delete(shared)
     pcs.unstandby_node(node)
 
@@ -166,6 +168,7 @@ def _leave(own: str, end: float, vms: set[str], shared: RecordStore) -> None:
             except SlipwayError as error:
                 log.warning("%s %s is shut down: %s", row.kind, row.name, error)
         update_constraints()
+        forget_migrations()
     except SlipwayError as error:
         log.warning("cannot drain the node, so its guests are shut down: %s", error)
 
@@ -235,6 +238,7 @@ def _empty(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
             shutdown.shut_down_local_guests(seconds, STOPPED_GUESTS_DIR, only={_key(row)})
     # Pacemaker must know where the other guests of its guests' rules are now.
     update_constraints()
+    forget_migrations()
     pcs.standby_node(own)
     if own not in parse_maintenance_records(shared.texts()):
         # Maintenance was ended meanwhile, and its unstandby may have preceded this standby.

@@ -17,6 +17,7 @@ from agent.definitions.replication_records import parse_replica_nodes
 from agent.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.placement.survey import survey_cluster
 from agent.guests.vm.migration import plan as migration
+from agent.guests.vm.migration.channel import check_target_room
 from agent.guests.vm.migration.plan import MigrationMembers, MigrationTarget
 from agent.guests.vm.migration.query import (
     read_migrating_guest,
@@ -72,9 +73,13 @@ def read_drain_plan(own: str) -> DrainPlan:
         - managed
     )
     targets = {node: _target(node) for node in free}
+    full = _find_full(free) if managed else {}
     residents = [
         GuestToDrain(
-            key, True, key in stops, barred={} if key in stops else _tied(key, members, targets)
+            key,
+            True,
+            key in stops,
+            barred={} if key in stops else _tied(key, members, targets, full),
         )
         for key in managed
     ]
@@ -91,8 +96,21 @@ def read_drain_plan(own: str) -> DrainPlan:
     return plan_drain(own, residents, free, survey_cluster().layout if residents else None)
 
 
+def _find_full(nodes: Collection[str]) -> dict[str, ProblemWithRemedy]:
+    found = {}
+    for node in nodes:
+        try:
+            check_target_room(node)
+        except SlipwayError as error:
+            found[node] = describe_error_with_remedy(error)
+    return found
+
+
 def _tied(
-    key: str, members: MigrationMembers, targets: Mapping[str, MigrationTarget | ProblemWithRemedy]
+    key: str,
+    members: MigrationMembers,
+    targets: Mapping[str, MigrationTarget | ProblemWithRemedy],
+    full: dict[str, ProblemWithRemedy],
 ) -> dict[str, ProblemWithRemedy]:
     """Return the reason, for each node, why Pacemaker could not move a guest as it is."""
     try:
@@ -100,7 +118,7 @@ def _tied(
         migration.check_no_node_dependencies(guest)
     except SlipwayError as error:
         return dict.fromkeys(targets, describe_error_with_remedy(error))
-    lacking, refused = _lacking_networks(key, guest.networks, targets), {}
+    lacking, refused = _lacking_networks(key, guest.networks, targets) | full, {}
     if not lacking or guest.resource is None:
         return {}
     for node in targets:
@@ -108,7 +126,7 @@ def _tied(
             migration.plan_ha_move(guest, guest.resource, node, members)
         except SlipwayError as error:
             refused[node] = describe_error_with_remedy(error)
-    # Pacemaker does not know the networks, so it must not choose if it could choose wrongly.
+    # Pacemaker knows neither networks nor disks, so it must not choose if it could be wrong.
     return refused | lacking if lacking.keys() - refused.keys() else {}
 
 

@@ -294,7 +294,7 @@ def plan_ha_move(
 
     def admit(move: Callable[[], object]) -> object:
         update_constraints({moving.key: node})
-        forget_migrations(resource.id)
+        forget_migrations()
         note = Note(key=moving.key, kind="ha-move", identity=resource.id, node=node)
         note.save()
         result = move()

@@ -47,13 +47,20 @@ def history(tmp_path):
         yield History(tmp_path / "cib.xml")
 
 
-@pytest.mark.parametrize("resource", ["", "vm-web"])
-def test_the_vm_is_always_known_to_be_on_its_target(history, resource):
+def test_the_vm_is_always_known_to_be_on_its_target(history):
     history.record("node2", "stop")
     history.record("node1", "start")
     for source, target in [("node1", "node2"), ("node2", "node1")] * 2:
         for _ in history.migrate(source, target):
             assert target in (before := history.locate())
-            forget_migrations(resource)
+            forget_migrations()
             assert history.locate() == before
         assert history.locate() == [target]
+
+
+def test_an_abandoned_migration_still_shows_the_vm_on_its_target(history):
+    history.record("node2", "stop")
+    next(history.migrate("node1", "node2"))
+    history.record("node1", "stop")
+    forget_migrations()
+    assert history.locate() == ["node2"]

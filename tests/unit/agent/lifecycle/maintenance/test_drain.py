@@ -57,6 +57,7 @@ class Node:
             lambda own: plan_drain(own, self.residents, ["node2"]),
         )
         monkeypatch.setattr(drain, "update_constraints", lambda: None)
+        monkeypatch.setattr(drain, "forget_migrations", lambda: None)
         monkeypatch.setattr(drain, "has_rules", lambda _name: False)
         monkeypatch.setattr(drain, "check_move", lambda *_, **__: None)
         self.home = set[str]()
