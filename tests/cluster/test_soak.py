@@ -20,8 +20,6 @@ from tests.cluster.soak.faults import FAULTS
 from tests.cluster.soak.site import WRITERS, log, open_site
 from tests.cluster.soak.users import ApiUser, Operator, ShellUser, read_facts
 
-pytestmark = [pytest.mark.lab, pytest.mark.matrix, CLIENT_WARNINGS]
-
 MINUTES = int(os.environ.get("SLIPWAY_SOAK_MINUTES", "120"))
 SEEDS = os.environ.get("SLIPWAY_SOAK_SEED", "1 2 3").split()
 # Pacemaker forgets a failure after ten minutes.
@@ -32,6 +30,8 @@ USAGE = """main() { systemctl show --value --property MainPID "$@" | grep '^[1-9
 for pid in $(main slipway-api slipway-rest slipway-watch) $(pgrep -o -P $(main slipway-api)); do
     echo $pid $(awk '/^RssAnon/ { print $2 }' /proc/$pid/status) $(ls /proc/$pid/fd | wc -l)
 done"""
+
+pytestmark = [pytest.mark.lab, pytest.mark.matrix(minutes=MINUTES + 25), CLIENT_WARNINGS]
 
 
 # The ID has the duration, so that a short run is not recorded as the long one.

@@ -21,7 +21,8 @@ from tests.results.recording import LONG
 from tests.results.store import FAILED, NOT_RUN, PASSED, Result, read_results, write_results
 
 EVERY_TEST = ("-m", f"{LONG} or not {LONG}")
-# The guess for a batch with a test that has not passed, unless it has already taken longer.
+# The guess for a batch with a test that has not passed, unless it has already taken longer, or its
+# marker says more: matrix(minutes=N).
 UNKNOWN_SECONDS = 600
 
 
@@ -31,6 +32,7 @@ class Batch:
 
     tests: list[str] = field(default_factory=list)
     long: list[str] = field(default_factory=list)
+    guess: int = UNKNOWN_SECONDS
 
     def rank(self, results):
         """Tests that have never run come first, then failed ones, then the oldest."""
@@ -40,7 +42,7 @@ class Batch:
     def estimate_seconds(self, results):
         own = [results[test] for test in self.long]
         is_known = all(each.outcome not in (NOT_RUN, FAILED) for each in own)
-        return max(sum(each.seconds for each in own), 0 if is_known else UNKNOWN_SECONDS)
+        return max(sum(each.seconds for each in own), 0 if is_known else self.guess)
 
 
 class Collector:
@@ -56,8 +58,9 @@ class Collector:
             shared = (repr(spec.params[x]) for x, scope in scopes if scope.value != "function")
             batch = self.batches[item.path, *shared]
             batch.tests.append(item.nodeid)
-            if item.get_closest_marker(LONG):
+            if marker := item.get_closest_marker(LONG):
                 batch.long.append(item.nodeid)
+                batch.guess = max(batch.guess, 60 * marker.kwargs.get("minutes", 0))
 
 
 def collect_batches(top, paths):

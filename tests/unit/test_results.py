@@ -33,6 +33,8 @@ def node(request):
 def test_first(node): node.append(1)
 @pytest.mark.matrix
 def test_second(node): assert node
+@pytest.mark.matrix(minutes=61)
+def test_soak(): pass
 """
 
 
@@ -83,7 +85,7 @@ def test_the_stalest_batches_that_fit_run_with_their_earlier_steps(project):
     done = run_module(project, "tests.results.stale", "--stale", "--minutes=60", "tests/test_a.py")
     assert done.status == 0, done
     assert (project / "order").read_text().split() == ["never", "failed", "old", "new"]
-    assert done.stdout.endswith("4 of 5 batches ran; 5 of 6 long tests have passed\n")
+    assert done.stdout.endswith("4 of 6 batches ran; 5 of 7 long tests have passed\n")
 
 
 def test_a_module_that_cannot_be_imported_loses_no_result(project):
