@@ -14,7 +14,7 @@ from agent.definitions.keys import parse_claims
 from agent.lifecycle.upgrade.releases import REPOSITORY, read_medium_releases
 from image.packaging import agent_deb
 from image.tryout.wait import wait_until
-from tests.cluster import replicas
+from tests.cluster import replicas, stored_formats
 from tests.cluster.busy import all_are_home, busy_members
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, laboratory
@@ -67,8 +67,8 @@ def read_versions(node: Node) -> list[str]:
 
 
 @pytest.fixture(scope="module")
-def upgraded(members: Members, old: str, builds: Path) -> tuple[str, int, str]:
-    """Upgrade a busy cluster; return the version, the last write before a backup, and a token."""
+def upgraded(members: Members, old: str, builds: Path):
+    """Upgrade; return the version, the last write before a backup, a token, and other data."""
     first, second, _ = members
     version = publish_build(builds, 1)
     first.run(["slipway", "storage", "add", "directory", "disks", "--path", "/srv"])
@@ -81,6 +81,7 @@ def upgraded(members: Members, old: str, builds: Path) -> tuple[str, int, str]:
     token = first.run(["slipway", "token", "create", "--node", "node4"]).stdout.strip()
     replicas.disk("spare", first).write_text("before")
     replicas.replicate("spare", first)
+    stored = stored_formats.store_everything(members) if old == "0.3.0" else None
     assert first.run(["slipway", "--version"]).stdout == f"slipway {old}\n"
     debs = [builds / f"build1/{FIXED}_1_all.deb"]
     # 0.1.0 has no upgrade command.
@@ -107,14 +108,12 @@ def upgraded(members: Members, old: str, builds: Path) -> tuple[str, int, str]:
     wait_for_steps(members, ["done", "done", "done"])
     wait_for_ha(second, "web", "node1")
     wait_for_owner(second, "db", "node1")
-    return version, written, token
+    return version, written, token, stored
 
 
-def test_the_cluster_is_upgraded_and_its_guests_run_on(
-    members: Members, upgraded: tuple[str, int, str]
-) -> None:
+def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, upgraded) -> None:
     first, second, _ = members
-    version, written, token = upgraded
+    version, written, token, stored = upgraded
     all_are_home(members, stops=1)
     assert [read_versions(node) for node in members] == [["1", version, version]] * 3
     assert "disks" in {each["name"] for each in said(first, "storage", "list")["storages"]}
@@ -136,6 +135,8 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(
     first.run(["slipway", "replicate", "run", "spare"])
     assert replicas.disk("spare", second).read_text() == "after"
     assert token and "node4" in second.run(["slipway", "token", "list"]).stdout
+    if stored is not None:
+        stored_formats.check_everything(members, stored)
 
 
 @pytest.mark.usefixtures("upgraded")
