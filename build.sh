@@ -315,10 +315,13 @@ apt_settings() {
     } | replace_file "$cache/apt/apt.conf"
 }
 
+# The build copies the manual's theme from the tree, together with its license notices.
+licenses='path-include=/usr/share/doc/*/copyright'
+
 tools_tree() {
     local packages key
     packages=$(grep -v '^#' "$top/image/tools.packages" | paste -sd,)
-    key=$(printf '%s' "$suite $packages" | sha256sum | cut -c-16)
+    key=$(printf '%s' "$suite $packages $licenses" | sha256sum | cut -c-16)
     tools=$cache/tools/$key
     mkdir -p "$cache/tools"
     # Commands inherit this lock, so it is held until the last one in the tree has exited.
@@ -339,7 +342,7 @@ make_tools_tree() {
         mmdebstrap --mode=root --variant=minbase --format=directory \
             --aptopt="$cache/apt/apt.conf" --dpkgopt=force-unsafe-io \
             --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/doc/*' \
-            --include="$1" "$suite" "$tools.partial" "$cache/apt/sources.list" \
+            --dpkgopt="$licenses" --include="$1" "$suite" "$tools.partial" "$cache/apt/sources.list" \
             >"$out/logs/tools.log" 2>&1 ||
             fail "the tools tree could not be created; see $out/logs/tools.log"
         mv "$tools.partial" "$tools"

@@ -8,7 +8,7 @@ from pathlib import Path
 # The package's location on a node, and in the checkout.
 CONSOLE_DIR, CONSOLE_SOURCES = Path("usr/share/cockpit/slipway-console"), Path("agent/console_page")
 # Debian's novnc depends on 110 MB of other packages, so its library is copied from the tools tree.
-# The package's copyright file has the license notices.
+# The license notices are in the checkout's novnc/LICENSE.txt.
 NOVNC = Path("/usr/share/novnc")
 NOVNC_FOLDERS = (NOVNC / "core", NOVNC / "vendor")
 # Nodes have the package libjs-xterm. The path is relative to the directory of the links.

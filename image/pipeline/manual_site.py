@@ -18,6 +18,8 @@ from image.packaging.deb import MANUAL_FILES
 from image.packaging.manpages import make_man_pages
 
 INDEX = "docs/README.md"
+# The site has scripts and styles of these packages.
+_BUNDLED = ("sphinx-common", "sphinx-basic-ng", "furo")
 # Some pages are linked, but are not in the sidebar.
 _ORPHAN = b"---\norphan: true\n---\n"
 # Cockpit's security policy forbids these. The theme's only one restores the chosen colours.
@@ -54,6 +56,8 @@ def build_manual_site(top: Path, target: Path) -> None:
         script = Path(scratch, "site/_static/scripts/furo.js")
         script.write_text(script.read_text().replace("import * as Gumshoe from", "import"))
         shutil.copytree(f"{scratch}/site", target, ignore=ignore, dirs_exist_ok=True)
+    notices = (Path("/usr/share/doc", name, "copyright").read_text() for name in _BUNDLED)
+    (target / "_static/copyright").write_text("\n".join(notices))
     (target / "manifest.json").write_text(render("manual/manifest.json"))
 
 

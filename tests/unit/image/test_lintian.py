@@ -24,6 +24,7 @@ def test_packages(tmp_path: Path) -> None:
     keys.folder.mkdir()
     keys.make()
     build_manual_site(TOP, tmp_path / "manual")
+    assert "the Sphinx team" in (tmp_path / "manual/_static/copyright").read_text()
     build_node_debs(
         TOP, TOP / "image/stacks/kvm-ha.toml", keys, tmp_path, manual=tmp_path / "manual"
     )
