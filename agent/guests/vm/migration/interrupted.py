@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from agent.cluster.names import local_node_name
 from agent.cluster.network import libvirt
-from agent.cluster.pacemaker import controller, corosync_conf, guard
+from agent.cluster.pacemaker import controller, guard
 from agent.cluster.pacemaker.cib import Cib, read_section
 from agent.cluster.pacemaker.query import SECONDS
 from agent.core.command_plan import destructive_command, plan_described_call, run_plan
@@ -20,6 +20,7 @@ from agent.definitions.archive import ARCHIVE_DIR, archive_definition
 from agent.definitions.claims import write_claim
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.keys import parse_claims, parse_guest_key
+from agent.definitions.owner import list_members
 from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR, list_autostart_guests, list_ha_guests
 from agent.definitions.unfinished import Note, list_notes
 from agent.guests.vm.migration.plan import MigratingGuest, MigrationPlan
@@ -69,8 +70,8 @@ def settle_departure(note: Note) -> None:
     name, there = parse_guest_key(note.key)[1], libvirt.member_uri(note.node)
     if not _is_defined(note, hypervisor.SYSTEM_URI):
         return
-    claim, conf = parse_claims(Cib().texts()).get(note.key), corosync_conf.read_corosync_conf()
-    if not conf or note.node not in (each.name for each in conf.nodes):
+    claim = parse_claims(Cib().texts()).get(note.key)
+    if note.node not in list_members():
         return
     if claim and claim.node == local_node_name():
         if _is_defined(note, there):
