@@ -8,7 +8,9 @@ target, and may start it on a third node too.
 from __future__ import annotations
 
 from agent.cluster.pacemaker import controller
+from agent.cluster.pacemaker.guard import NO_MATCH
 from agent.cluster.pacemaker.query import SECONDS
+from agent.core.errors import CommandFailed
 from agent.core.process import run
 
 # The VM has left that node since. A `migrate_to` stays, as it may be the only sign of the VM on
@@ -22,8 +24,11 @@ _SUPERSEDED = (
 
 def forget_migrations() -> None:
     """Call this before anything that makes Pacemaker move guests. Raises SlipwayError."""
-    if not run(["cibadmin", "--query", _SUPERSEDED], check=False, timeout=SECONDS).status:
+    found = run(["cibadmin", "--query", _SUPERSEDED], check=False, timeout=SECONDS)
+    if found.status == 0:
         run(["cibadmin", "--delete-all", "--force", _SUPERSEDED], timeout=SECONDS)
+    elif found.status != NO_MATCH:
+        raise CommandFailed(found.argv, found.status, found.stderr)
 
 
 def reconcile_migrations(own: str) -> None:

@@ -7,6 +7,7 @@ from xml.etree.ElementTree import SubElement, parse, tostring
 import pytest
 
 from agent.core import process
+from agent.core.errors import CommandFailed
 from agent.ha.migration_history import forget_migrations
 from tests.generated_cib import build_cib
 
@@ -64,3 +65,9 @@ def test_an_abandoned_migration_still_shows_the_vm_on_its_target(history):
     history.record("node1", "stop")
     forget_migrations()
     assert history.locate() == ["node2"]
+
+
+def test_an_unreadable_history_is_not_taken_for_an_empty_one(history):
+    history.path.write_text("<cib")
+    with pytest.raises(CommandFailed):
+        forget_migrations()
