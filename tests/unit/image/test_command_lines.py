@@ -6,8 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from agent import __version__
 from agent.core.errors import SlipwayError
 from agent.node import stack
+from image.core.changelog import read_newest_release
 from image.core.chroot import make_mksquashfs_command
 from image.core.debian_archive import list_stack_packages
 from image.media.iso import IsoContents, esp_size_kib, make_xorriso_command
@@ -71,3 +73,8 @@ def test_the_epoch_is_the_newest_release(tmp_path: Path) -> None:
     changelog.write_text("# Changes\n")
     with pytest.raises(SlipwayError, match="no release"):
         read_release_epoch(changelog)
+
+
+def test_the_changelog_dates_this_version():
+    """Otherwise the packages would ship the changes of the previous release."""
+    assert read_newest_release(TOP / "CHANGELOG.md").version == __version__
