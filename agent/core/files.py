@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import secrets
 from collections.abc import Iterator
@@ -9,6 +10,8 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryFile
+
+from agent.core.progress import warn
 
 
 def temporary_path(path: Path) -> Path:
@@ -31,6 +34,9 @@ def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o644) -> Non
             os.fchmod(stream.fileno(), mode)
             os.fsync(stream.fileno())
         os.replace(new, path)
+    except OSError as error:
+        error.filename = error.filename or str(path)
+        raise
     finally:
         new.unlink(missing_ok=True)
     folder = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
@@ -58,6 +64,17 @@ def check_free_space(folder: Path) -> None:
     """Raise OSError unless 16 MiB can be written there. Reported sizes include reserves."""
     with TemporaryFile(dir=folder) as probe:
         os.posix_fallocate(probe.fileno(), 0, 16 << 20)
+
+
+@contextmanager
+def tolerate_full_disk(consequence: str) -> Iterator[None]:
+    """Only warn if the block runs out of space. What frees space must not need any."""
+    try:
+        yield
+    except OSError as error:
+        if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+            raise
+        warn(f"{consequence}: {error.strerror}")
 
 
 def _private(path: str, flags: int) -> int:

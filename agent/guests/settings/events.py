@@ -13,6 +13,7 @@ from agent.access.rights import pool_of
 from agent.core.caller import current_caller
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import SlipwayError
+from agent.core.files import tolerate_full_disk
 from agent.core.progress import listening, warn
 from agent.definitions.identity import GuestId, identify
 from agent.definitions.keys import GuestKind, make_guest_key
@@ -101,7 +102,10 @@ def deleting(guest: GuestId, *, dry_run: bool = False, successor: str = "") -> I
         yield
         return
     own, pool = attachment.read_own_settings(guest), pool_of(guest.key)
-    record = kept.keep(guest, own, successor or guest.key)
+    record = kept.make_record(guest, own, successor or guest.key)
+    risk = f"the settings of {guest.name} are lost if its deletion is interrupted"
+    with nullcontext() if successor else tolerate_full_disk(risk):
+        kept.save(guest, record)
     try:
         yield
     except BaseException:

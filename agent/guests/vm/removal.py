@@ -18,6 +18,7 @@ from agent.core.command_plan import (
     plan_described_call,
 )
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.files import tolerate_full_disk
 from agent.core.operation import Operation, apply_plan
 from agent.core.preconditions import require_output
 from agent.core.progress import warn
@@ -70,7 +71,8 @@ def plan_local_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
     )
 
     def archive_and_run(step: Callable[[], object]) -> object:
-        archive_definition(LIBVIRT_DEFINITIONS_DIR / f"{vm.name}.xml")
+        with tolerate_full_disk(f"the definition of {vm.name} is not archived"):
+            archive_definition(LIBVIRT_DEFINITIONS_DIR / f"{vm.name}.xml")
         for volume in filter(is_managed, map(read_storages().find_volume, list_owned_sources(vm))):
             if seen := volume.inspect():
                 note_volume(vm.name, volume, seen.identity)
