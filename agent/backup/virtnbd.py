@@ -30,6 +30,13 @@ WARNING_CONSEQUENCES = {
     "freeze": "its file systems were not frozen, so the backup is only crash-consistent: ",
     "thaw": "its file systems may still be frozen (virsh domfsthaw releases them): ",
 }
+# Ends the job of the VM $1 if it has the socket $2, and deletes the files that begin with $3.
+# An aborted job ends a little later, and libvirt refuses the next backup until then.
+END_JOB_SCRIPT = """has_job() { virsh backup-dumpxml --domain "$1" 2>/dev/null | grep -qF "$2"; }
+if has_job "$@" && virsh domjobabort --domain "$1"; then
+    for _ in $(seq 100); do has_job "$@" && sleep 0.1 || break; done
+fi
+rm --force "$3"*"""
 
 
 def run_backup_tool(guest: str, socket: Path, call: Callable[[], object]) -> object:
@@ -44,11 +51,8 @@ def run_backup_tool(guest: str, socket: Path, call: Callable[[], object]) -> obj
         with uninterruptible():
             _stop_nbd_servers(f"{socket}.")
             with suppress(SlipwayError):
-                if str(socket) in run(["virsh", "backup-dumpxml", guest], check=False).stdout:
-                    run(["virsh", "domjobabort", guest], check=False)
+                run(["sh", "-c", END_JOB_SCRIPT, "sh", guest, socket, f"{socket}."], check=False)
                 run(["virsh", "domfsthaw", guest], check=False)
-            for path in socket.parent.glob(f"{socket.name}.*"):
-                path.unlink(missing_ok=True)
         raise
 
 

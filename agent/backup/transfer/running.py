@@ -13,7 +13,7 @@ from xml.etree.ElementTree import Element, SubElement
 from agent.backup.plan import CREATE_SCRATCH_DIR, SCRATCH_DIR
 from agent.backup.transfer.segments import SegmentedDisk
 from agent.backup.transfer.tracking import start_tracking
-from agent.backup.virtnbd import WARNING_CONSEQUENCES
+from agent.backup.virtnbd import END_JOB_SCRIPT, WARNING_CONSEQUENCES
 from agent.core.cancellation import raise_if_cancelled, uninterruptible
 from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed, SlipwayError
@@ -27,13 +27,6 @@ from agent.node.qemu_monitor import call_monitor
 from agent.storage.space import Space
 from agent.storage.volumes.nbd import connect_to_export
 
-# Ends the job of the VM $1 if it has the socket $2, and deletes the files that begin with $3.
-# An aborted job ends a little later, and libvirt refuses the next backup until then.
-END_JOB_SCRIPT = """has_job() { virsh backup-dumpxml --domain "$1" 2>/dev/null | grep -qF "$2"; }
-if has_job "$@" && virsh domjobabort --domain "$1"; then
-    for _ in $(seq 100); do has_job "$@" && sleep 0.1 || break; done
-fi
-rm --force "$3"*"""
 # libvirt would keep the job and the freeze of a killed process forever. This script waits for the
 # end of its input or for a signal. Each line of the input tells it whether the VM is frozen.
 WATCHDOG_SCRIPT = f"""trap : INT TERM

@@ -105,12 +105,15 @@ def test_a_cancelled_backup_leaves_no_job_frozen_file_system_or_disk_lock(tmp_pa
         raise Cancelled
 
     virsh = tmp_path / "virsh"
-    virsh.write_text(f'#!/bin/sh\necho "$1" >>{log}\necho "<server socket=\'{socket}\'/>"\n')
+    # The job is listed once more after the abort.
+    virsh.write_text(f'#!/bin/sh\necho "$1" >>{log}\n[ $(wc -l <{log}) -gt 3 ] || echo {socket}\n')
     virsh.chmod(0o755)
+    argv = ["env", f"PATH={tmp_path}:/usr/bin"]
     with pytest.MonkeyPatch.context() as patch, pytest.raises(Cancelled):
-        patch.setattr(virtnbd, "run", lambda argv, **options: run([virsh, *argv[1:]], **options))
+        patch.setattr(virtnbd, "run", lambda words, **options: run([*argv, *words], **options))
         virtnbd.run_backup_tool("web", socket, start_and_cancel)
-    assert log.read_text().split() == ["backup-dumpxml", "domjobabort", "domfsthaw"]
+    query = "backup-dumpxml"
+    assert log.read_text().split() == [query, "domjobabort", query, query, "domfsthaw"]
     assert poll_until(bool, lambda: run(["qemu-img", "check", disk], check=False).status == 0, 10)
     assert not list(tmp_path.glob("web.socket*"))
 

@@ -1,6 +1,6 @@
 """libvirt ends an aborted backup job only after virsh has returned."""
 
-from agent.backup.transfer.running import END_JOB_SCRIPT
+from agent.backup.virtnbd import END_JOB_SCRIPT
 from agent.core.process import run
 
 # The job is listed twice more after the abort.
