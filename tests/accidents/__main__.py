@@ -22,10 +22,12 @@ def main(seed: str, seconds: str, pool: str | None = None) -> None:
     make_parser()
     with TemporaryDirectory(dir="/var/tmp") as backups, TemporaryDirectory(dir="/srv") as storages:
         node = Node(Path(backups), seed)
-        machines = Machines(node, Path(storages))
+        (for_vms := Path(storages, "vms")).mkdir()
+        (for_containers := Path(storages, "containers")).mkdir()
+        machines = Machines(node, for_vms)
         node.parts = [Containers(node, choose_storage(config.load(), pool)), machines]
         both, own = list(node.parts), choose_storage(config.load(), pool)
-        disks = ContainerDisks(node, own, Path(storages), pool or "local")
+        disks = ContainerDisks(node, own, for_containers, pool or "local")
         node.parts.append(disks)
         with TemporaryDirectory(dir="/srv") as folder:
             node.parts.append(volumes := Volumes(node, Path(folder)))

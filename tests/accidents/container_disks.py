@@ -18,10 +18,10 @@ from agent.guests.container.renaming import read_unfinished_rename
 from agent.guests.templates.store import STORE_DIR, TemplateStore
 from agent.node.storage import Directory
 from agent.storage import registry
+from tests.accidents import BTRFS
 from tests.accidents.containers import create_container
 from tests.accidents.node import Node
 from tests.foreign_guests import make_tar
-from tests.root.agent.guests.disks_in_memory import BTRFS
 
 STORAGE, TEMPLATE = "container-files", "accidents"
 FILES = {"etc/hosts": b"", "content": b"shipped", "srv/content": b"shipped"}
@@ -34,7 +34,7 @@ class ContainerDisks:
     """texts: what the disks say that somebody wants; folder: for a storage of raw files."""
 
     def __init__(self, node: Node, storage: ContainerStorage, folder: Path, pool: str = "local"):
-        self.node, self.name, self.pools = node, "shop", (pool, STORAGE)
+        self.node, self.name, self.pools = node, "store", (pool, STORAGE)
         registry.save(STORAGE, Directory(path=folder), "")
         create_container(self.name, storage)
         self.texts: set[str] = set()
@@ -159,7 +159,7 @@ class ContainerDisks:
 
     def rename(self) -> None:
         """An interrupted rename is repeated."""
-        new = self.node.name("shop")
+        new = self.node.name("store")
         self.slipway("rename", self.name, new)
         if read_unfinished_rename(self.name):
             self.node.surely("container", "rename", self.name, new)

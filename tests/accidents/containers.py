@@ -104,7 +104,7 @@ class Containers(Guests):
         """Nothing is mounted after a power cut."""
         for place in LXC_DIR.glob("*/rootfs"):
             while place.is_mount():
-                run(["umount", place])
+                run(["umount", "--recursive", place])
 
     def steps(self) -> Sequence[Callable[[], object]]:
         return (*super().steps(), self.snapshot, self.rollback, self.clone)

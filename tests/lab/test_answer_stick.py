@@ -26,7 +26,8 @@ CHOICES: dict[str, dict[str, Any]] = {
     "a name": {"disk-list": ["vda"]},
     "a serial number": {"disk-list": ["LAB-vdb"]},
     "a link": {"disk-list": ["/dev/disk/by-id/virtio-LAB-vdc"]},
-    "the stick's name": {"disk-list": ["sda"]},
+    # The ISO's own stick is sda.
+    "the stick's name": {"disk-list": ["sdb"]},
     "all that udev knows": {"filter": {"DEVTYPE": "disk"}},
     "any of several": {"filter": {"ID_SERIAL": "LAB-vd*", "ID_BUS": "*"}},
     "all of several": {"filter": {"DEVTYPE": "*", "DEVNAME": "*"}, "filter-match": "all"},

@@ -151,6 +151,7 @@ class Home:
         """Remove guests and shared storages: the servers end with these tests, the nodes do not."""
         for row in self.said("node1", "ha", "list")["guests"]:
             self.remove(row["node"] or "node1", row["name"])
+        self.known("node1")
         for node in self.members:
             for storage in ("nas", "share"):
                 self.slipway(node, "storage", "remove", storage)

@@ -132,7 +132,8 @@ def test_missing_roles_are_no_problems_and_their_commands_say_so(filer):
 
     def read_report():
         overview = json.loads(filer.ssh.output("slipway", "overview", "--json"))
-        return overview if overview["nodes"]["node1"]["parts"]["health"]["value"] else None
+        health = overview["nodes"]["node1"]["parts"]["health"]["value"]
+        return overview if health and health["time"] else None
 
     overview = wait_until(read_report, 600, "the first health check", where="filer", interval=10)
     parts = overview["cluster"]["parts"] | overview["nodes"]["node1"]["parts"]

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from agent.definitions.keys import definition_copy_path
 from agent.node.storage import MOUNTS
 from image.tryout.cluster import SETTLE_TIMEOUT, make_cluster_ready_predicate
 from image.tryout.fleet import FAILURE_PATTERN, JOIN_TIMEOUT, EmulatedMember
@@ -39,8 +40,11 @@ def nas(members: Members) -> Iterator[Path]:
     with servers.nfs(empty_folder("planned-stop"), members[0].installed.spec.dilation) as files:
         yield files
         slipway(members[0], "ha", "remove", "web")
-        members[0].ssh.run(["virsh", "destroy web; undefine web"])
+        (holder,) = (each for each in members if "web" in writers.running(each.ssh))
+        holder.ssh.run(["virsh", "destroy web; undefine web"])
+        forgotten = f"while [ -e {definition_copy_path('vm-web')} ]; do sleep 1; done"
         for member in members:
+            member.ssh.run(["sh", "-c", forgotten], limit=JOIN_TIMEOUT)
             slipway(member, "storage", "remove", "nas")
 
 

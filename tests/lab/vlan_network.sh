@@ -53,10 +53,13 @@ slipway network set dmz --vlan 30
 reaches 10.25.0.30
 is_cut_off 10.25.0.20
 
-# A bridge that NetworkManager restarts loses this port.
+# A bridge that NetworkManager restarts loses this port. The lock holds the reconciler back.
+exec 9>/run/slipway/networks.lock
+flock 9
 port=$(ip -oneline link show type veth | grep -o ' sn_[0-9a-f]*p@' | tr -d ' @')
 if [ "$kind" = ovs ]; then ovs-vsctl del-port "$port"; else ip link set "$port" nomaster; fi
 is_cut_off 10.25.0.30
+exec 9>&-
 slipway network apply
 reaches 10.25.0.30
 

@@ -21,9 +21,10 @@ from agent.core.process import sh
 from agent.definitions.lxc.model import LXC_DIR
 from agent.node import config
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
+from tests.accidents import BTRFS
 
 # Where disks are subvolumes, volumes and datasets.
-BTRFS, POOL, DATASET = "/var/lib/libvirt/guests", "/dev/pool", "tank"
+POOL, DATASET = "/dev/pool", "tank"
 
 STORAGES = {
     "btrfs": Directory(path=Path(BTRFS)),
