@@ -1,7 +1,7 @@
 """A bridge with stations in network namespaces, between which real packets are sent.
 
 It needs only the agent and the standard library, so it also runs on an emulated node:
-`python3 -m tests.firewall_wire` checks the stateful rules, which need nf_conntrack_bridge.
+`tests/kernel` checks the stateful rules, which need nf_conntrack_bridge.
 """
 
 from __future__ import annotations
@@ -215,8 +215,3 @@ def check_migration(settings: dict[str, object]) -> None:
             seconds = PATIENCE_SECONDS if is_kept else SILENCE_SECONDS
             assert arrives(server, client, seconds) == is_kept, state
             assert outside.is_blocked(one, 22)
-
-
-if __name__ == "__main__":
-    check_stateful_rules()
-    print("passed")

@@ -176,6 +176,13 @@ def host(
         yield host
 
 
+def pytest_collection_modifyitems(items):
+    """A skip would mean that this machine lacks something, so these cases are left out."""
+    items[:] = (
+        x for x in items if not x.get_closest_marker("zfs") or "zfs" in x.callspec.params["host"]
+    )
+
+
 @pytest.fixture(scope="session")
 def home_host(installer: Installer) -> Iterator[InstalledHost]:
     """A node with LVM and the ZFS pool `tank`, where no guest runs."""

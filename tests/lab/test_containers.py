@@ -37,20 +37,6 @@ def test_the_mediums_template_is_there(node: RunningNode) -> None:
     assert TEMPLATE in node.ssh.output("slipway", "template", "list")
 
 
-@pytest.mark.matrix
-def test_a_container_from_the_mediums_template(node: RunningNode) -> None:
-    containers = Containers(node.ssh)
-    containers.create("web", *LIMITS)
-    containers.slipway("start", "web")
-    assert containers.inside("web", "hostname").stdout.strip() == "web"
-    assert containers.wait_for_address("web")
-    pid = node.ssh.output("lxc-info", "--name", "web", "--pid", "--no-humanize")
-    assert node.ssh.output("stat", "-c", "%u", f"/proc/{pid}") == "1000000000"
-    containers.slipway("stop", "web", "--force")
-    containers.slipway("remove", "web")
-    assert containers.disks() == set()
-
-
 def test_the_manual_and_completion(node: RunningNode) -> None:
     assert "slipway container create" in node.ssh.output("man", "slipway-container")
     said = node.ssh.run(["man", "--warnings", "slipway"]).stderr

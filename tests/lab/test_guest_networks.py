@@ -7,11 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab import accidents, firewall_scenarios
+from tests.lab import firewall_scenarios
 from tests.lab.containers import LIMITS, Containers
 from tests.lab.firewall_scenarios import reaches, set_address
 from tests.lab.host import Host
-from tests.places import TOP
 from tests.unit.agent.guests.templates.server import serving
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -113,13 +112,6 @@ def test_open_vswitch(host: Host, other: list[str]) -> None:
 
 
 test_the_firewall_of_a_guest = firewall_scenarios.test_the_firewall_of_a_guest
-
-
-def test_stateful_firewall_rules(host: Host) -> None:
-    """The kernels that run the unit tests may lack connection tracking in bridges."""
-    accidents.copy_to(host.ssh)
-    host.ssh.copy(TOP / "tests/firewall_wire.py", "/root/tests/firewall_wire.py")
-    host.ssh.run([*accidents.PYTHON, "tests.firewall_wire"], limit=900)
 
 
 def test_slipways_firewall_with_real_guests(host: Host, other: list[str]) -> None:

@@ -110,9 +110,8 @@ def test_a_thin_pool(host: Host, disk: str) -> None:
     host.run("vgremove", "--yes", "fast")
 
 
+@pytest.mark.zfs
 def test_a_dataset(host: Host, disk: str) -> None:
-    if not host.on_zfs:
-        pytest.skip("only a node with ZFS has its tools")
     host.run("zpool", "create", "tank", disk)
     host.run("zfs", "create", "-o", "slipway:thin=on", "tank/guests")
     host.run("slipway", "storage", "add", "zfs", "tank", "--dataset", "tank/guests")
@@ -160,10 +159,9 @@ def test_shared_lvm_with_one_path_lost(host: Host) -> None:
     host.run("nft", "delete table ip san")
 
 
+@pytest.mark.zfs
 def test_zfs_over_iscsi(host: Host) -> None:
     """The node is its own storage server, for which it needs LIO's library from Debian."""
-    if not host.on_zfs:
-        pytest.skip("only a node with ZFS has its tools")
     install = "apt-get update && apt-get install --yes python3-rtslib-fb"
     if host.ssh.run(["sh", "-c", install], check=False, limit=900).status:
         pytest.skip("the node cannot reach Debian's archive")

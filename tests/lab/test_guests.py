@@ -36,9 +36,8 @@ def test_hardware_virtualization_is_used(host: Host) -> None:
     assert "<domain type='kvm'" in host.guests.virsh("dumpxml", "base")
 
 
+@pytest.mark.zfs
 def test_volumes_of_zfs_are_sparse(host: Host, other: list[str]) -> None:
-    if not host.on_zfs:
-        pytest.skip("only a node with ZFS has such a pool")
     host.ssh.run(
         ["virsh", "vol-create", "local-zfs", "/dev/stdin"], input=COCKPITS_VOLUME.format("cockpit")
     )
@@ -52,9 +51,8 @@ def test_volumes_of_zfs_are_sparse(host: Host, other: list[str]) -> None:
     host.guests.virsh("vol-delete", "--pool", "local-zfs", "cockpit")
 
 
+@pytest.mark.zfs
 def test_a_volume_of_zfs_goes_back_and_is_cloned(host: Host, other: list[str]) -> None:
-    if not host.on_zfs:
-        pytest.skip("only a node with ZFS has such a pool")
     guests, volume = host.guests, "rpool/data/zvol"
     other += ["zvol", "zclone"]
     guests.create("zvol", "pool=local-zfs,size=0.25")

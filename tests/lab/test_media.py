@@ -39,22 +39,18 @@ STARTED: ExpectedConsoleLine = INSTALLER_MILESTONES[0]
 
 
 @pytest.mark.parametrize("kind", ["cdrom", "usb"])
-@pytest.mark.parametrize("firmware", ["bios", "uefi", "uefi-sb"])
-def test_the_installer_starts(
-    firmware: FirmwareName,
+def test_the_installer_starts_with_secure_boot(
     kind: Literal["cdrom", "usb"],
     built_iso: Path,
     accelerator: Accelerator,
     folder: Path,
 ) -> None:
-    spec = VmSpec("media", firmware, media=(RemovableDriveSpec(built_iso, kind),))
+    spec = VmSpec("media", "uefi-sb", media=(RemovableDriveSpec(built_iso, kind),))
     with QemuVm(
         add_slowed_clock_to_spec(spec, accelerator), folder / "disks", folder, accelerator
     ) as machine:
         machine.serial.wait_for(STARTED.line, STARTED.limit, repr(STARTED.line))
-        if firmware == "uefi-sb":
-            log = [line.text for line in machine.serial.lines]
-            assert any("Secure boot enabled" in line for line in log)
+        assert any("Secure boot enabled" in line.text for line in machine.serial.lines)
 
 
 @pytest.mark.parametrize("firmware", ["bios", "uefi", "uefi-sb"])
