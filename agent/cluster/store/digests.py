@@ -14,8 +14,8 @@ from pathlib import Path
 from agent.cluster.store.registry import RECORD_TYPES, Watcher
 
 FOLDER = Path("/run/slipway/records")
-# A shorter text is its own digest, so that a number can be read from the file.
-DIGEST_CHARACTERS = 16
+# A shorter text is its own digest, so that the configuration's revision can be read from the file.
+DIGEST_CHARACTERS = 24
 
 
 def get_digests_path(watcher: Watcher) -> Path:

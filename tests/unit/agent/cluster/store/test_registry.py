@@ -10,6 +10,7 @@ import pytest
 
 from agent.cluster.store.digests import select_digests
 from agent.cluster.store.registry import RECORD_TYPES, Watcher
+from agent.configuration.records import HEAD
 from tests.places import TOP
 
 THE_STORE = (
@@ -118,3 +119,9 @@ def test_records_are_accessed_only_through_registered_types():
         for line in find_bypasses(source)
     ]
     assert bypasses == []
+
+
+def test_every_revision_can_be_read_from_the_digests():
+    for number in (1, 100, 10**9):
+        texts = {HEAD.name: HEAD.codec.format(number)}
+        assert HEAD.read(select_digests(Watcher.CONFIGURATION, texts)) == number
