@@ -13,11 +13,11 @@ from agent.cluster.pacemaker.query import SECONDS
 from agent.core.errors import CommandFailed
 from agent.core.process import run
 
+_VMS = "--xpath=/cib/status/node_state/lrm/lrm_resources/lrm_resource[@type='VirtualDomain']"
 # The VM has left that node since. A `migrate_to` stays, as it may be the only sign of the VM on
 # its target. A failure stays until it expires, together with its count.
 _SUPERSEDED = (
-    "--xpath=/cib/status/node_state/lrm/lrm_resources/lrm_resource[@type='VirtualDomain']"
-    "/lrm_rsc_op[@operation='migrate_from'][@rc-code=0]"
+    f"{_VMS}/lrm_rsc_op[@operation='migrate_from'][@rc-code=0]"
     "[@call-id < ../lrm_rsc_op[@operation='stop'][@rc-code=0]/@call-id]"
 )
 
@@ -29,6 +29,13 @@ def forget_migrations() -> None:
         run(["cibadmin", "--delete-all", "--force", _SUPERSEDED], timeout=SECONDS)
     elif found.status != NO_MATCH:
         raise CommandFailed(found.argv, found.status, found.stderr)
+
+
+def has_migration_failed(resource: str, since: float) -> bool:
+    """Return whether Pacemaker has recorded a failed live migration that began after that time."""
+    failed = f"[starts-with(@operation, 'migrate_')][@rc-code!=0][@last-rc-change>={int(since)}]"
+    argv = ["cibadmin", "--query", f"{_VMS}[@id='{resource}']/lrm_rsc_op{failed}"]
+    return run(argv, check=False, timeout=SECONDS).status == 0
 
 
 def reconcile_migrations(own: str) -> None:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
 from tests.cluster.ceph_steps import sh, wait
 from tests.cluster.laboratory import wait_online
 from tests.cluster.members import (
@@ -22,6 +23,8 @@ TRAP = """#!/bin/sh
 case "$*" in "{words} "*) {work}; rm "$0"; : >/run/trapped; exec sleep infinity ;; esac
 exec {path} "$@"
 """
+# The VM has no system that would obey the shutdown.
+STOP_AFTER_FAILURE = "! crm_mon -1 | grep -q '^Failed Resource' || virsh destroy web || :"
 
 
 @pytest.fixture(scope="module")
@@ -55,6 +58,16 @@ def test_a_vm_that_was_not_handed_over_stays(members):
     cut_power_in(first, "migrate db node2", "virsh migrate", '/usr/bin/virsh "$@"')
     assert list_defined([second]) == ["db"]
     boot(first, members)
+    assert list_defined(members) == ["db", "", ""]
+
+
+def test_a_target_that_could_not_save_the_definition_forgets_the_vm(members):
+    first, second, _ = members
+    sh(second, f"mount --bind --read-only {LIBVIRT_DEFINITIONS_DIR} {LIBVIRT_DEFINITIONS_DIR}")
+    assert first.run(["slipway", "migrate", "db", second.name], check=False).status
+    assert sh(second, "virsh list --all --transient --name") == "db"
+    sh(second, f"umount {LIBVIRT_DEFINITIONS_DIR}")
+    wait(first, "slipway reconcile run unfinished >&2")
     assert list_defined(members) == ["db", "", ""]
 
 
@@ -95,9 +108,18 @@ def test_a_repeated_migration_is_completed_although_the_cib_changes(members):
     _, second, third = members
     with repeated(lambda: sh(second, "crm_attribute --name=noise --update=$(date +%s)"), 4):
         for target in (third, second, third):
-            sh(second, f"slipway migrate web {target.name}")
+            assert "restarted" not in sh(second, f"slipway migrate web {target.name} 2>&1")
     assert sh(third, "virsh domstate --reason web") == "running (migrated)"
     assert (
         sh(third, "journalctl -q -t pacemaker-controld | grep -c 'Result of migrate_from'") == "2"
     )
     wait(second, "test $(cibadmin --query | grep -c operation=.migrate_from) = 1")
+
+
+def test_a_migration_that_became_a_restart_says_so(members):
+    first, _, third = members
+    hook = "/etc/libvirt/hooks/qemu.d/refuse"
+    first.run(["install", "/dev/stdin", hook], input='#!/bin/sh\n[ "$2" != migrate ]\n')
+    with repeated(lambda: sh(third, STOP_AFTER_FAILURE), 2):
+        assert "was restarted" in sh(third, f"slipway migrate web {first.name} 2>&1")
+    assert sh(first, "virsh domstate --reason web") == "running (booted)"

@@ -53,8 +53,7 @@ def migrate_guest(name: str, node: str, own: str, *, dry_run: bool = False) -> P
         # Pacemaker would restart the VM if libvirt on the target cannot accept it.
         is_vm = parse_guest_key(what.key)[0] == "vm"
         target = read_migration_target(node) if is_vm else MigrationTarget()
-        if what.resource:
-            check_target_room(node)
+        check_target_room(node)
         channel = _choose_channel(what, node, own, dry_run)
         move = plan_migration(what, node, here, replace(target, channel=channel))
         if dry_run:

@@ -82,6 +82,10 @@ def settle_departure(note: Note) -> None:
                 return
             # This proves that the claim is current.
             write_claim(Cib(), note.key, replace(claim, generation=claim.generation + 1))
+            # A target that could not save the definition keeps a stopped, transient VM, which
+            # libvirt can neither destroy nor undefine.
+            xml = hypervisor.read_definition(name, there, stored=True)
+            run(["virsh", "--connect", there, "define", "/dev/stdin"], input=xml, check=False)
             _undefine(note, there)
     elif name not in hypervisor.list_active_vms():
         is_expected = claim and claim.node == note.node and note.key not in list_ha_guests()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -12,6 +13,7 @@ from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import Command, command, destructive_command, plan_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition
+from agent.core.progress import warn
 from agent.definitions.disk_locations import VmDisk
 from agent.definitions.keys import OwnershipClaim, format_guest_key, parse_guest_key
 from agent.definitions.mappings import check_mapped_on
@@ -21,7 +23,7 @@ from agent.guests.vm.migration.allocation import plan_allocation
 from agent.guests.vm.migration.channel import Channel, adapt_options
 from agent.guests.vm.migration.firmware import send_firmware
 from agent.guests.vm.migration.offline import LocalVolume, plan_replication, plan_upload
-from agent.ha.migration_history import forget_migrations
+from agent.ha.migration_history import forget_migrations, has_migration_failed
 from agent.ha.model import HaGroup, HaResource
 from agent.ha.node_dependencies import HINT as TIES_HINT
 from agent.ha.placement.enforcement import update_constraints
@@ -297,8 +299,14 @@ def plan_ha_move(
         forget_migrations()
         note = Note(key=moving.key, kind="ha-move", identity=resource.id, node=node)
         note.save()
+        begin = time.time()
         result = move()
         note.forget()
+        if has_migration_failed(resource.id, begin):
+            warn(
+                f"the live migration failed, so {format_guest_key(moving.key)} was restarted on "
+                f"{node}; see: pcs status"
+            )
         return result
 
     wait = f"--wait={MIGRATION_TIMEOUT_SECONDS}"
