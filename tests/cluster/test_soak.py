@@ -26,10 +26,15 @@ SEEDS = os.environ.get("SLIPWAY_SOAK_SEED", "1 2 3").split()
 ALERT_SECONDS = 720
 # The allocator and the caches vary this much without a leak.
 MEMORY_TOLERANCE, FILES_TOLERANCE = 1.1, 4
-USAGE = """main() { systemctl show --value --property MainPID "$@" | grep '^[1-9]'; }
-for pid in $(main slipway-api slipway-rest slipway-watch) $(pgrep -o -P $(main slipway-api)); do
+# A unit's main process may be only the client of a worker, which the service has forked for it.
+USAGE = """service=$(systemctl show --value --property MainPID slipway-api)
+workers=$(for unit in api rest watch; do
+    pgrep --oldest --parent $service --cgroup /system.slice/slipway-$unit.service || exit
+done)
+for pid in $service $workers; do
     echo $pid $(awk '/^RssAnon/ { print $2 }' /proc/$pid/status) $(ls /proc/$pid/fd | wc -l)
 done"""
+COMPLAINTS = "journalctl --quiet --unit='slipway*' --grep='Traceback|is damaged' || :"
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix(minutes=MINUTES + 25), CLIENT_WARNINGS]
 
@@ -74,6 +79,8 @@ def run_round(site, users, fault, victim, chance):
         user.check(facts)
     for name in WRITERS:
         site.check_writer(name)
+    for node in site.members:
+        assert not sh(node, COMPLAINTS)
 
 
 def read_usage(node):
@@ -105,7 +112,8 @@ def test_nothing_is_lost_or_left_behind(site, seed):
         for fault in chance.sample(FAULTS, len(FAULTS)):
             run_round(site, users, fault, chance.choice(victims), chance)
             usages.append(read_usage(steady))
-    log("confirmed:", *(user.confirmed for user in users), "PID, KiB and files:", *usages)
+            log("PID, KiB and files:", usages[-1])
+    log("confirmed:", *(user.confirmed for user in users))
     assert all(user.confirmed.total() >= len(usages) / 2 for user in users)
     for user in administrators:
         assert user.confirmed.keys() >= {"create_vm", "set_vm", "create_pool"}
