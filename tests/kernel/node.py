@@ -56,11 +56,15 @@ def take_disk():
     return str(Path(next(BLANK)).resolve(strict=True))
 
 
+def start_libvirt(settings=QEMU):
+    Path("/etc/libvirt/qemu.conf").write_text(settings)
+    sh("libvirtd </dev/null >/dev/console 2>&1 &")
+    wait_until(lambda: run(["virsh", "uri"], check=False).status == 0, 600, "libvirt", pause=1)
+
+
 @cache
 def start_node():
     Path("/etc/corosync/corosync.conf").unlink(missing_ok=True)
-    Path("/etc/libvirt/qemu.conf").write_text(QEMU)
-    sh("libvirtd </dev/null >/dev/console 2>&1 &")
     config.PATH.parent.mkdir(exist_ok=True)
     config.PATH.write_text(SETTINGS)
     # As on a real disk, the group cannot pay for an automatic extension.
@@ -71,7 +75,7 @@ def start_node():
     sh("ip link add vmbr0 up type bridge; echo root:1000000000:65537 | tee /etc/subuid /etc/subgid")
     Path("/run/template").mkdir()
     add_template(Path("/run/template"))
-    wait_until(lambda: run(["virsh", "uri"], check=False).status == 0, 600, "libvirt", pause=1)
+    start_libvirt()
     hypervisor.register_pool("local", Directory(path=POOL_PATH))
 
 
