@@ -81,6 +81,16 @@ def delete_conflicting_snapshots(node: str, dataset: str) -> None:
         )
 
 
+def delete_partial_transfer(dataset: str) -> None:
+    """Delete what an interrupted transfer has left while this disk was a replica.
+
+    It blocks the deletion of its base snapshot, and would be resumed when the guest has left again.
+    """
+    # Without a snapshot, the partial transfer would be the dataset itself.
+    if list_snapshots(dataset):
+        run(["zfs", "receive", "-A", dataset], check=False)
+
+
 def prune(dataset: str, targets: Sequence[str], reached: Collection[str]) -> None:
     """Delete unneeded snapshots here and on the targets that were reached. Raises CommandFailed."""
     here = dict(list_snapshots(dataset))
@@ -90,7 +100,8 @@ def prune(dataset: str, targets: Sequence[str], reached: Collection[str]) -> Non
         if complete
         else superseded_source_snapshots(list(here), reached)
     )
-    run_plan((command("zfs", "destroy", f"{dataset}@{name}") for name in gone), undo=False)
+    # With -d, the origin of a diverged disk is deleted only together with that disk.
+    run_plan((command("zfs", "destroy", "-d", f"{dataset}@{name}") for name in gone), undo=False)
     kept = here.keys() - gone
     for node in reached:
         _prune_replica(node, dataset, kept)
@@ -100,7 +111,6 @@ def _prune_replica(node: str, dataset: str, here: Collection[str]) -> None:
     there = list_replica_snapshots(node, dataset)
     gone = prunable_replica_snapshots(list(there), here)
     for first in range(0, len(gone), DELETE_BATCH_SIZE):
-        # With -d, the origin of a diverged disk is deleted only together with that disk.
         each = [
             f"zfs destroy -d '{dataset}'@{name}" for name in gone[first : first + DELETE_BATCH_SIZE]
         ]

@@ -46,6 +46,7 @@ def update_replica(what: plan.GuestDisks, node: str, route: Route = Route()) -> 
     """Update the member's replica, and return the number of bytes sent. Raises SlipwayError."""
     # This comes first, so that an unreachable member costs no snapshot.
     for dataset in what.datasets:
+        snapshots.delete_partial_transfer(dataset)
         snapshots.delete_conflicting_snapshots(node, dataset)
     unique = f"{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}-{secrets.token_hex(3)}"
     name = plan.make_snapshot_name(what, node, unique)
@@ -54,11 +55,24 @@ def update_replica(what: plan.GuestDisks, node: str, route: Route = Route()) -> 
     sent = 0
     for dataset, each in zip(what.datasets, plan.plan_send(what, node, route), strict=True):
         progress = SendProgress(f"Replicating {dataset} to {node}")
+        has_quota = _copy_quota(node, dataset)
         run(each.argv, on_line=progress.read_line)
+        if not has_quota:
+            _copy_quota(node, dataset)
         output = "\n".join(progress.messages)
         sent += plan.parse_sent_bytes(output)
         _verify(node, dataset, name, output)
     return sent
+
+
+def _copy_quota(node: str, dataset: str) -> bool:
+    """syncoid copies a container disk's size only with a first transfer that is not interrupted.
+
+    Return False if the replica does not exist yet, or its node runs 0.3.0 or older.
+    """
+    quota = run(["zfs", "get", "-H", "-p", "-o", "value", "refquota", dataset]).stdout.strip()
+    asked = plan.make_ssh_command(node, f"zfs set refquota={quota} '{dataset}'")
+    return quota in ("-", "0") or run(asked.argv, check=False).status == 0
 
 
 def _is_running(name: str) -> bool:

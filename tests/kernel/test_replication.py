@@ -1,0 +1,157 @@
+"""A VM's two zvols are replicated to the second VM, with syncoid, SSH and its forced command."""
+
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+from agent.core.errors import SlipwayError
+from agent.core.process import run
+from agent.core.progress import listening
+from agent.definitions.keys import OwnershipClaim
+from agent.ha.replication import plan, snapshots, ssh_keys
+from agent.ha.replication.align import roll_back_to_common_snapshot
+from agent.ha.replication.diverged_disks import list_snapshots
+from agent.ha.replication.transfer import update_replica
+from tests.kernel import KERNEL
+from tests.kernel.inside import on_node2
+from tests.kernel.node import create_pool, sh
+
+pytestmark = [*KERNEL, pytest.mark.matrix]
+DATASETS = FIRST, SECOND = "tank/sent-vda", "tank/sent-vdb"
+DISKS = plan.GuestDisks("vm-sent", OwnershipClaim("node1", ()), DATASETS)
+TOKEN = f"zfs get -Ho value receive_resume_token {SECOND}"
+MEMBERS = {"node1": ("10.9.0.1",), "node2": ("10.9.0.2",)}
+# The forced command's mbuffer, which loses the end of the second disk's stream.
+CUTTER = Path("/usr/local/bin/mbuffer")
+CUT = f"""#!/bin/sh
+case $SSH_ORIGINAL_COMMAND in *{SECOND}*) head -c 1M; cat >/dev/null ;; *) cat ;; esac
+"""
+
+
+def prepare_target(keys):
+    create_pool()
+    sh(f"ssh-keygen -q -t ed25519 -N '' -f {ssh_keys.HOST_KEY.with_suffix('')}")
+    ssh_keys.write_changed_files(ssh_keys.render_ssh_files({"node1": keys}, MEMBERS, "node2"))
+    record = f'<nvpair name="slipway-disks-vm-sent" value="node1:{",".join(DATASETS)}"/>'
+    Path("/var/lib/pacemaker/cib/cib.xml").write_text(record)
+    sh("usermod --password '*' root; /usr/sbin/sshd -o UsePAM=no")
+    return ssh_keys.ensure_local_keys().split()
+
+
+@cache
+def connect():
+    create_pool()
+    own = ssh_keys.ensure_local_keys(host=plan.SSH_KEY_PATH.with_suffix(".pub")).split()
+    known = {"node2": on_node2(prepare_target, own)}
+    ssh_keys.write_changed_files(ssh_keys.render_ssh_files(known, MEMBERS, "node1"))
+    sh("echo 10.9.0.2 node2 >>/etc/hosts")
+
+
+def read(*datasets):
+    script = "zvol_wait >&2; dd if=/dev/zvol/{} bs=1M iflag=direct | md5sum"
+    return [sh(script.format(each)) for each in datasets or DATASETS]
+
+
+def write():
+    for each in DATASETS:
+        sh(f"zvol_wait; dd if=/dev/urandom of=/dev/zvol/{each} bs=1M count=3 conv=nocreat,fsync")
+    sh("zpool sync tank")
+    return read()
+
+
+def replicate():
+    sent = update_replica(DISKS, "node2")
+    for each in DATASETS:
+        snapshots.prune(each, ["node2"], ["node2"])
+    assert on_node2(read) == read()
+    return sent
+
+
+def replicate_without_target():
+    with pytest.raises(SlipwayError):
+        update_replica(replace(DISKS, datasets=(SECOND,)), "localhost")
+    return sh(TOKEN)
+
+
+def cut_transfer():
+    on_node2(sh, f"cat >{CUTTER} <<'END'\n{CUT}END\nchmod +x {CUTTER}")
+    try:
+        with pytest.raises(SlipwayError):
+            update_replica(DISKS, "node2")
+    finally:
+        on_node2(sh, f"rm {CUTTER}")
+    assert on_node2(sh, TOKEN) != "-"
+
+
+def destroy():
+    listing = "zfs list -Ho name -S name | grep /sent-"
+    sh(f"udevadm settle; {listing} | xargs -rn1 zfs destroy -r; udevadm settle")
+
+
+@pytest.fixture(autouse=True)
+def empty_pools():
+    connect()
+    yield
+    destroy()
+    on_node2(destroy)
+
+
+@pytest.fixture
+def first():
+    """Return the contents of the first replica."""
+    for each in DATASETS:
+        sh(f"zfs create -o volmode=dev -sV 8M {each}")
+    contents = write()
+    replicate()
+    return contents
+
+
+def test_changes_arrive_with_progress_and_one_snapshot_stays(first):
+    write()
+    with listening((messages := []).append):
+        assert replicate() >> 20 in (5, 6)
+    assert max(each.done or 0 for each in messages) >> 20 == 3
+    (left,) = list_snapshots(FIRST)
+    assert on_node2(list_snapshots, FIRST) == [list(left)]
+
+
+def test_a_transfer_that_was_cut_off_continues(first):
+    write()
+    cut_transfer()
+    write()
+    replicate()
+
+
+def test_a_replica_that_was_cut_off_starts_from_one_instant(first):
+    second = write()
+    cut_transfer()
+    assert on_node2(read) == [second[0], first[1]]
+    on_node2(roll_back_to_common_snapshot, DATASETS)
+    assert on_node2(read) == first
+    assert on_node2(replicate_without_target) == "-"
+    replicate()
+
+
+def test_the_newer_data_of_a_former_owner_is_kept(first):
+    newer, kept = on_node2(write), []
+    for each in DATASETS:
+        guids = [guid for _, guid in list_snapshots(each)]
+        asked = plan.plan_remote_diverged_rename("node2", each, "returned-1", guids)
+        kept.append(run(asked.argv).stdout.strip())
+    for _ in range(2):
+        write()
+        replicate()
+    assert on_node2(read, *kept) == newer
+    # The guest has returned to that node, which now prunes as the source.
+    on_node2(snapshots.prune, FIRST, [], [])
+    assert len(on_node2(list_snapshots, FIRST)) == 1
+
+
+def test_the_replica_of_a_container_grows_with_its_disk():
+    sh(f"zfs create {FIRST}")
+    for size in (67_200_000, 200 << 20):
+        sh(f"zfs set refquota={size} {FIRST}")
+        update_replica(replace(DISKS, datasets=(FIRST,)), "node2")
+        assert on_node2(sh, f"zfs get -Hpo value refquota {FIRST}") == str(size)
