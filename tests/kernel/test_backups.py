@@ -17,8 +17,8 @@ CONFINED = """security_driver = "apparmor"
 stdio_handler = "file"
 cgroup_controllers = []
 """
-STOP = """kill $(cat /run/libvirtd.pid)
-timeout 120 sh -c 'while [ -e /run/libvirtd.pid ]; do sleep 0.2; done'"""
+# libvirtd hangs if it is asked to end just after its start.
+STOP = "pid=$(cat /run/libvirtd.pid); kill -KILL $pid; timeout 120 tail --pid=$pid -f /dev/null"
 
 
 @pytest.fixture(autouse=True)
