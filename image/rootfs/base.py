@@ -43,3 +43,10 @@ def build_base_tree(stack: SoftwareStack, apt: Path, folder: Path, hear: OutputL
         run(["sed", "--in-place", "/^ARRAY/d; /^# .* auto-generated on /d", mdadm])
     with mount_system_filesystems(root):
         run_in_chroot(root, ["locale-gen"], on_line=hear)
+    clamp_file_times(root)
+
+
+def clamp_file_times(root: Path) -> None:
+    """Date no file after the step's epoch. The tree is reused for releases with later epochs."""
+    clamp = 'find "$1" -newermt "@$epoch" -exec touch --no-dereference --date="@$epoch" {} +'
+    run(["sh", "-c", f'epoch=$SOURCE_DATE_EPOCH; [ -z "$epoch" ] || {clamp}', "sh", root])

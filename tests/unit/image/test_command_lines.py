@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
@@ -12,9 +13,10 @@ from agent.node import stack
 from image.core.changelog import read_newest_release
 from image.core.chroot import make_mksquashfs_command
 from image.core.debian_archive import list_stack_packages
+from image.core.reproducible import fix_environment
 from image.media.iso import IsoContents, esp_size_kib, make_xorriso_command
 from image.pipeline.build import read_release_epoch
-from image.rootfs.base import make_bootstrap_command
+from image.rootfs.base import clamp_file_times, make_bootstrap_command
 from tests.places import TOP
 
 
@@ -78,3 +80,12 @@ def test_the_epoch_is_the_newest_release(tmp_path: Path) -> None:
 def test_the_changelog_dates_this_version():
     """Otherwise the packages would ship the changes of the previous release."""
     assert read_newest_release(TOP / "CHANGELOG.md").version == __version__
+
+
+def test_the_base_tree_does_not_show_when_it_was_built(tmp_path):
+    (tmp_path / "shipped").touch()
+    os.utime(tmp_path / "shipped", (5, 5))
+    (tmp_path / "generated").symlink_to("shipped")
+    with fix_environment(9):
+        clamp_file_times(tmp_path)
+    assert [(tmp_path / x).lstat().st_mtime for x in ("shipped", "generated", ".")] == [5, 9, 9]
