@@ -1,5 +1,7 @@
 """A migration's process dies at its critical steps, and the cluster removes what is left."""
 
+from itertools import permutations
+
 import pytest
 
 from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
@@ -102,6 +104,18 @@ def test_a_full_target_is_refused_before_pacemaker_would_restart_the_vm(members)
     sh(third, "umount /var/lib/libvirt")
     assert "No space left" in refused.stderr and sh(second, "virsh domid web") == before
     assert "node1" in drain and "under HA" not in drain
+
+
+def test_a_drain_sends_no_other_vm_to_a_full_target(members):
+    first, *others = members
+    define(first, domain("db"))
+    wait_for_owner(first, "db", first.name)
+    sh(first, "virsh start db")
+    for full, free in permutations(others):
+        sh(full, "mount -t tmpfs -o size=1M full /var/lib/libvirt")
+        drain = sh(first, "slipway maintenance on node1 --dry-run")
+        sh(full, "umount /var/lib/libvirt")
+        assert free.name in drain and full.name not in drain
 
 
 def test_a_repeated_migration_is_completed_although_the_cib_changes(members):

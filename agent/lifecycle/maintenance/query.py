@@ -73,7 +73,7 @@ def read_drain_plan(own: str) -> DrainPlan:
         - managed
     )
     targets = {node: _target(node) for node in free}
-    full = _find_full(free) if managed else {}
+    full = _find_full(free) if managed or others else {}
     residents = [
         GuestToDrain(
             key,
@@ -85,7 +85,7 @@ def read_drain_plan(own: str) -> DrainPlan:
     ]
     for key in others:
         moves = parse_guest_key(key)[0] == "vm" and key not in stops
-        barred = _barred(key, members, targets) if moves else {}
+        barred = _barred(key, members, targets) | full if moves else {}
         copied = frozenset(free) if _is_shared(key) else replicated.get(key, frozenset())
         if copied and parse_guest_key(key)[0] == "container" and _has_local_mounts(key):
             copied = frozenset()
