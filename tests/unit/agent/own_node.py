@@ -102,6 +102,10 @@ def own_folders(memory: Path, name: str = "node1") -> Iterator[None]:
         os.chdir(place)
 
 
+def fill(folder):
+    run(["sh", "-c", "cat /dev/zero >filler"], cwd=folder, check=False)
+
+
 def install(*names: str) -> None:
     """Put programs of tests/data/programs in the place of the node's own, in such folders."""
     for name in names:

@@ -60,6 +60,10 @@ class Pool(dict[str, Volume]):
                 self[name].snapshots = older | self[name].snapshots
                 for each in older:
                     del self[source].snapshots[each]
+            case "get", *_, "refquota", _:
+                return "-"
+            case "receive", "-A", _:
+                pass
             case "destroy", *_, name:
                 dataset, _, label = name.partition("@")
                 del (self[dataset].snapshots if label else self)[label or dataset]

@@ -24,7 +24,7 @@ from tests.unit.agent.backup.transfer.guests import (
     restore,
 )
 from tests.unit.agent.backup.vms import IMAGES, images
-from tests.unit.agent.own_node import define
+from tests.unit.agent.own_node import define, fill
 
 pytestmark = pytest.mark.usefixtures("node", "vault")
 
@@ -36,10 +36,6 @@ def small_file_system(folder, mib):
         yield
     finally:
         run(["umount", "--lazy", folder])
-
-
-def fill(folder):
-    run(["sh", "-c", "cat /dev/zero >filler"], cwd=folder, check=False)
 
 
 def remount_read_only(folder):

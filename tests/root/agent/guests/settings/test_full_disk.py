@@ -11,8 +11,8 @@ from agent.definitions.names import is_on_this_node
 from agent.guests.changes import delete_guest
 from agent.guests.settings import kept
 from agent.storage.images import POOL_PATH
-from tests.root.agent.backup.transfer.test_space import fill
 from tests.root.agent.guests.settings.guests import create, delete, protect, read_ports
+from tests.unit.agent.own_node import fill
 
 STATE = Path("/var/lib/slipway")
 
