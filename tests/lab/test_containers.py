@@ -117,6 +117,7 @@ def test_containers_survive_a_power_cut(host: InstalledHost) -> None:
     containers.create("idle", *LIMITS)
     for name in (*STORAGES, "idle"):
         containers.slipway("start", name)
+        assert containers.inside(name, "hostname").stdout.strip() == name
     host.run("sync", limit=COMMAND_LIMIT)
     host.cut_power()
     for name in STORAGES:
