@@ -100,7 +100,8 @@ def test_at_rest_nothing_is_told(members: Members, mailbox: Mailbox) -> None:
     """What it costs each member is noted, in percent of a core."""
 
     def used(node: Node) -> float:
-        units = (node.cgroups / node.name).glob("system.slice/slipway-[wo]*.service/cpu.stat")
+        system = node.cgroups / node.name / "system.slice"
+        units = [system / f"slipway-{name}.service/cpu.stat" for name in ("watch", "api")]
         return sum(int(path.read_text().split()[1]) for path in units) / 1e6
 
     rounds(members[0], 2)

@@ -106,7 +106,7 @@ def members(lab, tmp_path_factory):
         first,
         "vm start web",
         f"container create app --template {TEMPLATE} --storage nas --disk 600M "
-        f"--ip {CONTAINER}/24 --start",
+        f"--ip {CONTAINER}/24 --node node1 --start",
     )
     wait_for(lambda: answers(first, VM, 81, "app"), "the container to reach the VM")
     slipway(

@@ -131,7 +131,7 @@ def test_stopping_needs_confirmation(cluster: Cluster) -> None:
     page.wait(lambda: page.run(FOCUSED) == "dialog-input-force", "the focus in the dialog")
     page.keys(Keys.SPACE)
     page.shows("dialog", "Unsaved data in web is lost")
-    assert "slipway vm stop web --force" in page.expand("dialog")
+    page.wait(lambda: "slipway vm stop web --force" in page.expand("dialog"), "the command")
     page.submit()
     page.shows("vm-web", "stopped")
     assert state_of(first, "web") == "shut off"

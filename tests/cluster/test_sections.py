@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import tomllib
+from functools import partial
 
 import pytest
 
@@ -124,4 +125,5 @@ def test_the_other_sections_are_applied_and_exported(members):
     (third.root / "root/same.toml").write_text(text)
     slipway(third, "config apply /root/same.toml")
     assert slipway(third, "config history").stdout == history
-    wait_for(lambda: slipway(first, "config status").stdout.count(": applied") == 3, "all nodes")
+    status = partial(slipway, first, "config status", check=False)
+    wait_for(lambda: status().stdout.count(": applied") == 3, "all nodes")

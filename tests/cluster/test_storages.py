@@ -80,10 +80,11 @@ def test_vm_commands_on_ceph(host: Host, ceph: Path) -> None:
     assert rbd("ls") == ""
 
 
-def test_gluster(host: Host, address: str) -> None:
+def test_gluster(lab, host: Host, address: str) -> None:
     with servers.gluster(empty_folder("gluster"), address) as files:
         add = ("slipway", "storage", "add", "gluster", "brick")
-        host.run(*add, "--server", "192.0.2.1", "--server", address, "--volume", servers.SHARE)
+        absent = lab.switch.address(250, 0)
+        host.run(*add, "--server", absent, "--server", address, "--volume", servers.SHARE)
         image = f"gluster://{address}/{servers.SHARE}/on-brick.qcow2"
         host.run("qemu-img", "create", "-f", "qcow2", image, "64M")
         host.guests.virsh("pool-refresh", "brick")
