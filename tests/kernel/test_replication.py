@@ -1,5 +1,6 @@
 """A VM's two zvols are replicated to the second VM, with syncoid, SSH and its forced command."""
 
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -9,6 +10,7 @@ import pytest
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.progress import listening
+from agent.core.wait import wait_until
 from agent.definitions.keys import OwnershipClaim
 from agent.ha.replication import plan, snapshots, ssh_keys
 from agent.ha.replication.align import roll_back_to_common_snapshot
@@ -28,6 +30,9 @@ CUTTER = Path("/usr/local/bin/mbuffer")
 CUT = f"""#!/bin/sh
 case $SSH_ORIGINAL_COMMAND in *{SECOND}*) head -c 1M; cat >/dev/null ;; *) cat ;; esac
 """
+BLACKHOLE = "ipproto tcp dport 22 blackhole"
+# The source's mbuffer, which keeps a transfer going for as long as its connection lasts.
+TRICKLE = "#!/bin/sh\nhead -c 1M; while head -c 1; do sleep 1; done\n"
 
 
 def prepare_target(keys):
@@ -121,6 +126,27 @@ def test_a_transfer_that_was_cut_off_continues(first):
     write()
     cut_transfer()
     write()
+    replicate()
+
+
+def test_both_ends_give_up_a_connection_that_has_gone_silent(first):
+    def count_receivers():
+        return int(on_node2(sh, "pgrep -cf '^zfs receive' || true"))
+
+    write()
+    CUTTER.write_text(TRICKLE)
+    CUTTER.chmod(0o755)
+    with ThreadPoolExecutor() as pool:
+        transfer = pool.submit(update_replica, DISKS, "node2")
+        try:
+            wait_until(count_receivers, 120, "the transfer to begin", pause=2)
+            sh(f"ip rule add {BLACKHOLE}")
+            assert isinstance(transfer.exception(timeout=150), SlipwayError)
+        finally:
+            CUTTER.unlink()
+            # As after a reboot, the source knows nothing of the connection.
+            sh(f"ss --kill dport = 22; ip rule delete {BLACKHOLE}")
+    wait_until(lambda: not count_receivers(), 240, "the target to give up", pause=2)
     replicate()
 
 

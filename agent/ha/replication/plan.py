@@ -37,6 +37,8 @@ SSH_OPTIONS = {
     "StrictHostKeyChecking": "yes",
     "UserKnownHostsFile": str(KNOWN_HOSTS),
     "IdentitiesOnly": "yes",
+    # A run holds the guest's lock, and TCP alone needs up to two hours to notice a dead target.
+    "ServerAliveInterval": "20",
 }
 _UNIT_BYTES = {"KB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30}
 
