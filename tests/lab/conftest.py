@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import pytest
 
@@ -35,6 +36,7 @@ from tests.lab.installer import Installer
 from tests.lab.nodes import home_specs, with_guests
 from tests.lab.rotation import part_of_this_commit
 from tests.lab.tiny_guest import make_initrd
+from tests.unlock_servers import Tpm
 
 # Tests that run side by side have a folder each.
 LAB = iso.OUT / "lab" / os.environ.get("PYTEST_XDIST_WORKER", "")
@@ -95,6 +97,13 @@ def folder(request: pytest.FixtureRequest) -> Iterator[Path]:
     made = empty_folder(request.node.name)
     yield made
     shutil.rmtree(made / "disks", ignore_errors=True)
+
+
+@pytest.fixture
+def tpm():
+    # The path of a socket is limited to 107 characters.
+    with TemporaryDirectory() as place:
+        yield Tpm(Path(place, "state"))
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:

@@ -8,8 +8,6 @@ import secrets
 import time
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
-from pathlib import Path
-from tempfile import TemporaryDirectory
 
 import pytest
 
@@ -32,7 +30,7 @@ from tests.lab.installer import START_LIMIT
 from tests.lab.kernel_update import install_update, obtain_update
 from tests.lab.nodes import RESCUE_KEY, power_off
 from tests.lab.person import AtScreen, AtSerialLine
-from tests.unlock_servers import Administrator, Tang, Tpm
+from tests.unlock_servers import Administrator, Tang
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
@@ -108,13 +106,6 @@ def assert_nothing_leaks(node, folder, keys):
     assert search("slipway.luks=", node.home)
     assert search("\n".join((KNOWN_TEXT, "PRETTY_NAME=", *keys)), node.home) == []
     assert search("\n".join(keys), *folder.glob("*/serial.log"), *folder.glob("*/*.txt")) == []
-
-
-@pytest.fixture
-def tpm():
-    # The path of a socket is limited to 107 characters.
-    with TemporaryDirectory() as place:
-        yield Tpm(Path(place, "state"))
 
 
 def test_lvm_with_a_tpm(built_iso, accelerator, key, folder, tpm, tmp_path):

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import time
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
+from secrets import token_hex
 
 import pytest
 
@@ -25,6 +28,7 @@ from tests.lab.conftest import RunningNode, empty_folder
 from tests.lab.upgrades import COMMAND_LIMIT, system, upgrade
 from tests.lab.web_server import served
 from tests.places import TOP
+from tests.unlock_servers import Tpm
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
@@ -47,6 +51,8 @@ SRV = {
     + IN_FSTAB.format("/srv.img /srv ext4 loop"),
 }
 COPIES = {"lvm-ext4": "lvs", "zfs-raid0": "zfs list -t all", "btrfs-raid0": "btrfs sub list /"}
+# The TPM unlocks this node for the trial boot, for the snapshot, and after the rollback.
+ENCRYPTED = "zfs-raid0"
 FILES = ("/data/before.raw", "/data/after.raw", "/srv/before", "/srv/after")
 
 
@@ -68,14 +74,18 @@ def layout(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def node(
-    layout: str, built_iso: Path, accelerator: Accelerator, key: SshKeyPair
+    layout: str, built_iso: Path, accelerator: Accelerator, key: SshKeyPair, tpm: Tpm
 ) -> Iterator[RunningNode]:
     logs, disks = empty_folder(f"rollback-{layout}"), LAYOUTS[layout]
     spec = add_slowed_clock_to_spec(make_node_spec(logs.name, "uefi", disks), accelerator)
-    made, _ = install_node(spec, make_answer(disks, key.public), built_iso, key, accelerator, logs)
-    with made.boot(logs / "boot") as machine:
+    spec, answer = replace(spec, extra=tpm.qemu_arguments), make_answer(disks, key.public)
+    if layout == ENCRYPTED:
+        answer["disk-setup"]["encryption"] = {"unlock": "tpm2", "recovery-key": token_hex()}
+    with tpm.serve_qemu():
+        made, _ = install_node(spec, answer, built_iso, key, accelerator, logs)
+    with tpm.serve_qemu(), made.boot(logs / "boot") as machine:
         wait_until_ready(machine)
         made.ssh.wait_until_up(LOGIN_TIMEOUT)
         yield RunningNode(made, machine, logs)
@@ -103,3 +113,5 @@ def test_data_survives_a_rollback(node: RunningNode, layout: str, second: Path) 
     assert shell(f"test ! -e /{ADDED}; cat {REPLACED}/*/{ADDED}") == "new"
     assert "old-system" not in shell(COPIES[layout])
     shell("systemctl is-system-running --wait; slipway status --wait; slipway boot status")
+    if layout == ENCRYPTED:
+        assert json.loads(shell("slipway encryption status --json"))["unlocked_by"] == "token"
