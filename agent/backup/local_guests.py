@@ -7,6 +7,7 @@ VM.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from xml.etree import ElementTree
 
 from agent.cluster import local_daemons
@@ -28,6 +29,7 @@ from agent.definitions.keys import (
     parse_guest_key,
 )
 from agent.definitions.lxc import query as containers_query
+from agent.definitions.owner import read_active_nodes
 from agent.node import hypervisor
 
 
@@ -46,8 +48,11 @@ def list_owned_guests() -> dict[str, GuestKind]:
 
 def list_owned_kinds() -> list[tuple[GuestKind, str]]:
     """Return the kind and name of every guest that this node backs up. Two may share a name."""
-    own, claimed = local_node_name(), _claims()
-    owners = {parse_guest_key(key): claim.node for key, claim in claimed.items()}
+    own, nodes = local_node_name(), {key: claim.node for key, claim in _claims().items()}
+    # A claim follows only some seconds after Pacemaker has moved its guest.
+    with suppress(SlipwayError):
+        nodes |= read_active_nodes(nodes) if nodes else {}
+    owners = {parse_guest_key(key): node for key, node in nodes.items()}
     guests = dict.fromkeys(_list_local_guests(), own) | owners
     return [guest for guest, node in guests.items() if node == own]
 

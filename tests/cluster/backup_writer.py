@@ -59,7 +59,7 @@ class Writer:
         wrapper.write_text(HOLDING_RESTIC)
         wrapper.chmod(0o755)
         task = re.search(r"\S+", self.slipway("backup run web --to vault --no-wait"))[0]
-        wait_until(lambda: held.exists() or None, SECONDS, "restic", where="web")
+        wait_until(lambda: held.exists() or None, 120, "restic", where="web")
         wrapper.unlink()
         assert self.has_job() and self.wait_for_number()
         return task

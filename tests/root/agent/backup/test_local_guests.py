@@ -63,6 +63,12 @@ def test_a_container_that_has_failed_over_and_is_off() -> None:
     assert (seen.configuration, seen.record.disk_bytes) == (copy.read_text(), 1 << 30)
 
 
+def test_pacemaker_knows_a_guests_node_before_its_claim_does(monkeypatch):
+    moved = {"vm-db": "node1", "container-mail": "node2"}
+    monkeypatch.setattr(local_guests, "read_active_nodes", lambda _keys: moved)
+    assert local_guests.list_owned_guests() == {"db": "vm"}
+
+
 def test_a_container_that_is_not_here_is_said_to_be_none() -> None:
     with pytest.raises(SlipwayError, match="container mail does not exist"):
         ha_containers.read_owned_container("mail")
