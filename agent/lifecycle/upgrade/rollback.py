@@ -10,7 +10,7 @@ import platform
 import shutil
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from agent.core.command_plan import run_plan
@@ -22,6 +22,7 @@ from agent.core.template import render
 from agent.lifecycle.upgrade import restore
 from agent.lifecycle.upgrade.model import FOLDER, ROLLBACK_MARKER
 from agent.lifecycle.upgrade.root_snapshots import (
+    BTRFS_RESERVE,
     SNAPSHOT_NAME,
     BtrfsRoot,
     LvmRoot,
@@ -30,7 +31,7 @@ from agent.lifecycle.upgrade.root_snapshots import (
 )
 from agent.node import config
 from agent.node.boot import fallback_menu
-from agent.node.boot.esp import find_esp, mount_esp, update_esp
+from agent.node.boot.esp import Esp, find_esp, mount_esp, update_esp
 from agent.node.boot.kernels import list_bootable_kernels
 
 # This file exists as long as the snapshot, and holds the start time of the snapshot's upgrade.
@@ -101,7 +102,7 @@ def read_snapshot_time() -> int:
 
 
 def verify_and_prepare_snapshot() -> None:
-    """Verify that the copy can be read, and give it this release's rollback program.
+    """Verify that the copy can be read, and update its rollback program and its boot entries.
 
     Raises SlipwayError without such a copy: LVM invalidates a snapshot that is full.
     """
@@ -111,6 +112,11 @@ def verify_and_prepare_snapshot() -> None:
     if root is None or not read_snapshot_time():
         raise SlipwayError("its old system is not there any more")
     _install_rollback_program(root)
+    settings = config.load()
+    own = settings.boot.kernel_parameters
+    with ExitStack() as stack:
+        folders = [stack.enter_context(mount_esp(esp)) for esp in _find_esps(settings)]
+        fallback_menu.refresh_fallback_entries(folders, root.parameters(own), own)
 
 
 def is_snapshot_expired() -> bool:
@@ -201,6 +207,7 @@ def render_rollback_files(root: RootVolume, esps: Sequence[str] = ()) -> dict[Pa
         choice=fallback_menu.CHOICE_FILE,
         marker=ROLLBACK_MARKER,
         replaced=REPLACED,
+        reserve_file=BTRFS_RESERVE,
         program=PROGRAM,
         restore=RESTORE,
         units=UNITS,
@@ -242,9 +249,13 @@ def _mounted(root: RootVolume) -> Iterator[None]:
 
 def _esps(settings: config.NodeConfig) -> Iterator[Path]:
     """Mount and yield each ESP that is present. Raises SlipwayError if there is none."""
+    for esp in _find_esps(settings):
+        with mount_esp(esp) as folder:
+            yield folder
+
+
+def _find_esps(settings: config.NodeConfig) -> list[Esp]:
     found = [esp for uuid in settings.boot.esps if (esp := find_esp(uuid))]
     if not found:
         raise SlipwayError("none of the node's recorded boot disks is present", where="node.toml")
-    for esp in found:
-        with mount_esp(esp) as folder:
-            yield folder
+    return found

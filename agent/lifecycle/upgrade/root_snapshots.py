@@ -13,6 +13,10 @@ SNAPSHOT_NAME = "old-system"
 # The LVM tag or ZFS property value that identifies a snapshot as an upgrade's.
 MARK = "slipway-old-system"
 ZFS_MARK = "slipway:made-by"
+# Guests can fill the pool, and the root's reservation does not cover its clone.
+ZFS_RESERVATION = "reservation=256M"
+# usr/lib/slipway/keep-space deletes this file on a full disk. A snapshot must not hold its blocks.
+BTRFS_RESERVE = "/var/lib/slipway/reserve"
 
 
 class RootVolume(Protocol):
@@ -111,7 +115,7 @@ class ZfsRoot:
                 "zfs", "snapshot", self._snapshot, undo=("zfs", "destroy", self._snapshot)
             ),
             plan_create_with_undo(
-                *("zfs", "clone", *options, self._snapshot, self._copy),
+                *("zfs", "clone", *options, "-o", ZFS_RESERVATION, self._snapshot, self._copy),
                 undo=("zfs", "destroy", self._copy),
             ),
         )
@@ -120,7 +124,8 @@ class ZfsRoot:
         made = require_output("zfs", "get", "-Ho", "value", ZFS_MARK, self._copy, says=MARK)
         there = require_output("zfs", "list", "-Ho", "name", self._snapshot, says=self._snapshot)
         return (
-            destructive_command("zfs", "destroy", self._copy, proofs=[made]),
+            # A recursive snapshot of the pool includes the clone.
+            destructive_command("zfs", "destroy", "-r", self._copy, proofs=[made]),
             destructive_command("zfs", "destroy", self._snapshot, proofs=[there]),
         )
 
@@ -166,6 +171,7 @@ class BtrfsRoot:
                 *("btrfs", "subvolume", "snapshot", f"{self.TOP}/{self.subvolume}", copy),
                 undo=("btrfs", "subvolume", "delete", copy),
             ),
+            destructive_command("rm", "--force", f"{copy}{BTRFS_RESERVE}", proofs=()),
             command("umount", self.TOP),
         )
 

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Literal
 
+from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.template import render
@@ -31,14 +32,35 @@ def add_fallback_entry(
     `kernel` must be on the ESP. `parameters` are the old system's kernel parameters, and `own` are
     those of the current root. Raises OSError, CommandFailed.
     """
-    (esp / OLD_SYSTEM_DIRECTORY).mkdir(exist_ok=True)
-    for name in KERNEL_FILES:
-        new = esp / OLD_SYSTEM_DIRECTORY / f"{name}.new"
-        shutil.copyfile(esp / "linux" / kernel / name, new)
-        new.rename(esp / OLD_SYSTEM_DIRECTORY / name)
+    _copy_kernel(esp / "linux" / kernel, esp)
     run(["grub-editenv", esp / CHOICE_FILE, "create"])
     select_next_boot(esp, "old")
     write_atomically(esp / OLD_MENU, render_fallback_menu(kernel, parameters, own))
+
+
+def refresh_fallback_entries(
+    esps: Sequence[Path], parameters: Sequence[str], own: Sequence[str]
+) -> None:
+    """Give each mounted ESP the old system's entry, with the current kernel parameters.
+
+    A disk may have been replaced, or the network for unlocking changed. The selection for the next
+    boot stays. Raises SlipwayError or OSError.
+    """
+    source = next((esp for esp in esps if (esp / OLD_MENU).exists()), None)
+    if source is None:
+        raise SlipwayError("no boot disk has the old system's kernel any more")
+    kernel = (source / OLD_MENU).read_text().partition(", Linux ")[2].partition('"')[0]
+    for esp in esps:
+        if not (esp / OLD_MENU).exists():
+            _copy_kernel(source / OLD_SYSTEM_DIRECTORY, esp)
+            shutil.copyfile(source / CHOICE_FILE, esp / CHOICE_FILE)
+        write_atomically(esp / OLD_MENU, render_fallback_menu(kernel, parameters, own))
+
+
+def _copy_kernel(folder: Path, esp: Path) -> None:
+    (esp / OLD_SYSTEM_DIRECTORY).mkdir(exist_ok=True)
+    for name in KERNEL_FILES:
+        write_atomically(esp / OLD_SYSTEM_DIRECTORY / name, (folder / name).read_bytes())
 
 
 def render_fallback_menu(kernel: str, parameters: Sequence[str], own: Sequence[str]) -> str:

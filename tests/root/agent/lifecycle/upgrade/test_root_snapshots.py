@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -68,6 +69,18 @@ def test_after_a_rollback_only_the_copy_is_removed(root: BtrfsRoot) -> None:
         run(["sh", "-ec", "\n".join(lines[:count])])
         run(["umount", TOP], check=False)
     assert seen(root) == {"@/version": "new", f"@/{GUESTS}/disk": "second"}
+
+
+def test_deleting_the_reserve_frees_its_space_despite_the_snapshot(root):
+    reserve = TOP / "@/var/lib/slipway/reserve"
+    run(["mount", root.device, TOP])
+    run(["fallocate", "--length", "32M", reserve])
+    run(["umount", TOP])
+    run_plan(root.keep())
+    run(["mount", root.device, TOP])
+    reserve.unlink()
+    run(["btrfs", "filesystem", "sync", TOP])
+    assert shutil.disk_usage(TOP).used < 32 << 20
 
 
 def test_an_old_system_that_is_not_needed_goes_alone(root: BtrfsRoot) -> None:

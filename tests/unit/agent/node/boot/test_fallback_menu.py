@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.node.boot import fallback_menu
 from agent.node.boot.layout import esp_files
@@ -48,3 +49,22 @@ def test_the_new_system_once_then_the_copy_and_the_root_in_turn(tmp_path: Path) 
     assert starts(len(turns)) == [f"{each} panic=60" for each in turns]
     fallback_menu.confirm_new_system(esp)
     assert starts(2) == [new, new]
+
+
+def test_a_new_disk_and_new_parameters_reach_the_old_system(tmp_path):
+    old, new = tmp_path / "old", tmp_path / "new"
+    for esp in (old, new):
+        for file in esp_files([KERNEL], [], "1A2B-3C4D"):
+            (esp / file.path).parent.mkdir(parents=True, exist_ok=True)
+            (esp / file.path).write_text(esp.name)
+    fallback_menu.add_fallback_entry(old, KERNEL, ["root=copy", "ip=1"], ["root=own", "ip=1"])
+    fallback_menu.confirm_new_system(old)
+    parameters = ["root=copy", "ip=2"], ["root=own", "ip=2"]
+    with pytest.raises(SlipwayError, match="no boot disk"):
+        fallback_menu.refresh_fallback_entries([new], *parameters)
+    fallback_menu.refresh_fallback_entries([new, old], *parameters)
+    for esp in (old, new):
+        menu = (esp / "grub/old.cfg").read_text()
+        assert menu == fallback_menu.render_fallback_menu(KERNEL, *parameters)
+        assert [each.read_text() for each in (esp / "old").iterdir()] == ["old", "old"]
+        assert run(["grub-editenv", esp / "grub/trial.env", "list"]).stdout == ""
