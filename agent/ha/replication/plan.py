@@ -39,6 +39,7 @@ SSH_OPTIONS = {
     "IdentitiesOnly": "yes",
     # A run holds the guest's lock, and TCP alone needs up to two hours to notice a dead target.
     "ServerAliveInterval": "20",
+    "ConnectTimeout": "30",
 }
 _UNIT_BYTES = {"KB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30}
 
