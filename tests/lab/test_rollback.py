@@ -106,6 +106,7 @@ def test_data_survives_a_rollback(node: RunningNode, layout: str, second: Path) 
     assert shell(f"cat /{ADDED}") == "new"
     shell(f"echo written | tee {' '.join(FILES)}; truncate -s 1T /data/sparse.raw")
     if layout == "zfs-raid0":
+        assert "old-system\t256M" in shell("zfs list -Ho name,reservation")
         shell("zfs snapshot -r $(zpool list -Ho name)@nightly")
     end = upgrade(node, "rollback", node.ssh.output("hostname", "--short"))
     assert end == ("failed", "the old system is back: the administrator requested the rollback")

@@ -22,7 +22,6 @@ from agent.core.template import render
 from agent.lifecycle.upgrade import restore
 from agent.lifecycle.upgrade.model import FOLDER, ROLLBACK_MARKER
 from agent.lifecycle.upgrade.root_snapshots import (
-    BTRFS_RESERVE,
     SNAPSHOT_NAME,
     BtrfsRoot,
     LvmRoot,
@@ -42,6 +41,8 @@ RESTORE = Path("/var/lib/slipway-restore.py")
 UNITS = Path("/etc/systemd/system")
 UNIT = "slipway-take-over.service"
 WANTED = UNITS / "sysinit.target.wants" / UNIT
+# usr/lib/slipway/keep-space deletes this file on a full disk. A snapshot must not hold its blocks.
+BTRFS_RESERVE = Path("/var/lib/slipway/reserve")
 WEEK = 7 * 86400
 # The files of the newer system that rollbacks have replaced, in one directory each.
 REPLACED = FOLDER / "newer-system"
@@ -224,7 +225,11 @@ def render_rollback_files(root: RootVolume, esps: Sequence[str] = ()) -> dict[Pa
 
 
 def _install_rollback_program(root: RootVolume) -> None:
+    """This also runs on a snapshot that the previous release has taken."""
+    if isinstance(root, ZfsRoot):
+        run_plan([root.plan_reservation()])
     with _mounted(root):
+        _below(BTRFS_RESERVE).unlink(missing_ok=True)
         for path, text in render_rollback_files(root, config.load().boot.esps).items():
             write_atomically(_below(path), text)
         wanted = _below(WANTED)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Protocol
 
 from agent.core.command_plan import Command, command, destructive_command, plan_create_with_undo
@@ -13,10 +13,6 @@ SNAPSHOT_NAME = "old-system"
 # The LVM tag or ZFS property value that identifies a snapshot as an upgrade's.
 MARK = "slipway-old-system"
 ZFS_MARK = "slipway:made-by"
-# Guests can fill the pool, and the root's reservation does not cover its clone.
-ZFS_RESERVATION = "reservation=256M"
-# usr/lib/slipway/keep-space deletes this file on a full disk. A snapshot must not hold its blocks.
-BTRFS_RESERVE = "/var/lib/slipway/reserve"
 
 
 class RootVolume(Protocol):
@@ -115,7 +111,7 @@ class ZfsRoot:
                 "zfs", "snapshot", self._snapshot, undo=("zfs", "destroy", self._snapshot)
             ),
             plan_create_with_undo(
-                *("zfs", "clone", *options, "-o", ZFS_RESERVATION, self._snapshot, self._copy),
+                *("zfs", "clone", *options, self._snapshot, self._copy),
                 undo=("zfs", "destroy", self._copy),
             ),
         )
@@ -128,6 +124,10 @@ class ZfsRoot:
             destructive_command("zfs", "destroy", "-r", self._copy, proofs=[made]),
             destructive_command("zfs", "destroy", self._snapshot, proofs=[there]),
         )
+
+    def plan_reservation(self) -> Command:
+        """Guests can fill the pool, and the root's reservation does not cover its clone."""
+        return replace(command("zfs", "set", "reservation=256M", self._copy), may_fail=True)
 
     def mount(self) -> tuple[str, ...]:
         return ("-t", "zfs", "-o", "zfsutil", self._copy)
@@ -171,7 +171,6 @@ class BtrfsRoot:
                 *("btrfs", "subvolume", "snapshot", f"{self.TOP}/{self.subvolume}", copy),
                 undo=("btrfs", "subvolume", "delete", copy),
             ),
-            destructive_command("rm", "--force", f"{copy}{BTRFS_RESERVE}", proofs=()),
             command("umount", self.TOP),
         )
 

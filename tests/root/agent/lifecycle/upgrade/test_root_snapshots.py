@@ -7,6 +7,7 @@ import os
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -71,12 +72,14 @@ def test_after_a_rollback_only_the_copy_is_removed(root: BtrfsRoot) -> None:
     assert seen(root) == {"@/version": "new", f"@/{GUESTS}/disk": "second"}
 
 
-def test_deleting_the_reserve_frees_its_space_despite_the_snapshot(root):
+def test_deleting_the_reserve_frees_its_space_despite_the_snapshot(root, monkeypatch):
+    monkeypatch.setattr(rollback.config, "load", lambda: Mock(boot=Mock(esps=())))
     reserve = TOP / "@/var/lib/slipway/reserve"
     run(["mount", root.device, TOP])
     run(["fallocate", "--length", "32M", reserve])
     run(["umount", TOP])
     run_plan(root.keep())
+    rollback._install_rollback_program(root)
     run(["mount", root.device, TOP])
     reserve.unlink()
     run(["btrfs", "filesystem", "sync", TOP])
