@@ -22,6 +22,7 @@ from agent.core.model import Model
 
 # Each storage's file system is mounted below this directory, under the storage's name.
 MOUNTS = Path("/var/lib/slipway/storages")
+POOL_OPTIONS_NAMESPACE = "http://libvirt.org/schemas/storagepool/fs/1.0"
 # A valid ZFS dataset name. A leading hyphen is excluded, as tools would read it as an option.
 Dataset = Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_.: -]*(/[A-Za-z0-9_.: -]+)*$")]
 
@@ -50,6 +51,8 @@ class StorageKind(Model):
     # The libvirt pool type, and whether the storage is mounted below MOUNTS.
     POOL: ClassVar[str]
     MOUNTED: ClassVar[bool] = False
+    # Options for a pool that libvirt mounts.
+    POOL_MOUNT_OPTIONS: ClassVar[tuple[str, ...]] = ()
     SECRET: ClassVar[CredentialField | None] = None
 
     kind: str
@@ -146,6 +149,9 @@ def pool_xml(name: str, storage: StorageKind, server: str = "") -> str:
         SubElement(pool, "source").extend(source)
     if path := storage.folder(name) or storage.device_folder():
         SubElement(pool, "target").append(xml_element("path", str(path)))
+    if storage.POOL_MOUNT_OPTIONS:
+        options = SubElement(pool, "mount_opts", xmlns=POOL_OPTIONS_NAMESPACE)
+        options.extend(xml_element("option", name=each) for each in storage.POOL_MOUNT_OPTIONS)
     return xml_text(pool)
 
 

@@ -108,6 +108,9 @@ class Nfs(RemoteStorage):
 
     POOL = "netfs"
     MOUNTED = True
+    # With NFS 3, a failed node's locks would keep its VMs from starting until it has booted again.
+    # NFS 4 ignores this option, and its locks expire.
+    POOL_MOUNT_OPTIONS = ("nolock",)
 
     kind: Literal["nfs"] = "nfs"
     server: Host = Field(description="Address or name of the server")

@@ -9,6 +9,7 @@ from tests.cluster.guests import Shell
 from tests.cluster.kits import wait_until_kit_is_closed
 from tests.cluster.laboratory import wait_online
 from tests.cluster.members import NAS, boot_with_share, said, start_hosts, wait_for_ha
+from tests.image_lock import holding_write_lock
 from tests.lab import writers
 from tests.lab.scattering import Instant, check_disk
 
@@ -73,8 +74,11 @@ def test_a_power_cut_in_a_backup_leaves_nothing(lab, web):
     failed = web.node
     web.hold_backup()
     assert sh(failed, f"ls -A {SCRATCH_DIR}")
-    failed.power_off()
-    follow(lab, web, 3 - failed.number)
+    survivor = lab.nodes[3 - failed.number]
+    with holding_write_lock(web.base.with_suffix(".qcow2")):
+        failed.power_off()
+        wait(survivor, "test $(grep -c 'Failed to get' /var/log/libvirt/qemu/web.log) -gt 2")
+    follow(lab, web, survivor.number)
     web.back_up(incremental=False)
     failed.boot()
     wait_online(failed, {node.name for node in lab.nodes.values()})

@@ -8,7 +8,7 @@ from agent.definitions.lxc.model import container_dir
 from tests.firewall_model import check_random_rules
 from tests.firewall_wire import check_stateful_rules
 from tests.kernel import KERNEL
-from tests.kernel.node import add_storage, slipway
+from tests.kernel.node import add_storage, sh, slipway
 
 pytestmark = KERNEL
 
@@ -25,6 +25,8 @@ def test_random_stateful_rules():
 
 def test_an_image_grows_while_its_container_runs():
     add_storage("nfs")
+    assert "name='nolock'" in sh("virsh pool-dumpxml nfs")
+    assert "local_lock=none" in sh("findmnt -t nfs4 -o OPTIONS")
     slipway("container create growing --template tiny --disk 64M --storage nfs --start")
     slipway("container disk resize growing rootfs 200M")
     found = os.statvfs(container_dir("growing") / "rootfs")

@@ -2,6 +2,8 @@
 
 import hashlib
 import os
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -9,7 +11,9 @@ import pytest
 from agent.core.lock import file_lock
 from agent.core.process import run
 from agent.core.template import TEMPLATES
+from agent.core.wait import wait_until
 from agent.guests.vm.snapshots.power import RESUME_DIR, RESUMED
+from tests.image_lock import holding_write_lock
 from tests.unit.agent.own_node import own_folders, stand_in
 
 AGENT = TEMPLATES / "package/usr/lib/slipway/guest-agent"
@@ -77,6 +81,20 @@ def test_memory_is_restored_only_while_its_rollback_waits():
         assert request.read_text().strip() == RESUMED
     request.write_text("/var/tmp/memory\n")
     assert ask("start")[1] == ["start --p2p"]
+
+
+def test_only_a_start_that_meets_a_lock_is_repeated():
+    disk, usual = ROOT / "disk", ROOT / "resource.d/heartbeat/VirtualDomain"
+    usual.write_text(f"#!/bin/sh\necho $1 >>{SAID}\nqemu-io -c flush {disk}\n")
+    assert ask("start", 30) == (1, ["start"])
+    run(["qemu-img", "create", "-f", "qcow2", disk, "1M"])
+    with ThreadPoolExecutor() as pool, ExitStack() as holder:
+        holder.enter_context(holding_write_lock(disk))
+        assert ask("start", 1)[0] == 1
+        start = pool.submit(ask, "start", 59)
+        wait_until(lambda: SAID.read_text().count("start") > 2, 30, "more attempts", pause=0.05)
+        holder.close()
+        assert start.result()[0] == 0
 
 
 def test_a_backup_is_aborted_before_a_migration():
