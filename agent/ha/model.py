@@ -7,7 +7,7 @@ of a restricted group is `slipway-only-NAME`.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal
 from xml.etree.ElementTree import Element
@@ -165,6 +165,10 @@ def _parse_group_names(cib: Element) -> dict[str, str]:
 def build_ha_status(found: Mapping[str, HaResource], monitor: Element) -> tuple[HaGuest, ...]:
     """Combine the resources with their status in crm_mon's XML, which must include stopped ones."""
     seen = {each.id: each for each in crm_mon.parse_resources(monitor)}
+    # Pacemaker shows a guest that it could not start as merely stopped.
+    wanted = {one.id for one in found.values() if one.wanted == "started"}
+    for each in crm_mon.parse_failed_starts(monitor) & wanted & seen.keys():
+        seen[each] = replace(seen[each], state="failed")
     return tuple(_shown(key, one, seen.get(one.id)) for key, one in found.items())
 
 

@@ -100,3 +100,15 @@ def test_the_vm_stays_under_ha_when_a_backup_replaces_it(lab, web):
     (home,) = (node for node in lab.nodes.values() if writers.running(Shell(node)))
     sh(third, f"slipway vm migrate web node{3 - home.number}")
     follow(lab, web, 3 - home.number)
+
+
+def test_a_vm_without_its_disk_has_failed_until_it_is_started_again(lab, web):
+    disk, third = web.base.parent / "web-vda.qcow2", lab.nodes[3]
+    sh(third, "slipway vm stop web --force")
+    away = disk.rename(disk.with_suffix(".away"))
+    sh(third, "pcs resource enable vm-web; crm_resource --wait")
+    assert "Stopped" in sh(third, "pcs resource status vm-web")
+    assert [each["state"] for each in said(third, "ha", "list")["guests"]] == ["failed"]
+    away.rename(disk)
+    sh(third, "slipway vm start web")
+    assert [each["state"] for each in said(third, "ha", "list")["guests"]] == ["started"]

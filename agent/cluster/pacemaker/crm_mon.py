@@ -12,6 +12,9 @@ from agent.core.errors import CommandFailed, CommandTimeout
 # Pacemaker starts right after Corosync.
 START_SECONDS = 120.0
 
+# The fail count of a resource that Pacemaker no longer restarts on a node.
+INFINITY = 1000000
+
 
 @dataclass(frozen=True)
 class NodeState:
@@ -158,6 +161,13 @@ def parse_nodes(root: ElementTree.Element) -> tuple[NodeState, ...]:
 def parse_resources(root: ElementTree.Element) -> tuple[ResourceState, ...]:
     """The resources in crm_mon's XML."""
     return tuple(map(_resource, root.iter("resource")))
+
+
+def parse_failed_starts(root: ElementTree.Element) -> set[str]:
+    """The resources that run nowhere, and that a failure has barred from a node."""
+    barred = root.iterfind(f"node_history/node/resource_history[@fail-count='{INFINITY}']")
+    active = root.iterfind(".//resource[@active='true']")
+    return {each.get("id", "") for each in barred} - {each.get("id", "") for each in active}
 
 
 def _resource(resource: ElementTree.Element) -> ResourceState:

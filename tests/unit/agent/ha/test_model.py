@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from copy import deepcopy
+from dataclasses import replace
 from xml.etree import ElementTree
 
 from agent.ha.model import (
@@ -54,6 +55,15 @@ def test_what_pacemaker_does_with_them() -> None:
         "pending", "Migrating"
     )
     assert build_ha_status(parse_ha_resources(CIB), moving)[-1].state == "migrating"
+
+
+def test_a_guest_that_has_started_nowhere_has_failed():
+    monitor, resources = deepcopy(MONITOR), parse_ha_resources(CIB)
+    shown = monitor.find(".//resource[@id='container-db']")
+    shown.attrib.update(role="Stopped", active="false", failed="false", blocked="false")
+    for wanted, state in (("started", "failed"), ("stopped", "stopped")):
+        found = {"container-db": replace(resources["container-db"], wanted=wanted)}
+        assert build_ha_status(found, monitor)[0].state == state
 
 
 def test_the_list_as_json() -> None:
