@@ -51,7 +51,7 @@ from agent.lifecycle.maintenance.plan import check_drain_plan
 from agent.node import config
 from agent.node.guest_lock import lock_guest, lock_guests
 from agent.storage.ceph.availability import check_node_may_stop
-from agent.storage.drbd.availability import wait_until_node_may_stop
+from agent.storage.drbd.availability import wait_until_node_may_stop, wait_until_node_serves
 
 UNIT = "slipway-maintenance.service"
 # Holds a marker file for each guest that was shut down and starts again when maintenance ends.
@@ -288,6 +288,7 @@ def _send_home(one: str, home: str, own: str, shared: RecordStore) -> None:
 
     try:
         if home != own:
+            wait_until_node_serves(home)
             # A container is not retried after it was stopped, to avoid repeated downtime.
             passing = SlipwayError if parse_guest_key(one)[0] == "vm" else TransientError
             retry_with_backoff(go, passing, log_retry, RETURN_RETRIES)

@@ -124,8 +124,9 @@ def read_drain_table(_request: DrainPlanRequest) -> DrainPlan:
 def turn_maintenance_on(request: DrainRequest) -> None:
     """Request a drain, and wait for it. The node does the work, also if the caller goes away."""
     node, shared = _check_member(request.node), Cib()
-    check_drain_plan(request.plan or router.call(read_drain_table, DrainPlanRequest(node=node)))
+    # No guest can move to a node that is still resynchronising.
     wait_until_node_may_stop(node)
+    check_drain_plan(request.plan or router.call(read_drain_table, DrainPlanRequest(node=node)))
     check_node_may_stop(node)
     _warn_unless_unlockable(node)
     drain.enter_maintenance(node, shared, stay=request.stay)

@@ -20,6 +20,7 @@ from agent.core.errors import SlipwayError
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run
 from agent.core.wait import poll_until
+from agent.definitions.replication_records import parse_replication_jobs
 from agent.lifecycle.first_boot import status
 from agent.lifecycle.maintenance import drain as maintenance
 from agent.lifecycle.maintenance.model import MaintenanceRecord, parse_maintenance_records
@@ -132,9 +133,14 @@ def _check(own: str, what: UpgradePlan, place: RecordStore) -> UpgradeStep:
             [x for x in failed if x.node not in skipped], what.accepted
         )
 
-    checks.require_checks_accepted(
-        poll_until(lambda found: not found, read_failed_checks, SETTLE_SECONDS, POLL_SECONDS), ()
-    )
+    if local_daemons.is_cluster_configured():
+        wait_until_node_may_stop(own)
+    found = poll_until(not_, read_failed_checks, SETTLE_SECONDS, POLL_SECONDS)
+    # Replication has skipped the previous node during its maintenance, and the next run catches up.
+    if {each.name for each in found} == {"disks"} and (jobs := parse_replication_jobs(texts)):
+        seconds = min(max(job.every for job in jobs.values()), DRAIN_SECONDS)
+        found = poll_until(not_, read_failed_checks, seconds, POLL_SECONDS)
+    checks.require_checks_accepted(found, ())
     return "fetching"
 
 

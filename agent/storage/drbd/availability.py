@@ -41,6 +41,12 @@ def wait_until_node_may_stop(node: str) -> None:
         raise SlipwayError(message, hint=STATUS_HINT, code=ErrorCode.CONFLICT)
 
 
+def wait_until_node_serves(node: str) -> None:
+    """Wait for the resynchronisation of a node that has returned. Raises SlipwayError."""
+    for name, mirror, _ in _list_remaining(node):
+        wait_until_served(name, mirror, node)
+
+
 def wait_until_served(name: str, mirror: Drbd, host: str) -> bool:
     """Wait, with progress, until a host serves a current copy. Return whether it does."""
 

@@ -12,6 +12,7 @@ import pytest
 
 from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.core.errors import SlipwayError
+from agent.definitions.replication_records import REPLICATION_JOBS, ReplicationJob
 from agent.lifecycle.first_boot import status
 from agent.lifecycle.maintenance.model import MaintenanceRecord
 from agent.lifecycle.upgrade import steps
@@ -304,3 +305,15 @@ def test_a_lost_quorum_is_no_reason_to_roll_back(monkeypatch: pytest.MonkeyPatch
 
 def test_damaged_progress_stops_the_upgrade():
     assert parse_upgrade_progress({"upgrade-node1": "{"}, "node1").step == "failed"
+
+
+def test_an_outdated_replica_may_catch_up_in_its_next_run(monkeypatch):
+    answers, texts = [(), *[(FailedCheck(name="disks", what="overdue"),)] * 3], Memory()
+    monkeypatch.setattr(steps, "SETTLE_SECONDS", 0)
+    monkeypatch.setattr(steps, "POLL_SECONDS", 0)
+    monkeypatch.setattr(steps.query, "run_cluster_checks", lambda _own: answers.pop())
+    monkeypatch.setattr(steps.query, "run_node_checks", lambda _own: ())
+    with pytest.raises(SlipwayError, match="overdue"):
+        steps.STEPS["checking"](OWN, steps.EMPTY_PLAN, texts)
+    REPLICATION_JOBS["vm-web"].write(texts, ReplicationJob(300, (OWN, DEAD)))
+    assert steps.STEPS["checking"](OWN, steps.EMPTY_PLAN, texts) == "fetching"
