@@ -106,6 +106,8 @@ def test_guests_in_a_links_network_reach_no_port_of_members() -> None:
     (open_to_networks,) = [line for line in lines if line.endswith("jump networks")]
     assert open_to_networks == "tcp dport 2226 jump networks"
     assert "fib saddr type local ip daddr { 192.0.2.2, 192.0.2.3 } tcp" in "".join(lines)
+    # The keys for replication are limited to the members' addresses.
+    assert "ip6 daddr { 2001:db8::2 } tcp dport { 22," in "".join(lines)
     assert "snat to 2001:db8::1" in "".join(lines)
 
 
