@@ -12,9 +12,6 @@ from agent.core.errors import CommandFailed, CommandTimeout
 # Pacemaker starts right after Corosync.
 START_SECONDS = 120.0
 
-# The fail count of a resource that Pacemaker no longer restarts on a node.
-INFINITY = 1000000
-
 
 @dataclass(frozen=True)
 class NodeState:
@@ -164,8 +161,12 @@ def parse_resources(root: ElementTree.Element) -> tuple[ResourceState, ...]:
 
 
 def parse_failed_starts(root: ElementTree.Element) -> set[str]:
-    """The resources that run nowhere, and that a failure has barred from a node."""
-    barred = root.iterfind(f"node_history/node/resource_history[@fail-count='{INFINITY}']")
+    """The resources that run nowhere, and whose failures have barred them from a node."""
+    barred = (
+        each
+        for each in root.iterfind("node_history/node/resource_history[@fail-count]")
+        if 0 < int(each.get("migration-threshold", "0")) <= int(each.attrib["fail-count"])
+    )
     active = root.iterfind(".//resource[@active='true']")
     return {each.get("id", "") for each in barred} - {each.get("id", "") for each in active}
 

@@ -7,9 +7,11 @@ from xml.etree import ElementTree
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import crm_mon
-from agent.cluster.pacemaker.crm_mon import INFINITY
 from agent.core.errors import CommandFailed, CommandTimeout
 from agent.monitoring.health.model import DailyCounter, HealthReport
+
+# The fail count of a resource that Pacemaker no longer restarts.
+INFINITY = 1000000
 
 
 def read_fail_counts(before: HealthReport, now: float) -> dict[str, DailyCounter]:

@@ -91,6 +91,7 @@ def test_only_a_start_that_meets_a_lock_is_repeated():
     with ThreadPoolExecutor() as pool, ExitStack() as holder:
         holder.enter_context(holding_write_lock(disk))
         assert ask("start", 1)[0] == 1
+        SAID.write_text("")
         start = pool.submit(ask, "start", 59)
         wait_until(lambda: SAID.read_text().count("start") > 2, 30, "more attempts", pause=0.05)
         holder.close()
