@@ -91,7 +91,8 @@ export function migrateForm(guest, offerOn = node => queryOffer(node).value) {
 const ACTIONS = {
     start: {
         title: "Start", form: startForm,
-        applies: guest => !guest.template && (guest.ha ? guest.ha.wanted === "stopped" && !isActive(guest) : guest.state === "stopped"),
+        applies: guest => !guest.template &&
+            (guest.ha ? (guest.ha.wanted === "stopped" || guest.ha.state === "failed") && !isActive(guest) : guest.state === "stopped"),
     },
     resume: { title: "Resume", form: resumeForm, applies: guest => guest.state === "paused" },
     stop: {
