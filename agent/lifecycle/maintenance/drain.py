@@ -10,6 +10,7 @@ import logging
 import threading
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from agent.cluster import package_holds
@@ -119,6 +120,9 @@ def run_maintenance(own: str, shared: RecordStore = Cib()) -> None:
             log.warning("cannot hold packages yet, apt may be running: %s", error)
         containers.accept_containers(own, shared, STOPPED_GUESTS_DIR)
         shutdown.schedule_guest_restart(STOPPED_GUESTS_DIR)
+        for home in set(_returning(shared.texts(), own).values()) - {own}:
+            with suppress(SlipwayError):
+                wait_until_node_serves(home)
         for one, home in _returning(shared.texts(), own).items():
             # The claim may lag behind Pacemaker. Only the node that has the guest sends it.
             if home != own or query.is_on_node(one, own):
@@ -288,7 +292,6 @@ def _send_home(one: str, home: str, own: str, shared: RecordStore) -> None:
 
     try:
         if home != own:
-            wait_until_node_serves(home)
             # A container is not retried after it was stopped, to avoid repeated downtime.
             passing = SlipwayError if parse_guest_key(one)[0] == "vm" else TransientError
             retry_with_backoff(go, passing, log_retry, RETURN_RETRIES)

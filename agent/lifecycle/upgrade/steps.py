@@ -47,6 +47,8 @@ READY_SECONDS = 1500.0
 DRAIN_SECONDS = 7200.0
 # The previous node has only just rebooted, so checks may fail for this long.
 SETTLE_SECONDS = 180.0
+# The time for a replication run that sends the writes of a whole maintenance.
+CATCH_UP_SECONDS = 1800.0
 POLL_SECONDS = 5.0
 EMPTY_PLAN = UpgradePlan(release="", source="", order=())
 NOT_READY = "the new system was not ready in time"
@@ -138,7 +140,7 @@ def _check(own: str, what: UpgradePlan, place: RecordStore) -> UpgradeStep:
     found = poll_until(not_, read_failed_checks, SETTLE_SECONDS, POLL_SECONDS)
     # Replication has skipped the previous node during its maintenance, and the next run catches up.
     if {each.name for each in found} == {"disks"} and (jobs := parse_replication_jobs(texts)):
-        seconds = min(max(job.every for job in jobs.values()), DRAIN_SECONDS)
+        seconds = min(CATCH_UP_SECONDS + max(job.every for job in jobs.values()), DRAIN_SECONDS)
         found = poll_until(not_, read_failed_checks, seconds, POLL_SECONDS)
     checks.require_checks_accepted(found, ())
     return "fetching"

@@ -184,8 +184,9 @@ def test_guests_go_home_when_their_node_takes_them(node: Node) -> None:
 def test_guests_go_home_after_its_mirrors_have_resynchronised(node, monkeypatch):
     monkeypatch.setattr(drain, "wait_until_node_serves", node.say)
     node.shared.kept = {"guest-vm-far__1": "node1:" + "1" * 64, "moved-vm-far": "node3"}
+    node.shared.kept |= {"guest-vm-zoo__1": "node1:" + "1" * 64, "moved-vm-zoo": "node3"}
     drain.run_maintenance("node1", node.shared)
-    assert node.ran == ["hold", "node3", "far node3"]
+    assert node.ran == ["hold", "node3", "far node3", "zoo node3"]
 
 
 def test_a_node_that_goes_down_gives_away_what_can_move(node: Node) -> None:
