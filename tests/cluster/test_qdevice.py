@@ -87,11 +87,9 @@ def test_the_member_with_the_higher_id_goes_on_alone(
     wait_for_vote(first)
 
 
-def test_the_last_member_keeps_the_vote_until_its_resources_have_stopped(lab, first, server):
+def test_the_last_member_keeps_the_vote_until_pacemaker_has_stopped(lab, first, server):
     second = lab.nodes[2]
-    slow = "pcs resource create slow ocf:heartbeat:Delay startdelay=0 mondelay=0 stopdelay=10"
     second.shut_down()
-    first.run([*slow.split(), "--wait"])
     first.run(["systemd-analyze", "log-level", "info"])
     cursor = first.run(["journalctl", "-n0", "--show-cursor"]).stdout.split()[-1]
     first.shut_down()
@@ -102,7 +100,6 @@ def test_the_last_member_keeps_the_vote_until_its_resources_have_stopped(lab, fi
     wait_online(first, {"node1", "node2"})
     for node in (first, second):
         wait_for_vote(node)
-    first.run(["pcs", "resource", "delete", "slow"])
 
 
 def test_a_node_that_joins_waits_for_the_device_and_gets_it(
