@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import time
 from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -13,10 +14,12 @@ from agent.cluster.pacemaker.quorum import DeviceAlgorithm
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
+from agent.core.wait import poll_until
 
 PATH = Path("/etc/corosync/corosync.conf")
 KEPT = Path("/run/slipway/configuration")
 SECONDS = 300
+REWRITE_SECONDS = 3
 
 
 class PcsModel(BaseModel):
@@ -102,7 +105,7 @@ def read_corosync_conf(path: Path = PATH, kept: Path = KEPT) -> CorosyncConf | N
     and SlipwayError if its output is invalid.
     """
     try:
-        content = path.read_bytes()
+        content = path.read_bytes() or _wait_for_content(path)
     except FileNotFoundError:
         return None
     cached = _locate_cache(content, kept)
@@ -120,6 +123,12 @@ def write_corosync_conf(text: str, parsed: CorosyncConf) -> None:
     """Write a new corosync.conf, and cache its parsed form. Raises OSError."""
     _write_cache(_locate_cache(text.encode(), KEPT), parsed.model_dump_json())
     write_atomically(PATH, text)
+
+
+def _wait_for_content(path: Path) -> bytes:
+    """pcsd truncates the file before it locks and writes it, and pcs would find no members."""
+    age = abs(time.time() - path.stat().st_mtime)
+    return poll_until(bool, path.read_bytes, REWRITE_SECONDS - age, eager=True)
 
 
 def _locate_cache(content: bytes, kept: Path) -> Path:

@@ -59,3 +59,13 @@ def test_one_look_hears_of_one_moment() -> None:
     with query.cached_queries():
         assert query.is_caching() and query.run_query(*question) == query.run_query(*question)
     assert not query.is_caching() and query.run_query(*question) != query.run_query(*question)
+
+
+def test_a_file_that_pcsd_is_rewriting_keeps_its_members(tmp_path, monkeypatch):
+    path = tmp_path / "corosync.conf"
+    path.touch()
+    text = json.dumps(BARE | {"nodes": [{"name": "node1", "nodeid": 1, "addrs": []}]})
+    monkeypatch.setattr(corosync_conf, "_ask_pcs", bytes.decode)
+    monkeypatch.setattr("agent.core.wait.time.sleep", lambda _seconds: path.write_text(text))
+    found = corosync_conf.read_corosync_conf(path, tmp_path / "kept")
+    assert [node.name for node in found.nodes] == ["node1"]
