@@ -106,6 +106,7 @@ def render_rules(
         tcp=[port for port in TCP if port != ports.ENROLMENT],
         enrolment=ports.ENROLMENT,
         ntp=ports.NTP,
+        ssh=ports.SSH,
         members=_by_family(members),
         networks=_by_family(allowed),
         links=links,

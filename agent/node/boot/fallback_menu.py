@@ -58,7 +58,6 @@ def refresh_fallback_entries(
 
 
 def _copy_kernel(folder: Path, esp: Path) -> None:
-    (esp / OLD_SYSTEM_DIRECTORY).mkdir(exist_ok=True)
     for name in KERNEL_FILES:
         write_atomically(esp / OLD_SYSTEM_DIRECTORY / name, (folder / name).read_bytes())
 
