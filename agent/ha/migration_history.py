@@ -20,6 +20,8 @@ _SUPERSEDED = (
     f"{_VMS}/lrm_rsc_op[@operation='migrate_from'][@rc-code=0]"
     "[@call-id < ../lrm_rsc_op[@operation='stop'][@rc-code=0]/@call-id]"
 )
+# A pending action has the status -1, and a result other than 0.
+_FAILED = "lrm_rsc_op[starts-with(@operation, 'migrate_')][@rc-code!=0][@op-status!=-1]"
 
 
 def forget_migrations() -> None:
@@ -33,9 +35,8 @@ def forget_migrations() -> None:
 
 def has_migration_failed(resource: str, since: float) -> bool:
     """Return whether Pacemaker has recorded a failed live migration that began after that time."""
-    failed = f"[starts-with(@operation, 'migrate_')][@rc-code!=0][@last-rc-change>={int(since)}]"
-    argv = ["cibadmin", "--query", f"{_VMS}[@id='{resource}']/lrm_rsc_op{failed}"]
-    return run(argv, check=False, timeout=SECONDS).status == 0
+    path = f"{_VMS}[@id='{resource}']/{_FAILED}[@last-rc-change>={int(since)}]"
+    return run(["cibadmin", "--query", path], check=False, timeout=SECONDS).status == 0
 
 
 def reconcile_migrations(own: str) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from agent.core import process
 from agent.core.errors import CommandFailed
-from agent.ha.migration_history import forget_migrations
+from agent.ha.migration_history import forget_migrations, has_migration_failed
 from tests.generated_cib import build_cib
 
 
@@ -71,3 +71,12 @@ def test_an_unreadable_history_is_not_taken_for_an_empty_one(history):
     history.path.write_text("<cib")
     with pytest.raises(CommandFailed):
         forget_migrations()
+
+
+@pytest.mark.parametrize(
+    ("code", "status", "has_failed"), [(0, 0, False), (193, -1, False), (1, 0, True), (1, 2, True)]
+)
+def test_a_pending_migration_has_not_failed(history, code, status, has_failed):
+    history.record("node1", "migrate_to", **{"rc-code": str(code), "op-status": str(status)})
+    assert has_migration_failed("vm-web", since=1) == has_failed
+    assert not has_migration_failed("vm-web", since=2)
