@@ -8,6 +8,7 @@ kills a node's processes, but loses none of the host's cached writes.
 import os
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
+from operator import not_
 from random import Random
 from threading import Event
 
@@ -89,6 +90,16 @@ def read_usage(node):
     return {pid: (memory, files) for pid, memory, files in rows}
 
 
+def list_grown(node, warm):
+    usage = read_usage(node)
+    assert usage.keys() == warm.keys(), "a service has restarted"
+    return [
+        (warm[pid], usage[pid])
+        for pid, (memory, files) in warm.items()
+        if usage[pid][0] > memory * MEMORY_TOLERANCE or usage[pid][1] > files + FILES_TOLERANCE
+    ]
+
+
 def check_nothing_is_left(site):
     assert {path.name for path in site.share.rglob("*") if path.is_file()} == set(WRITERS)
     for node in site.members:
@@ -121,7 +132,5 @@ def test_nothing_is_lost_or_left_behind(site, seed):
     site.recover()
     check_nothing_is_left(site)
     assert poll_until(alerts.issuperset, site.list_alerts, ALERT_SECONDS, 10) <= alerts
-    warm, last = usages[len(usages) // 4], read_usage(steady)
-    assert last.keys() == warm.keys(), "a service has restarted"
-    for pid, (memory, files) in warm.items():
-        assert last[pid][0] <= memory * MEMORY_TOLERANCE and last[pid][1] <= files + FILES_TOLERANCE
+    # The members query each other, and a request has open files while it lasts.
+    assert not poll_until(not_, lambda: list_grown(steady, usages[len(usages) // 4]), 60, 2)
