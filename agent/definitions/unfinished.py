@@ -20,6 +20,8 @@ from agent.core.model import LenientModel
 from agent.storage.sources import DeviceSource
 
 FOLDER = Path("/var/lib/slipway/unfinished-1")
+# A change can also fail without a reboot, above all while the disk is full.
+VOLATILE = Path("/run/slipway/unfinished-1")
 
 log = logging.getLogger(__name__)
 
@@ -45,20 +47,23 @@ class Note(LenientModel):
 
     def save(self) -> None:
         """Store the note if possible. A full disk must not prevent a deletion or a migration."""
-        try:
-            write_atomically(FOLDER / f"{self.id}.json", self.model_dump_json(), mode=0o600)
-        except OSError as error:
-            log.warning("the change of %s cannot be noted: %s", self.key, error)
+        for folder in (FOLDER, VOLATILE):
+            try:
+                write_atomically(folder / f"{self.id}.json", self.model_dump_json(), mode=0o600)
+                return
+            except OSError as error:
+                log.warning("the change of %s cannot be noted in %s: %s", self.key, folder, error)
 
     def forget(self) -> None:
         """Delete the note. Raises OSError."""
-        (FOLDER / f"{self.id}.json").unlink(missing_ok=True)
+        for folder in (FOLDER, VOLATILE):
+            (folder / f"{self.id}.json").unlink(missing_ok=True)
 
 
 def list_notes() -> list[Note]:
     """Return the notes that this release understands."""
     notes = []
-    for path in FOLDER.glob("*.json"):
+    for path in (*FOLDER.glob("*.json"), *VOLATILE.glob("*.json")):
         with suppress(FileNotFoundError, ValidationError):
             notes.append(Note.model_validate_json(path.read_bytes()))
     return notes

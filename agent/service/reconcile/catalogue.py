@@ -54,6 +54,7 @@ IN_SERVICE = (
 )
 # Pacemaker's alert agent, usr/lib/slipway/note-fencing, writes this file.
 FENCING = Path("/run/slipway-fencing/happened")
+NOTES = (unfinished.FOLDER, unfinished.VOLATILE)
 
 
 def _reconcile_configuration() -> list[str]:
@@ -169,7 +170,7 @@ RECONCILERS = (
         period=60,
         retry=5,
     ),
-    Reconciler("unfinished", reconcile_unfinished, needs=(unfinished.FOLDER,), period=60, retry=5),
+    Reconciler("unfinished", reconcile_unfinished, NOTES, after=NOTES, period=60, retry=5),
     Reconciler(
         "fence-device",
         bmc.reconcile_fencing,

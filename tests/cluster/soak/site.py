@@ -10,6 +10,7 @@ from itertools import groupby
 from agent.cluster.pacemaker.fencing import choose_timeouts
 from agent.core.errors import CommandFailed
 from agent.core.process import run
+from agent.definitions import unfinished
 from image.tryout.wait import wait_until
 from tests.cluster.api import is_serving
 from tests.cluster.ceph_steps import sh
@@ -25,6 +26,7 @@ WRITERS = ("db", "web")
 ACCOUNTS = {"shell": "sudo", "script": "sudo", "mover": "slipway-operators"}
 SECONDS = 420
 QEMU_LOGS = "var/log/libvirt/qemu"
+LIST_NOTES = f"ls {unfinished.FOLDER}/*.json {unfinished.VOLATILE}/*.json 2>/dev/null || :"
 
 
 def log(*words):
@@ -71,7 +73,7 @@ class Site:
             if not all(online(node) == names and is_serving(node) for node in self.members):
                 return False
             sh(self.members[0], "crm_resource --wait")
-            if any(any(x.root.glob("var/lib/slipway/unfinished-1/*.json")) for x in self.members):
+            if any(sh(node, LIST_NOTES) for node in self.members):
                 return False
             found = said(self.members[0], "task", "list")
             return not found["errors"] and all(x["state"] != "running" for x in found["tasks"])

@@ -48,6 +48,7 @@ def operations_in_this_process(tmp_path_factory: pytest.TempPathFactory) -> Iter
         patched.setattr(kept, "FOLDER", folder / "kept")
         patched.setattr(known, "PATH", folder / "identities/known.json")
         patched.setattr(unfinished, "FOLDER", folder / "unfinished")
+        patched.setattr(unfinished, "VOLATILE", folder / "unfinished-volatile")
         patched.setattr(sign_in_query, "ROOT", folder / "sign-in")
         yield
     shutil.rmtree(folder, ignore_errors=True)

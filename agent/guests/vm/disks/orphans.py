@@ -18,8 +18,11 @@ from agent.storage.volumes.query import read_storages
 log = logging.getLogger(__name__)
 
 
-def note_volume(name: str, volume: Volume, identity: str) -> None:
-    """Note that a VM's volume is worthless unless a guest has it when the change has ended."""
+def note_volume(name: str, volume: Volume, identity: str = "") -> None:
+    """Note that a VM's volume is worthless unless a guest has it when the change has ended.
+
+    Without an identity, this concerns only the partial file of its creation.
+    """
     key = make_guest_key("vm", name)
     Note(key=key, kind="volume", identity=identity, source=volume.source).save()
 
@@ -31,6 +34,8 @@ def noting_creation(name: str, volume: Volume, commands: Iterable[Command]) -> l
     def with_note(step: Command) -> Command:
         def run_and_note(call: Callable[[], object]) -> object:
             nonlocal identity
+            if not identity:
+                note_volume(name, volume)
             result = step.guard(call) if step.guard else call()
             with suppress(SlipwayError):
                 if not identity and (identity := volume.identify_new()):
@@ -51,7 +56,7 @@ def delete_orphan(note: Note) -> None:
             return
         raise
     run_plan(volume.plan_delete_partial())
-    seen = volume.inspect()
+    seen = volume.inspect() if note.identity else None
     if seen and seen.identity == note.identity and not DiskUsers().list_users(volume.source):
         if volume.is_unique(seen.identity):
             log.info("deleting %s, which an interrupted change has left", volume)

@@ -28,8 +28,10 @@ from agent.definitions.guest_model.volume_record import (
     with_snapshot,
     without_volume_record,
 )
+from agent.definitions.unfinished import forget_own_volumes
 from agent.guests.vm.definition import VmState, plan_definition_change, read_vm
 from agent.guests.vm.disks import checks, live
+from agent.guests.vm.disks.orphans import note_volume
 from agent.guests.vm.disks.ownership import is_managed, list_attached_disks
 from agent.guests.vm.firmware import read_firmware_state
 from agent.guests.vm.snapshots import files
@@ -192,7 +194,12 @@ def _complete(
     found = {part: files.describe_file(folder / part, volume) for part, volume in saved.items()}
     sizes = {part: file.size for part, file in found.items()}
     complete = snapshot.model_copy(update={**found, "complete": True})
-    return apply_plan((*_plan_store(folder, saved, sizes), *_plan_record(vm, complete)))
+    # Only this node deletes its partial files, and the VM may fail over to another.
+    for volume in saved.values():
+        note_volume(vm.name, volume)
+    plan = apply_plan((*_plan_store(folder, saved, sizes), *_plan_record(vm, complete)))
+    forget_own_volumes(vm.key)
+    return plan
 
 
 def _discard(name: str, label: str, storages: NodeStorages) -> None:

@@ -5,6 +5,7 @@ from itertools import count
 import pytest
 
 from agent.core.process import run
+from agent.definitions import unfinished
 from agent.definitions.unfinished import list_notes
 from agent.node import hypervisor
 from agent.service.reconcile.unfinished import reconcile_unfinished
@@ -26,8 +27,7 @@ def cut_at_each_program(line):
 
 
 def count_disks():
-    """Until a file has content, it is not noted."""
-    return sum(path.stat().st_size > 0 for path in POOL.iterdir() if path.is_file())
+    return sum(path.is_file() for path in POOL.iterdir())
 
 
 def count_vms():
@@ -55,3 +55,27 @@ def test_a_later_volume_of_the_same_name_is_kept(vm):
     (POOL / "other").rename(disk)
     reconcile_unfinished()
     assert disk.exists() and not list_notes()
+
+
+def test_the_partial_file_of_a_snapshot_is_deleted(vm):
+    vm(*CREATE.split())
+    for number in count():
+        assert slipway(["vm", "snapshot", "web", f"s{number}"], Accident(number, "cut after")).cut
+        if any(POOL.glob(".*.partial")):
+            break
+    reconcile_unfinished()
+    assert count_disks() == 1 and not list_notes()
+    vm("snapshot", "web", "whole")
+    assert not list_notes()
+
+
+def test_a_change_is_noted_while_the_disk_is_full(vm):
+    vm(*CREATE.split())
+    run(["mount", "-t", "tmpfs", "-o", "nr_inodes=1", "full", unfinished.FOLDER])
+    try:
+        next(None for _ in cut_at_each_program("delete web --yes") if not count_vms())
+        assert count_disks() == 1
+        reconcile_unfinished()
+        assert count_disks() == 0 and not list_notes()
+    finally:
+        run(["umount", unfinished.FOLDER])
