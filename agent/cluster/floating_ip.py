@@ -75,7 +75,10 @@ def check_virtual_ip(wanted: Interface, state: ClusterState, own: Addresses) -> 
 
 def plan_set(wanted: Interface, current: VirtualIp | None) -> tuple[Command, ...]:
     """Plan to create the virtual IP, or to change the existing one."""
-    words = (f"ip={wanted.ip}", f"cidr_netmask={wanted.network.prefixlen}")
+    words = [f"ip={wanted.ip}", f"cidr_netmask={wanted.network.prefixlen}"]
+    if wanted.version == 6:
+        # Otherwise the node's own connections come from it, and hang when it moves.
+        words.append("preferred_lft=0")
     if current is not None:
         return (plan_pcs_cib_write("resource", "update", RESOURCE, *words),)
     monitor_options = ("op", "monitor", f"interval={MONITOR_SECONDS}s")

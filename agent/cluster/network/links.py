@@ -81,12 +81,15 @@ def resolve_link_addresses(
 
 
 def read_local_addresses() -> Addresses:
-    """Return this node's externally reachable addresses by interface. Raises CommandFailed."""
+    """Return this node's externally reachable addresses by interface. Raises CommandFailed.
+
+    The virtual IP comes last, as a secondary IPv4 address or a deprecated IPv6 address.
+    """
     links = json.loads(run(["ip", "-j", "address", "show"]).stdout)
     return {
         link["ifname"]: tuple(
             ip_interface(f"{entry['local']}/{entry['prefixlen']}")
-            for entry in link.get("addr_info", [])
+            for entry in sorted(link.get("addr_info", []), key=lambda x: "deprecated" in x)
             if entry["scope"] in ROUTABLE_SCOPES and not entry.get("tentative")
         )
         for link in links

@@ -6,6 +6,7 @@ from ipaddress import ip_interface
 
 import pytest
 
+from agent.cluster.floating_ip import plan_set
 from agent.cluster.network.links import read_local_addresses, resolve_link_addresses
 from agent.core.errors import OperatorRequiredError, TransientError
 from agent.core.process import run
@@ -48,3 +49,20 @@ def test_addresses_at_which_others_reach_this_node() -> None:
         assert not [
             each for each in read_local_addresses()["lo"] if each.is_link_local or each.is_loopback
         ]
+
+
+@pytest.mark.parametrize("network", ["192.0.2.{}/24", "2001:db8::{}/64"])
+def test_the_virtual_ip_is_neither_the_nodes_address_nor_a_source(network):
+    own, peer, virtual = (ip_interface(network.format(number)) for number in (1, 2, 9))
+    (create,) = plan_set(virtual, None)
+    # IPaddr2 passes this parameter on.
+    lifetime = "".join(x.replace("=", " ") for x in create.argv if x.startswith("preferred_lft="))
+    lines = f"""link add eth0 up type veth peer eth1
+    link set eth1 up
+    address add {own} dev eth0 nodad
+    address add {virtual} dev eth0 nodad {lifetime}
+    route get {peer.ip}
+    """
+    with own_network():
+        assert f" src {own.ip} " in run(["ip", "-batch", "-"], input=lines).stdout
+        assert read_local_addresses()["eth0"] == (own, virtual)
