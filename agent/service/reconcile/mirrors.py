@@ -13,9 +13,9 @@ from agent.core.files import write_atomically
 from agent.definitions import query as definitions
 from agent.definitions.disk_dependencies import list_containers_on_storage
 from agent.definitions.disk_locations import is_storage_used_by_vm
-from agent.definitions.ha_containers import read_owned_container
-from agent.definitions.keys import definition_copy_path, make_guest_key, parse_guest_key
+from agent.definitions.keys import definition_copy_path, make_guest_key
 from agent.definitions.lxc.query import describe_storage
+from agent.definitions.lxc.record import parse_metadata
 from agent.guests.shutdown import schedule_guest_restart
 from agent.ha.mirrors import publish_mirror, reconcile_constraints
 from agent.node.drbd import read_offers
@@ -90,9 +90,10 @@ def constrain_guests() -> None:
 
 
 def _uses(key: str, text: str, name: str, mirror: Drbd) -> bool:
+    """This must not query the mirror, which may be inactive, or frozen."""
     if mirror.volume_group not in text:
         return False
     if key.startswith("vm-"):
         return is_storage_used_by_vm(name, mirror, text)
-    disks = read_owned_container(parse_guest_key(key)[1], managed=True).record.disks
+    disks = record.disks if (record := parse_metadata(text)) else ()
     return any(disk.storage == describe_storage(name, mirror) for disk in disks)
