@@ -23,11 +23,11 @@ from agent.definitions.guest_model.volume_record import (
 )
 from agent.guests.vm.definition import VmState, plan_new_definition
 from agent.guests.vm.disks import checks, live
-from agent.guests.vm.disks.ownership import is_managed, name_disk
+from agent.guests.vm.disks.ownership import is_managed, name_disk, relax_format
 from agent.guests.vm.firmware import plan_restore_non_disk_data, read_firmware_state
 from agent.guests.vm.model import VolumeNaming
 from agent.storage.volumes.files import FileVolume
-from agent.storage.volumes.model import RAW, UnsupportedError, Volume
+from agent.storage.volumes.model import UnsupportedError, Volume
 from agent.storage.volumes.query import DEFAULT_STORAGE, NodeStorages, inspect_existing
 
 
@@ -60,9 +60,8 @@ def choose_volumes(
             old = storages.find_volume(disk.source)
             place = storage or (old.storage if is_managed(old) else DEFAULT_STORAGE)
             planned = (each.new for each in copies.values())
-            own = naming
-            if naming.format is None and keeps_format and isinstance(old, FileVolume):
-                own = naming.model_copy(update={"format": RAW if old.format == RAW else None})
+            kept = old.format if keeps_format and isinstance(old, FileVolume) else None
+            own = naming.model_copy(update={"format": relax_format(naming.format or kept)})
             new = name_disk(storages, place, name, disk.target, planned, own)
             copies[disk.target] = DiskCopy(old, new, inspect_existing(old).size)
     return copies

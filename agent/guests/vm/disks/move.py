@@ -18,7 +18,7 @@ from agent.guests.vm.disks import checks, live
 from agent.guests.vm.disks.changes import apply_with_new_volumes, plan_later_change
 from agent.guests.vm.disks.ha import apply_disk_change
 from agent.guests.vm.disks.model import MoveRequest
-from agent.guests.vm.disks.ownership import check_exclusive, is_managed, name_disk
+from agent.guests.vm.disks.ownership import check_exclusive, is_managed, name_disk, relax_format
 from agent.guests.vm.disks.query import find_disk, is_open
 from agent.storage.volumes.model import Commands, Volume
 from agent.storage.volumes.query import inspect_existing, read_storages
@@ -29,7 +29,8 @@ def move_disk(vm: VmState, request: MoveRequest) -> Plan:
     """Copy the disk, switch the VM to the copy, and only then delete the old volume."""
     storages, disk = read_storages(), find_disk(vm, request.disk)
     old = storages.find_volume(disk.source)
-    new = name_disk(storages, request.storage, vm.name, disk.target, naming=request)
+    naming = request.model_copy(update={"format": relax_format(request.format)})
+    new = name_disk(storages, request.storage, vm.name, disk.target, naming=naming)
     seen = inspect_existing(old)
     _check_movable(vm, disk, old)
     keeps = request.keep_source or not is_managed(old)

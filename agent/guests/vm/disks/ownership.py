@@ -76,6 +76,11 @@ def name_disk(
     return volume
 
 
+def relax_format(form: str | None) -> str | None:
+    """A copy is a qcow2 image only where that is the default. API clients ask for it everywhere."""
+    return RAW if form == RAW else None
+
+
 def check_exclusive(vm: VmState, volumes: Iterable[Volume], users: DiskUsers | None = None) -> None:
     """Raise SlipwayError if another guest has one of the volumes as a disk, or as a disk's base."""
     users = users or DiskUsers()

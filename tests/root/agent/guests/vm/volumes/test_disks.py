@@ -10,6 +10,7 @@ from agent.guests.vm.definition import read_vm
 from agent.guests.vm.disks import live, move
 from agent.guests.vm.disks.ownership import plan_delete_volumes
 from agent.storage.images import POOL_PATH
+from agent.storage.volumes.query import NodeStorages
 from tests.unit.agent.guests.vm.volumes.vms import (
     NAS,
     failing_virsh,
@@ -181,3 +182,12 @@ def test_a_dry_run_changes_nothing(vm, start):
         assert "qemu-img" in (said := vm(f"{words} --dry-run")) or "virsh" in said
     assert (list_files(), read_vm("web"), vm("disk list web --json")) == before
     assert not list(POOL_PATH.glob(".*"))
+
+
+def test_a_copy_is_raw_where_qcow2_is_impossible(vm, monkeypatch):
+    make(start=False)
+    name = NodeStorages.name_volume
+    monkeypatch.setattr(NodeStorages, "name_volume", lambda *x, **y: name(*x, **y | {"raw": True}))
+    vm("clone web copy --format=qcow2")
+    vm("disk move web vda nas --format=qcow2")
+    assert [path[-4:] for path in list_files()] == [".raw", ".raw"]
