@@ -120,6 +120,18 @@ def format_disk(key: str, disk: DiskDetails, vmid: int, spelled: str | None) -> 
     return format_properties(values, implied="volume")
 
 
+def spell_copies(source: ContainerDetails, storage: str) -> dict[str, str | None]:
+    """Return the spellings of a clone's disks, with the client's name of their storage."""
+    spellings: dict[str, str | None] = {}
+    for key, disk in index_disks(source).items():
+        if disk.path:
+            old = _parse_spelling(key, source.spellings.get(key, ""))
+            mount = {} if key == ROOT_KEY else {"mp": disk.path}
+            kept = old.kept if old and old.path == disk.path else mount
+            spellings[key] = str(DiskOption(storage, "", disk.size_bytes, disk.path, kept))
+    return spellings
+
+
 def _parse_spelling(key: str, text: str) -> DiskOption | None:
     with suppress(ApiError):
         return parse_disk(key, text, LOCAL_STORAGE)

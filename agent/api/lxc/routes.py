@@ -212,6 +212,9 @@ def _start_clone(params: CloneParameters, guest: GuestRef, label: str, new: str)
         pool=params.pool or None,
     )
     steps: list[Step] = [(operations.create_clone, request), *plan_label("container", new, label)]
+    if params.storage:
+        spellings = disks.spell_copies(read_details(guest), params.storage)
+        steps.append((operations.change_settings, model.SetRequest(name=new, spellings=spellings)))
     if moves:
         steps.append((migrate_to_node, MigrateRequest(name=new, node=params.target)))
     return start_guest_task(guest, "clone", *steps)

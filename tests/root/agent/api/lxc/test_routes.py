@@ -260,6 +260,14 @@ def test_a_template_is_cloned_and_the_clone_renamed(api):
     assert has_properties(config["net0"], NET)
 
 
+def test_a_clone_has_the_clients_name_of_its_storage(api):
+    path, _ = create(api, rootfs="local:1", mp3="local:1,mp=/data,backup=1")
+    api.finish(api.post(f"{path}/clone", newid=(vmid := next(NUMBERS)), storage="local-lvm"))
+    config = api.get(f"{LXC}/{vmid}/config").data
+    assert config["rootfs"].startswith("local-lvm:") and config["mp3"].startswith("local-lvm:")
+    assert has_properties(config["mp3"], "mp=/data,backup=1,size=1G")
+
+
 def test_the_vmid_is_taken_when_the_creation_is_answered(api, monkeypatch, tmp_path):
     monkeypatch.setattr(runner, "SYSTEMD_MARKER", tmp_path)
     monkeypatch.setattr(runner, "run", lambda _argv: None)
