@@ -5,6 +5,7 @@ from __future__ import annotations
 import grp
 import pwd
 from collections.abc import Callable
+from contextlib import suppress
 
 from agent.access.rights import read_rights
 from agent.core.caller import Role
@@ -22,6 +23,13 @@ class KnownAccounts(LenientModel):
     groups: tuple[str, ...]
     unknown_users: tuple[str, ...]
     unknown_groups: tuple[str, ...]
+
+
+def spell_user(name: str) -> str:
+    """Return a user's name as the node has it. Those of Active Directory are lower-case."""
+    with suppress(KeyError):
+        return name if name.islower() else pwd.getpwnam(name).pw_name
+    return name
 
 
 def is_known(name: str, look_up: Callable[[str], object]) -> bool:

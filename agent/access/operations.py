@@ -12,7 +12,7 @@ from pydantic import Field
 from agent.access import plan, references
 from agent.access.changes import change_access
 from agent.access.identity import identify_account
-from agent.access.known_accounts import is_known
+from agent.access.known_accounts import is_known, spell_user
 from agent.access.model import (
     AccessConfig,
     AccountName,
@@ -229,7 +229,8 @@ def grant_role(request: GrantRequest) -> Change:
         key = references.find_guest_key(request.guest, references.list_existing_keys())
         guest = references.make_reference(key)
     values = request.model_dump(include={"role", "pool", "spelling"})
-    grantees = [*((x, None) for x in request.users), *((None, x) for x in request.groups)]
+    users = map(spell_user, request.users)
+    grantees = [*((x, None) for x in users), *((None, x) for x in request.groups)]
 
     def edit(config: AccessConfig) -> AccessConfig:
         for user, group in grantees:
@@ -246,7 +247,7 @@ def grant_role(request: GrantRequest) -> Change:
 def revoke_role(request: RevokeRequest) -> Change:
     """Remove the grants of users and groups on one target."""
     summary = f"revoke the role of {_describe(request)}"
-    grantees = {*map(format_grantee, request.users)}
+    grantees = {format_grantee(x) for user in request.users for x in (user, spell_user(user))}
     grantees.update(format_grantee(None, group) for group in request.groups)
     guests = _expand(request.guest) if request.guest else {""}
 

@@ -1,6 +1,7 @@
 """`slipway pool` and `slipway acl`."""
 
 import json
+import pwd
 import re
 import tomllib
 
@@ -68,6 +69,14 @@ def test_a_grant_replaces_the_role_on_its_target(slipway):
     assert re.search(r"user ann +operator +container/mail\n", slipway("acl list"))
     slipway("acl revoke --user ann --guest mail")
     assert "no such grant" in slipway("acl revoke --user ann --guest mail", False)
+    assert "mail" not in slipway("acl show ann")
+
+
+def test_a_user_of_active_directory_may_be_named_with_capitals(slipway, monkeypatch):
+    monkeypatch.setattr(pwd, "getpwnam", lambda name, find=pwd.getpwnam: find(name.lower()))
+    slipway("acl grant operator --user Ann --guest mail")
+    assert "mail" in slipway("acl show ann")
+    slipway("acl revoke --user ANN --guest mail")
     assert "mail" not in slipway("acl show ann")
 
 
