@@ -82,6 +82,9 @@ def find_independent_volumes(storages: NodeStorages, storage: str) -> Iterator[V
     if pool.path:
         names = [path.name for path in Path(pool.path).glob("vm-*")]
     elif pool.kind in LISTED_KINDS:
+        if pool.kind == "rbd" and storage in storages.configured:
+            # libvirt deactivates a pool whose refresh fails.
+            storages.find_server(storage)
         # Another node may have created one. libvirt refuses this while it creates a volume.
         run(["virsh", "pool-refresh", "--pool", storage], timeout=QUERY_SECONDS, check=False)
         with hypervisor.connect(hypervisor.SYSTEM_URI) as connection:

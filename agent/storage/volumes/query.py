@@ -92,10 +92,10 @@ class NodeStorages:
         elif isinstance(kind, ZfsIscsi):
             volume = ZfsIscsiVolume(storage=storage, name=name, server=ZfsServer(storage, kind))
         elif isinstance(kind, Rbd):
-            self._find_server(storage)
+            self.find_server(storage)
             volume = RbdVolume(storage=storage, name=name, server=kind)
         elif isinstance(kind, Gluster):
-            host = self._find_server(storage)
+            host = self.find_server(storage)
             volume = GlusterVolume(storage=storage, name=name, server=kind, host=host)
         else:
             place = DeviceSource(hypervisor.find_volume_path(storage, name), format=form)
@@ -164,7 +164,8 @@ class NodeStorages:
             )
         return pool
 
-    def _find_server(self, storage: str) -> str:
+    def find_server(self, storage: str) -> str:
+        """Return a server of a configured storage that answers."""
         if server := reachability.find_reachable_server(self.configured[storage]):
             return server
         raise SlipwayError(

@@ -9,10 +9,11 @@ from agent.core.command_plan import command, format_plan, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import PreconditionError
 from agent.core.process import run
+from agent.guests.volumes import find_independent_volumes
 from agent.node.hypervisor import Pool
 from agent.node.storage import Directory
 from agent.storage import connection
-from agent.storage.model import Iscsi, Nfs
+from agent.storage.model import Iscsi, Nfs, Rbd
 from agent.storage.sources import DeviceSource
 from agent.storage.volumes.devices import ExternalVolume
 from agent.storage.volumes.files import FileVolume
@@ -20,7 +21,7 @@ from agent.storage.volumes.lvm import LvmVolume
 from agent.storage.volumes.model import MIB, Image, UnsupportedError, VolumeInfo
 from agent.storage.volumes.query import NodeStorages, inspect_existing, read_storages
 from agent.storage.volumes.zfs import ZfsVolume
-from tests.unit.agent.own_node import libvirt, own_folders, stand_in
+from tests.unit.agent.own_node import libvirt, own_folders, own_network, stand_in
 
 POOLS = NodeStorages(
     {
@@ -185,3 +186,10 @@ def test_a_zvol_keeps_newer_snapshots_and_clones(node):
         ZVOL.plan_rollback(seen, "one")
     with pytest.raises(SlipwayError, match="has linked clones: tank/guests/copy"):
         ZVOL.plan_delete(seen)
+
+
+def test_a_listing_does_not_refresh_a_pool_whose_monitors_are_down():
+    ceph = Rbd(monitors=("127.0.0.1",), pool="guests")
+    storages = NodeStorages({"ceph": Pool("ceph", "rbd", True, "", 0, 0)}, {"ceph": ceph})
+    with own_network(), pytest.raises(SlipwayError, match="no server of the storage ceph answers"):
+        find_independent_volumes(storages, "ceph")
