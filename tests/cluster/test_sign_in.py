@@ -12,6 +12,7 @@ import pytest
 
 from agent.access.sign_in.model import SignIn
 from agent.core.process import run
+from agent.core.wait import wait_until
 from agent.node.second_factor import FOLDER
 from tests.cluster.directory import BASE, BIND_DN, BIND_PASSWORD, Directory, password_of
 from tests.cluster.laboratory import Laboratory
@@ -147,3 +148,17 @@ def test_secrets_stay_where_they_belong(node: Node) -> None:
     told = node.run(["journalctl", "--boot", "--no-pager"]).stdout
     assert "sssd" in told
     assert "geheim" not in told
+
+
+def test_a_user_loses_a_group_without_a_login(node, people):
+    """Programs also read sssd's memory cache, which adds up to five minutes."""
+
+    def list_groups():
+        return node.run(["env", "SSS_NSS_USE_MEMCACHE=NO", "id", "carl"]).stdout
+
+    assert "admins" in list_groups()
+    people.stop()
+    change = f"dn: cn=admins,{BASE}\nchangetype: modify\nreplace: memberUid\nmemberUid: dora\n"
+    run(["slapmodify", "-f", people.folder / "slapd.conf"], input=change)
+    people.start()
+    wait_until(lambda: "admins" not in list_groups(), 120, "the group to be forgotten", 5)

@@ -30,6 +30,7 @@ KINDS = {"rfc2307": "ldap", "rfc2307bis": "ldap-rfc2307bis", "ad": "ad"}
 RULE_ENDINGS = {"viewers": "SLIPWAY_LOOK", "operators": "SLIPWAY_OPERATE", "administrators": "ALL"}
 # In sudoers, "#include" and "#1000" are not comments.
 COMMENT = re.compile(r"^[ \t]*#( .*)?$", re.MULTILINE)
+NEWER_OPTION = re.compile(r"^entry_cache_user_timeout = .*$", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -87,6 +88,11 @@ def digest_files(files: Mapping[str, str]) -> dict[str, str]:
     return {path: hashlib.sha256(repr(list(x)).encode()).hexdigest() for path, x in lines.items()}
 
 
+def digest_earlier_files(files: Mapping[str, str]) -> dict[str, str]:
+    """Return the digests of rendered files as the releases before 0.4.0 wrote them."""
+    return digest_files({path: NEWER_OPTION.sub("", text) for path, text in files.items()})
+
+
 def parse_directory_files(files: Mapping[str, str]) -> Directory | None:
     """Return the settings that render to these files, or None if no settings do."""
     text = f"{files.get(SSSD_CONF_PATH, '')}\n{files.get(BIND_CONF_PATH, '')}"
@@ -106,7 +112,8 @@ def parse_directory_files(files: Mapping[str, str]) -> Directory | None:
     except ValidationError:
         return None
     rendered = render_directory_files(directory) | render_bind_file(directory)
-    return directory if digest_files(rendered) == digest_files(files) else None
+    known = (digest_files(rendered), digest_earlier_files(rendered))
+    return directory if digest_files(files) in known else None
 
 
 def merge_settings(

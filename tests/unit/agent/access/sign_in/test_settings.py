@@ -71,6 +71,15 @@ def test_the_installers_files_are_taken_over_without_a_restart(nodes, changes):
     assert read_section(SECTION) == ClusterSignIn(**dict(settings(**changes)))
 
 
+def test_the_files_of_an_earlier_release_are_taken_over_and_renewed(nodes):
+    nodes.standalone.add("node1")
+    install(settings())
+    current = (path := query.locate(plan.SSSD_CONF_PATH)).read_text()
+    path.write_text(current.replace("entry_cache_user_timeout = 60\n", ""))
+    assert take_over() == () and "systemctl enable --now sssd.service" in nodes.ran
+    assert path.read_text() == current
+
+
 def test_settings_become_common_only_when_all_members_have_them(nodes):
     for name in ("node1", "node2"):
         nodes.use(name)
