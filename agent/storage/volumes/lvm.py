@@ -104,11 +104,16 @@ class LvmVolume(Volume):
         return delete, *self._plan_refresh()
 
     def plan_grow(self, seen: VolumeInfo, size: int) -> Commands:
+        """A cancellation waits for the zeroing, because nothing records that it is missing."""
+        extend = replace(self._plan_extend(seen, size), final=True)
+        return extend, self._plan_zero(seen.size, self._prove(seen))
+
+    def _plan_extend(self, seen: VolumeInfo, size: int) -> Command:
         sizes = (*self._report_argv("lv_size"), "--units", "b", "--nosuffix")
         # If the volume had grown meanwhile, its guest could have data beyond the offset.
         same = require_output(*sizes, says=str(seen.size))
         extend = self._lvm_argv("lvextend", "--size", f"{self.round_size(size)}b", self._full_name)
-        return Command(extend, proofs=(same,)), self._plan_zero(seen.size, self._prove(seen))
+        return Command(extend, proofs=(same,))
 
     def _plan_zero(self, offset: int, proof: Precondition) -> Command:
         options = ("--force", "--zeroout", "--offset", str(offset))

@@ -78,7 +78,7 @@ class SharedLvmVolume(LvmVolume):
         untag = Command(self._lvm_argv("lvchange", "--deltag", *tag))
         sizes = (*self._report_argv("lv_size"), "--units", "b", "--nosuffix", "--nameprefixes")
         same = require_output(*sizes, says=f"'{seen.size}'")
-        extend, _ = super().plan_grow(seen, size)
+        extend = self._plan_extend(seen, size)
         changes = [extend] if size > seen.size else []
         if seen.unzeroed is None:
             mark = Command(self._lvm_argv("lvchange", "--addtag", *tag), proofs=(same,))

@@ -1,14 +1,17 @@
 """Volumes in files, with the real qemu-img and libvirt, and the plans for other storages."""
 
 import os
+import signal
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
+from agent.core.cancellation import Cancelled, cancellable, catch_cancellation
 from agent.core.command_plan import command, format_plan, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import PreconditionError
-from agent.core.process import run
+from agent.core.process import ProcessResult, run
 from agent.guests.volumes import find_independent_volumes
 from agent.node.hypervisor import Pool
 from agent.node.storage import Directory
@@ -193,3 +196,16 @@ def test_a_listing_does_not_refresh_a_pool_whose_monitors_are_down():
     storages = NodeStorages({"ceph": Pool("ceph", "rbd", True, "", 0, 0)}, {"ceph": ceph})
     with own_network(), pytest.raises(SlipwayError, match="no server of the storage ceph answers"):
         find_independent_volumes(storages, "ceph")
+
+
+def test_a_cancelled_resize_still_zeroes_the_new_extents():
+    def cancel_at_lvextend(argv, **_options):
+        programs.append(argv[0])
+        if argv[0] == "lvextend":
+            signal.raise_signal(signal.SIGTERM)
+        return ProcessResult(argv, 0, f"{4 * MIB} uuid", "")
+
+    volume, programs = LvmVolume(storage="group", name="web-vda", group="vg"), []
+    with suppress(Cancelled), catch_cancellation(), cancellable():
+        run_plan(volume.plan_grow(VolumeInfo(4 * MIB, "uuid"), 8 * MIB), cancel_at_lvextend)
+    assert programs[-1] == "blkdiscard"
