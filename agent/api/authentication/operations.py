@@ -9,6 +9,7 @@ from pathlib import Path
 
 from pydantic import Field
 
+from agent.access.known_accounts import spell_user
 from agent.api.authentication import accounts, records
 from agent.api.authentication.model import (
     TOKENS,
@@ -70,7 +71,7 @@ def create_api_token(request: CreateTokenRequest) -> NewToken:
         raise SlipwayError(f"{request.user} cannot have a token: {reason}", code=ErrorCode.INVALID)
     if not request.comment.isprintable():
         raise SlipwayError("the comment must be one line of printable text", code=ErrorCode.INVALID)
-    values = request.model_dump() | {"user": _find_spelling(request.user)}
+    values = request.model_dump() | {"user": spell_user(request.user)}
     token, secret = Token(**values, created=int(time.time())), str(uuid.uuid4())
     if token.is_expired(time.time()):
         raise SlipwayError("the token's expiry is in the past", code=ErrorCode.INVALID)
@@ -109,7 +110,7 @@ def list_api_tokens(_request: Request) -> tuple[Token, ...]:
 @operation("api.token.revoke", role=Role.ADMINISTRATOR, changes=True)
 def revoke_api_token(request: TokenRequest) -> None:
     """Delete a token, and return when the online members reject it."""
-    store, record = records.open_store(), find_record(_find_spelling(request.user), request.name)
+    store, record = records.open_store(), find_record(spell_user(request.user), request.name)
     if not record.exists(store.texts()):
         raise SlipwayError(
             f"the API token {request.name} of {request.user} does not exist",
@@ -148,12 +149,6 @@ def read_callers_expiry() -> int:
     if stored := records.find_token(caller.name, caller.token):
         return stored.token.expires
     raise SlipwayError(f"the API token {caller.token} was revoked", code=ErrorCode.FORBIDDEN)
-
-
-def _find_spelling(user: str) -> str:
-    """Active Directory ignores the case of a name. A deleted account's name is kept as it is."""
-    account = accounts.find_account(user)
-    return account.pw_name if account else user
 
 
 def _notify_members(consequence: str) -> None:
