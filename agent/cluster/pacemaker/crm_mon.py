@@ -174,7 +174,9 @@ def parse_failed_starts(root: ElementTree.Element) -> set[str]:
 def _resource(resource: ElementTree.Element) -> ResourceState:
     node = resource.find("node")
     failed = "true" in (resource.get("failed"), resource.get("blocked"))
-    doing = resource.get("pending") or resource.get("role") or "unknown"
+    # The first check after each start or migration is pending too, but changes nothing.
+    pending = resource.get("pending", "").removeprefix("Monitoring")
+    doing = pending or resource.get("role") or "unknown"
     return ResourceState(
         id=resource.get("id", ""),
         active=resource.get("active") == "true",

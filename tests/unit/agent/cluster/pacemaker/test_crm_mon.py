@@ -40,6 +40,7 @@ def test_a_node_without_pacemaker_does_not_join_for_ever(
     [
         ('role="Started"', "started"),
         ('role="Stopped" pending="Starting"', "starting"),
+        ('role="Started" pending="Monitoring"', "started"),
         ('role="Started" failed="true"', "failed"),
         ('role="Started" blocked="true"', "failed"),
         ("", "unknown"),
