@@ -10,7 +10,6 @@ from typing import Any
 import h11
 import uvicorn
 from starlette.types import Message, Receive, Scope, Send
-from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from agent.api import certificate
 from agent.api.application import REASON_HEADER, Application
@@ -23,7 +22,13 @@ from agent.cluster.enrolment.rate_limit import rate_limit_key
 from agent.core.errors import SlipwayError
 from agent.core.operation import load_operations
 from agent.core.socket_activation import take_sockets
-from agent.core.tls_server import ENDED, SERVER_OPTIONS, ConnectionLimits, LimitedTlsServer
+from agent.core.tls_server import (
+    ENDED,
+    SERVER_OPTIONS,
+    ConnectionLimits,
+    HttpProtocol,
+    LimitedTlsServer,
+)
 from agent.node.web_certificate import cockpit
 
 CONNECTIONS, PER_SOURCE = 512, 128
@@ -43,7 +48,7 @@ TICKS_PER_CHECK = 20
 log = logging.getLogger(__name__)
 
 
-class ApiProtocol(H11Protocol):
+class ApiProtocol(HttpProtocol):
     """A connection that has a deadline whenever the application is not working for it."""
 
     _deadline: asyncio.TimerHandle

@@ -43,8 +43,8 @@ async def relay_streams(first: Duplex, second: Duplex) -> None:
 
     async def copy(source: Duplex, target: Duplex) -> None:
         with suppress(OSError):
-            while not target.transport.is_closing():
-                if not (data := await source.reader.read(CHUNK_BYTES)):
+            while data := await source.reader.read(CHUNK_BYTES):
+                if target.transport.is_closing():
                     return
                 target.transport.write(data)
                 await target.drain()

@@ -15,12 +15,11 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 import uvicorn
-from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
 from agent.core.operation import load_operations
-from agent.core.tls_server import SERVER_OPTIONS
+from agent.core.tls_server import SERVER_OPTIONS, HttpProtocol
 from agent.monitoring.overview.reports import read_report
 from agent.runtime.dispatch.tls import make_tls_context, parse_peer_name
 from agent.service.application import PEER, TAKE_OVER, make_application
@@ -36,7 +35,7 @@ TICKS_PER_CHECK = 10
 log = logging.getLogger(__name__)
 
 
-class IdentifyingProtocol(H11Protocol):
+class IdentifyingProtocol(HttpProtocol):
     """A connection that passes its peer to the application; uvicorn itself does not."""
 
     _counts: Counter[object] = Counter()

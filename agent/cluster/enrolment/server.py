@@ -13,13 +13,18 @@ from pathlib import Path
 from typing import Any
 
 import uvicorn
-from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from agent.cluster.enrolment.application import PEER
 from agent.cluster.enrolment.rate_limit import rate_limit_key
 from agent.cluster.enrolment_protocol import MAXIMUM_BYTES
 from agent.cluster.trust.tls import load_cluster_context
-from agent.core.tls_server import ENDED, SERVER_OPTIONS, ConnectionLimits, LimitedTlsServer
+from agent.core.tls_server import (
+    ENDED,
+    SERVER_OPTIONS,
+    ConnectionLimits,
+    HttpProtocol,
+    LimitedTlsServer,
+)
 
 HANDSHAKE_SECONDS = 10.0
 HEAD_SECONDS = 10.0
@@ -30,7 +35,7 @@ PER_SOURCE, CONNECTIONS = 8, 128
 IDLE_SECONDS = 180.0
 
 
-class ConnectionProtocol(H11Protocol):
+class ConnectionProtocol(HttpProtocol):
     """One connection."""
 
     _head_timer: asyncio.TimerHandle | None = None
