@@ -28,8 +28,7 @@ class KnownAccounts(LenientModel):
 def spell_user(name: str) -> str:
     """Return a user's name as the node has it. Those of Active Directory are lower-case."""
     with suppress(KeyError, ValueError):
-        # Most names need no lookup, which would wait for a directory that is down.
-        return name if name.islower() else pwd.getpwnam(name).pw_name
+        return pwd.getpwnam(name).pw_name
     return name
 
 
