@@ -9,6 +9,7 @@ from pathlib import Path
 from _pytest.runner import runtestprotocol
 
 from tests.kernel import PORT
+from tests.kernel.commands import start_command_service
 
 
 @cache
@@ -43,6 +44,7 @@ def call(module, name, *arguments):
 
 
 def pytest_runtestloop(session):
+    start_command_service()
     items, result = {item.nodeid: item for item in session.items}, None
     serialize = partial(session.config.hook.pytest_report_to_serializable, config=session.config)
     while order := ask(result=result):

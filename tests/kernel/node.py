@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from agent.__main__ import main
 from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.node import config, hypervisor
@@ -19,6 +18,7 @@ from agent.storage import thin
 from agent.storage.ceph.model import FILE_SYSTEM
 from agent.storage.images import POOL_PATH, VmImageDirectoryMount
 from tests.kernel import DISKS, HOST, OTHER_HOST, SAN_TARGET, SAN_WWIDS
+from tests.kernel.commands import run_command
 from tests.kernel.inside import ask
 from tests.lab.storage_servers import ACCOUNT, EXPORT, SHARE, TARGET
 from tests.root.agent.guests.container.real_node import add_template
@@ -48,7 +48,7 @@ def sh(script):
 
 def slipway(line, status=0):
     with redirect_stdout(io.StringIO()) as output:
-        assert main(shlex.split(line)) == status, (line, sh("tail /var/log/lxc/* || :"))
+        assert run_command(shlex.split(line)) == status, (line, sh("tail /var/log/lxc/* || :"))
     return output.getvalue()
 
 

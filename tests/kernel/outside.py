@@ -108,7 +108,9 @@ def describe_vm(node, layer, initrd):
         extra=(
             *(word for drive in drives for word in ("-drive", drive)),
             *("-chardev", f"socket,id=port,path={PORT},abstract=on"),
-            *("-device", "virtio-serial", "-device", f"virtserialport,chardev=port,name={PORT}"),
+            # QEMU polls the queues of all possible ports at every event.
+            *("-device", "virtio-serial,max_ports=2"),
+            *("-device", f"virtserialport,chardev=port,name={PORT}"),
             # Two USB devices with the same IDs.
             *("-device", "usb-tablet,bus=usb.0") * 2,
         ),
