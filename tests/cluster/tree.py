@@ -113,7 +113,10 @@ def shared_tree(
 
 def lay_checkout(root: Path) -> None:
     """Lay the checkout's agent over the tree."""
-    shutil.rmtree(root / LIBRARY_DIR / "agent", ignore_errors=True)
+    agent = root / LIBRARY_DIR / "agent"
+    built = {x: x.read_bytes() for x in agent.rglob("*") if x.is_file() and x.suffix != ".pyc"}
+    for path in built:
+        path.unlink()
     shutil.rmtree(root / LIBRARY_DIR / "config-templates", ignore_errors=True)
     copy_agent(TOP, root)
     for name in NODE_TEMPLATES:
@@ -122,9 +125,10 @@ def lay_checkout(root: Path) -> None:
     shutil.rmtree(root / "DEBIAN")
     run(["systemd-sysusers", f"--root={root}"])
     # Otherwise each node compiles the agent itself, and a confined service does so at every start.
-    run(
-        ["chroot", root, "python3", "-I", "-m", "compileall", "-q", Path("/", LIBRARY_DIR, "agent")]
-    )
+    # The build's bytecode names its source by a hash, so it stays valid for unchanged files.
+    changed = (x for x in agent.rglob("*.py") if x.read_bytes() != built.get(x))
+    names = "".join(f"/{x.relative_to(root)}\n" for x in changed)
+    run(["chroot", root, "python3", "-I", "-m", "py_compile", "-"], input=names)
 
 
 def prepare(root: Path) -> None:
