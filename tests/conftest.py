@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Generator
+from functools import cache
 from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
 
+from agent import __main__ as program
 from agent.core import process
 from agent.core.spawning import Spawning
 from tests.places import INTEGRATION_FOLDERS
@@ -57,7 +59,12 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    """Tests replace the starter of programs, or change it, so each gets a new one."""
+    """Tests replace the starter of programs, or change it, so each gets a new one.
+
+    A test's commands share their parsers, as in the node's service. Building one takes longer than
+    most commands.
+    """
     with pytest.MonkeyPatch.context() as patched:
         patched.setattr(process, "sh", Spawning())
+        patched.setattr(program, "make_parser", cache(program.make_parser))
         return (yield)
