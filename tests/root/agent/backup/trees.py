@@ -17,6 +17,7 @@ NAMES = (
 IDS = (0, 33, 1000, 65534, 65535)
 TIMES = (0, 1_700_000_000_123_456_789, 4_000_000_000_000_000_000)
 HOLE = 3 << 20
+ZEROS = bytes(1 << 16)
 NO_ID = 0xFFFFFFFF
 # Version 3 with cap_net_raw, for the root of the container.
 CAPABILITY = struct.pack("<6I", 0x03000001, 1 << 13, 0, 0, 0, FIRST_ID)
@@ -98,7 +99,7 @@ def describe_tree(root):
             "owner": (seen.st_uid, seen.st_gid),
             "time": seen.st_mtime_ns,
             "hard link of": first_names.setdefault(seen.st_ino, name),
-            "content": regular and hashlib.sha256(path.read_bytes()).hexdigest(),
+            "content": regular and (seen.st_size, _hash_data(path)),
             "sparse": regular and seen.st_size - seen.st_blocks * 512 > HOLE // 2,
             "target": path.is_symlink() and os.readlink(path),
             "attributes": {
@@ -107,3 +108,10 @@ def describe_tree(root):
             },
         }
     return found
+
+
+def _hash_data(path):
+    """Return the hash of each block that is not all zeros, by the block's number."""
+    with path.open("rb") as file:
+        blocks = enumerate(iter(lambda: file.read(len(ZEROS)), b""))
+        return {number: hashlib.sha256(x).hexdigest() for number, x in blocks if x != ZEROS}
