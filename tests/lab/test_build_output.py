@@ -15,6 +15,7 @@ from cyclonedx.validation.json import JsonStrictValidator
 
 from agent.core.process import run
 from image.core.lock import parse_paragraphs
+from image.packaging.agent_deb import MANUAL_DIR
 from image.pipeline import why_big
 from image.pipeline.steps import BOM_NAME, INSTALL_ISO_NAME
 from tests import rebuild
@@ -89,6 +90,20 @@ def test_the_release_can_upgrade_ceph(out: Path, scratch: Path) -> None:
     root = unpack(out, scratch / "root", ["layers/zfs-ceph"], "var/lib/dpkg/status")
     offered = {path.name.partition("_")[0] for path in rebuild.find_release(out).glob("pool/*")}
     assert list_packages(root) <= offered
+
+
+def test_lintian_finds_no_error_in_the_packages(out: Path) -> None:
+    pool = rebuild.find_release(out) / "pool"
+    packages = [*out.glob("slipway-admin_*"), *pool.glob("slipway_*"), *pool.glob("slipway-node_*")]
+    assert len(packages) == 3
+    options = ("--allow-root", "--fail-on", "error", "--display-level", "error")
+    said = run(["lintian", *options, *packages], check=False)
+    assert said.status == 0, said.stdout + said.stderr
+
+
+def test_the_manual_has_the_notices_of_its_theme(out: Path) -> None:
+    image, notices = out / "netboot/live/10-node.squashfs", MANUAL_DIR / "_static/copyright"
+    assert "the Sphinx team" in run(["unsquashfs", "-cat", image, notices]).stdout
 
 
 def test_why_big_names_the_kernel(built_iso: Path, out: Path) -> None:
