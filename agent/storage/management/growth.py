@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import fcntl
 import json
 import re
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 from agent.core.command_plan import Command, command, destructive_command, plan_call
@@ -164,7 +167,19 @@ def _plan_zfs(name: str, pool: str, names: Sequence[str]) -> Iterator[Command]:
         yield command("zpool", "add", "-n", pool, *kind, *(disk.path for disk in disks))
     # With the path of its partition, ZFS cannot enlarge a whole disk.
     yield command("zpool", "online", "-e", pool, *(each["name"] for each in leaves))
-    yield from _plan_adding(disks, "zpool", "add", pool, *kind)
+    for step in _plan_adding(disks, "zpool", "add", pool, *kind):
+        yield replace(step, guard=partial(_keep_partitions, disks))
+
+
+def _keep_partitions(disks: Sequence[NewDisk], call: Callable[[], object]) -> object:
+    """udev rereads a table that was written, and its partitions vanish just as ZFS opens them.
+
+    A shared lock prevents that. An exclusive one would also hold up the links that ZFS waits for.
+    """
+    with ExitStack() as stack:
+        for disk in disks:
+            fcntl.flock(stack.enter_context(open(disk.path, "rb")), fcntl.LOCK_SH)
+        return call()
 
 
 def _plan_btrfs(name: str, path: Path, names: Sequence[str]) -> Iterator[Command]:
