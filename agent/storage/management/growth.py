@@ -166,19 +166,21 @@ def _plan_zfs(name: str, pool: str, names: Sequence[str]) -> Iterator[Command]:
     if disks:
         yield command("zpool", "add", "-n", pool, *kind, *(disk.path for disk in disks))
     # With the path of its partition, ZFS cannot enlarge a whole disk.
-    yield command("zpool", "online", "-e", pool, *(each["name"] for each in leaves))
-    for step in _plan_adding(disks, "zpool", "add", pool, *kind):
-        yield replace(step, guard=partial(_keep_partitions, disks))
+    expand = command("zpool", "online", "-e", pool, *(each["name"] for each in leaves))
+    guard = partial(_keep_partitions, [*(x["path"] for x in leaves), *(x.path for x in disks)])
+    for step in (expand, *_plan_adding(disks, "zpool", "add", pool, *kind)):
+        yield replace(step, guard=guard)
 
 
-def _keep_partitions(disks: Sequence[NewDisk], call: Callable[[], object]) -> object:
+def _keep_partitions(devices: Sequence[str], call: Callable[[], object]) -> object:
     """udev rereads a table that was written, and its partitions vanish just as ZFS opens them.
 
     A shared lock prevents that. An exclusive one would also hold up the links that ZFS waits for.
     """
+    parents = arrays.map_partitions_to_disks()
     with ExitStack() as stack:
-        for disk in disks:
-            fcntl.flock(stack.enter_context(open(disk.path, "rb")), fcntl.LOCK_SH)
+        for disk in {parents[x] for x in map(disk_path, devices) if x in parents}:
+            fcntl.flock(stack.enter_context(open(disk, "rb")), fcntl.LOCK_SH)
         return call()
 
 

@@ -1,16 +1,23 @@
 """How a thin pool, a shared volume group and LVM's filter change. tests/kernel runs the tools."""
 
+import json
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
+from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.definitions.disk_dependencies import USERS
+from agent.node.disk import arrays
+from agent.node.storage import Zfs
 from agent.storage import guest_devices, registry
 from agent.storage.entries import make_entry
+from agent.storage.management import growth as planning
 from agent.storage.management import section
 from agent.storage.management.growth import VolumeGroup, divide_space
+from agent.storage.management.new_disks import NewDisk
 from agent.storage.management.plan import plan_extension
 from agent.storage.model import Lvm, SharedLvm
 from agent.storage.thin import ThinUsage
@@ -41,6 +48,25 @@ def test_a_pool_leaves_room_for_its_metadata_and_the_reserve(free, size, reserve
 @pytest.mark.parametrize(("free", "growth"), [(19, 0), (20, 20), (43, 20), (44, 44)])
 def test_a_pool_grows_automatically_only_in_whole_steps(free, growth):
     assert ThinUsage(100, 0, 1, 0, group_free=free).growth == growth
+
+
+def test_udev_can_examine_but_not_reread_the_disks_that_zfs_partitions(tmp_path, monkeypatch):
+    old, new = disks = [str(tmp_path / x) for x in ("sda", "sdb")]
+    run(["touch", *disks])
+    leaves = {"sda": {"name": "sda", "path": f"{old}1", "state": "ONLINE"}}
+    status = json.dumps({"pools": {"tank": {"vdevs": {"tank": {"vdevs": leaves}}}}})
+    monkeypatch.setattr(planning, "run", lambda _: SimpleNamespace(stdout=status))
+    monkeypatch.setattr(planning, "read_new_disk", lambda path, *_, **__: NewDisk(path, GIB, ()))
+    monkeypatch.setattr(arrays, "map_partitions_to_disks", lambda: {f"{old}1": old, new: new})
+    granted = {}
+
+    def try_locks(argv, **_):
+        attempts = (["flock", "--nonblock", how, x, "true"] for x in disks for how in ("-s", "-x"))
+        granted[argv[1]] = [run(each, check=False).status == 0 for each in attempts]
+
+    run_plan(planning.plan_growth("tank", Zfs(dataset="tank/guests"), [new], 0), runner=try_locks)
+    assert granted["online"] == granted["add"] == [True, False] * 2
+    assert all(granted["pool-refresh"])
 
 
 def test_a_shared_group_in_use_gains_a_lun_but_does_not_lose_one(monkeypatch):
