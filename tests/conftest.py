@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import threading
 from collections.abc import Generator
 from functools import cache
 from pathlib import Path
@@ -59,12 +60,14 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    """Tests replace the starter of programs, or change it, so each gets a new one.
-
-    A test's commands share their parsers, as in the node's service. Building one takes longer than
-    most commands.
-    """
+    """Tests replace the starter of programs, or change it, so each gets a new one."""
     with pytest.MonkeyPatch.context() as patched:
         patched.setattr(process, "sh", Spawning())
-        patched.setattr(program, "make_parser", cache(program.make_parser))
+        patched.setattr(program, "make_parser", reuse_parsers(program.make_parser))
         return (yield)
+
+
+def reuse_parsers(make_parser):
+    """Building a parser takes longer than most commands. Threads cannot share one."""
+    cached = cache(lambda _thread, command: make_parser(command))
+    return lambda command="": cached(threading.get_ident(), command)

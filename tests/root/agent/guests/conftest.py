@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import hashlib
-from functools import cache
 from pathlib import Path
 
 import pytest
 
-from agent import __main__
 from agent.core import process
 from agent.definitions.lxc import query
 from agent.guests.templates.store import STORE_DIR as TEMPLATES
@@ -38,5 +36,3 @@ def node_in_memory(_folders, monkeypatch):
     monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
     monkeypatch.setattr(query, "check_bridge", lambda _: None)
     monkeypatch.setattr(process, "sh", None)
-    # To make one takes longer than most commands in memory.
-    monkeypatch.setattr(__main__, "make_parser", cache(__main__.make_parser))
