@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import os
-import threading
 from collections.abc import Generator
-from functools import cache
 from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
 
-from agent import __main__ as program
 from agent.core import process
 from agent.core.spawning import Spawning
 from tests.places import INTEGRATION_FOLDERS
@@ -63,11 +60,4 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     """Tests replace the starter of programs, or change it, so each gets a new one."""
     with pytest.MonkeyPatch.context() as patched:
         patched.setattr(process, "sh", Spawning())
-        patched.setattr(program, "make_parser", reuse_parsers(program.make_parser))
         return (yield)
-
-
-def reuse_parsers(make_parser):
-    """Building a parser takes longer than most commands. Threads cannot share one."""
-    cached = cache(lambda _thread, command: make_parser(command))
-    return lambda command="": cached(threading.get_ident(), command)

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import shutil
 import subprocess
+import threading
 import warnings
 from collections.abc import Iterator
+from functools import cache
 
 import pydbus
 import pytest
 
+from agent import __main__
 from agent.access.sign_in import query as sign_in_query
 from agent.configuration import paths
 from agent.core import event_log
@@ -52,6 +55,16 @@ def operations_in_this_process(tmp_path_factory: pytest.TempPathFactory) -> Iter
         patched.setattr(sign_in_query, "ROOT", folder / "sign-in")
         yield
     shutil.rmtree(folder, ignore_errors=True)
+
+
+@pytest.fixture(autouse=True)
+def reused_parsers():
+    """Building a parser takes longer than most commands. Threads cannot share one."""
+    make_parser = __main__.make_parser
+    cached = cache(lambda _thread, command: make_parser(command))
+    with pytest.MonkeyPatch.context() as patched:
+        patched.setattr(__main__, "make_parser", lambda x="": cached(threading.get_ident(), x))
+        yield
 
 
 @pytest.fixture
