@@ -22,7 +22,14 @@ WORKERS, INTEGRATION_WORKERS = 4, 2
 # In each of the two phases, long groups come first, so that none is left to run alone at the end.
 ORDER = (
     *("tests/test_", "tests/unit/image/", "tests/root/", "tests/serve/", "tests/unit/"),
-    *("tests/kernel/", "tests/cluster/test_upgrade.py", "tests/lab/", ""),
+    *("tests/kernel/", "tests/cluster/test_upgrade.py", "tests/lab/"),
+    *("tests/cluster/test_one_node.py", "tests/cluster/test_fencing.py", ""),
+    # These boot nothing, and use the core on which the last cluster waits.
+    *(
+        "tests/lab/test_build_",
+        "tests/cluster/test_upgraded_files.py",
+        "tests/cluster/test_time.py",
+    ),
 )
 
 
@@ -41,7 +48,7 @@ class PhasedScheduling(LoadGroupScheduling):
 
 
 def _rank(test: str) -> int:
-    return next(index for index, prefix in enumerate(ORDER) if test.startswith(prefix))
+    return ORDER.index(max(filter(test.startswith, ORDER), key=len))
 
 
 def _needs_iso(ids: Iterable[str]) -> bool:
