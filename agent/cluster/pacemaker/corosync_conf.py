@@ -11,7 +11,7 @@ from tempfile import TemporaryDirectory
 from pydantic import BaseModel, ConfigDict, TypeAdapter, ValidationError
 
 from agent.cluster.pacemaker.quorum import DeviceAlgorithm
-from agent.core.errors import SlipwayError
+from agent.core.errors import SlipwayError, TransientError
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.wait import poll_until
@@ -102,7 +102,7 @@ def read_corosync_conf(path: Path = PATH, kept: Path = KEPT) -> CorosyncConf | N
 
     pcs needs one to three CPU seconds, and this is called at least every two minutes, so its output
     is cached in `kept` under the file's SHA-256. Raises CommandFailed if pcs cannot read the file,
-    and SlipwayError if its output is invalid.
+    and SlipwayError if the file is empty or that output is invalid.
     """
     try:
         content = path.read_bytes() or _wait_for_content(path)
@@ -128,7 +128,9 @@ def write_corosync_conf(text: str, parsed: CorosyncConf) -> None:
 def _wait_for_content(path: Path) -> bytes:
     """pcsd truncates the file before it locks and writes it, and pcs would find no members."""
     age = abs(time.time() - path.stat().st_mtime)
-    return poll_until(bool, path.read_bytes, REWRITE_SECONDS - age, eager=True)
+    if content := poll_until(bool, path.read_bytes, REWRITE_SECONDS - age, eager=True):
+        return content
+    raise TransientError("the file is empty", where=str(path), hint="Copy it from another member.")
 
 
 def _locate_cache(content: bytes, kept: Path) -> Path:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 from pathlib import Path
 
 import pytest
@@ -69,3 +70,11 @@ def test_a_file_that_pcsd_is_rewriting_keeps_its_members(tmp_path, monkeypatch):
     monkeypatch.setattr("agent.core.wait.time.sleep", lambda _seconds: path.write_text(text))
     found = corosync_conf.read_corosync_conf(path, tmp_path / "kept")
     assert [node.name for node in found.nodes] == ["node1"]
+
+
+def test_a_file_that_stays_empty_is_not_a_cluster_without_members(tmp_path):
+    path = tmp_path / "corosync.conf"
+    path.touch()
+    os.utime(path, (0, 0))
+    with pytest.raises(SlipwayError, match="corosync.conf: the file is empty"):
+        corosync_conf.read_corosync_conf(path, tmp_path / "kept")
