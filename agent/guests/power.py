@@ -9,7 +9,7 @@ from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.guard import plan_target_role
-from agent.core.command_plan import Command, command, plan_described_call
+from agent.core.command_plan import Command, plan_described_call
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.wait import poll_until
@@ -19,8 +19,9 @@ from agent.definitions.names import is_name_on_this_node, is_on_this_node
 from agent.definitions.query import list_ha_markers
 from agent.guests.driver import Shutdown, load_driver
 from agent.guests.start_order import read_start_metadata
+from agent.ha.failed_starts import plan_retry
 from agent.ha.model import parse_ha_resources
-from agent.ha.query import read_cib, read_crm_mon, read_placement
+from agent.ha.query import read_cib, read_placement
 from agent.node.guest_lock import lock_guest
 
 VIRSH = ("virsh", "--connect", "qemu:///system")
@@ -89,9 +90,8 @@ def _plan_boot(kind: GuestKind, name: str, resource: str, *, wait: bool) -> tupl
     # This node may only be instructing Pacemaker, because the guest's own node is offline.
     is_own = owner.locate_guest(name, kind) in ("", local_node_name())
     repair = load_driver(kind).plan_repair(name) if is_own else ()
-    if resource in crm_mon.parse_failed_starts(read_crm_mon()):
-        repair = *repair, command("crm_resource", "--cleanup", "--resource", resource)
-    return *repair, *plan_ha_state(kind, name, resource, "started")[: 1 + wait]
+    boot = plan_ha_state(kind, name, resource, "started")[: 1 + wait]
+    return *repair, *plan_retry(resource), *boot
 
 
 def plan_stop(kind: GuestKind, name: str, how: Shutdown = Shutdown()) -> tuple[Command, ...]:

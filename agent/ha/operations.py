@@ -18,6 +18,7 @@ from agent.definitions import query as definitions
 from agent.definitions.owner import locate_guest
 from agent.definitions.sync import sync_definitions
 from agent.ha import handover, plan, query
+from agent.ha.failed_starts import plan_retry
 from agent.ha.lock import lock_ha_configuration
 from agent.ha.model import HaGroup, HaOverview, HaResource
 from agent.ha.placement.enforcement import plan_admission, prepare_groups
@@ -132,6 +133,8 @@ def change_ha_guest(request: SetGuestRequest) -> Plan:
         old = plan.find_ha_resource(key, situation)
         new = _apply_settings(old, request)
         commands = plan.plan_ha_change(key, new, situation)
+        if request.stopped is False:
+            commands += plan_retry(old.id)
         before, after = (
             plan.select_allowed_nodes(situation.groups.get(each.group or ""), situation)
             for each in (old, new)

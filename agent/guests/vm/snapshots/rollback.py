@@ -29,6 +29,7 @@ from agent.guests.vm.snapshots import files, power
 from agent.guests.vm.snapshots.files import MEMORY, STATE
 from agent.guests.vm.snapshots.model import RollbackRequest, find_snapshot
 from agent.guests.vm.snapshots.needs import adapt_to_node
+from agent.ha.failed_starts import plan_retry
 from agent.ha.node_dependencies import read_vm_devices_and_settings
 from agent.ha.replication.jobs import run_final_replication
 from agent.storage.volumes.model import Volume
@@ -62,6 +63,8 @@ def roll_back(vm: VmState, request: RollbackRequest) -> Plan:
     if vm.resource and not all(volume.shared for volume in disks):
         revert += (_plan_replicate(vm),)
     plan = (*power.plan_power_off(vm), *_plan_revert(vm, snapshot, saved, state, revert))
+    if vm.resource and (starts or memory):
+        plan += plan_retry(vm.resource)
     if memory is None:
         start = (power.plan_start(vm),) if starts else ()
         return apply_plan((*plan, *start), dry_run=request.dry_run)

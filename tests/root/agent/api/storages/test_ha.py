@@ -3,13 +3,14 @@
 from contextlib import nullcontext
 from dataclasses import replace
 from types import SimpleNamespace
+from xml.etree.ElementTree import XML
 
 import pytest
 
 from agent.api.ha import state
 from agent.core.operation import Plan
 from agent.definitions.keys import OwnershipClaim
-from agent.ha import operations, plan, query
+from agent.ha import failed_starts, operations, plan, query
 from agent.ha.model import HaOverview, HaResource, _shown
 from agent.ha.placement import operations as placement
 from tests.root.agent.api.storages.conftest import MAIL, WEB, give_pool
@@ -57,6 +58,7 @@ def cluster(monkeypatch):
         (query, "read_ha_overview", read_overview),
         (query, "read_ha_candidate", lambda name: plan.HaCandidate(f"vm-{name}", CLAIM)),
         (query, "find_guest_claim", lambda name: (f"vm-{name}", CLAIM)),
+        (failed_starts, "read_crm_mon", lambda: XML("<status/>")),
         (query, "locate_if_responding", lambda _: ""),
         (operations.definitions, "read_copy_digests", lambda: {"vm-web": ""}),
         (operations, "lock_ha_configuration", lambda *_, **__: nullcontext()),
@@ -152,3 +154,14 @@ def test_a_rule_of_node_affinity_is_a_group(api, cluster):
     assert cluster.groups["left"].restricted and cluster.resources["vm-web"].group == "left"
     api.delete(path)
     assert not cluster.groups and cluster.resources["vm-web"].group is None
+
+
+def test_the_state_started_retries_a_guest_that_could_start_nowhere(api, cluster, monkeypatch):
+    history = '<resource_history id="vm-web" migration-threshold="2" fail-count="1000000"/>'
+    status = XML(f"<status><node_history><node>{history}</node></node_history></status>")
+    monkeypatch.setattr(failed_starts, "read_crm_mon", lambda: status)
+    assert api.post(RESOURCES, sid=WEB).data is None
+    assert api.put(f"{RESOURCES}/{WEB}", max_restart=3).data is None
+    assert "--cleanup" not in str(cluster.commands)
+    assert api.put(f"{RESOURCES}/{WEB}", state="started").data is None
+    assert cluster.commands[-1] == "crm_resource --cleanup --resource vm-web"

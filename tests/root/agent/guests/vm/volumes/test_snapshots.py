@@ -211,6 +211,7 @@ def managed(vm, monkeypatch, tmp_path):
 
     monkeypatch.setattr(definition, "find_resource", lambda _kind, name: "vm-web" * (name == "web"))
     monkeypatch.setattr(power, "plan_target_role", set_role)
+    monkeypatch.setattr(rollback, "plan_retry", lambda _resource: ())
     monkeypatch.setattr(power, "plan_pcs_cib_write", lambda *_words: plan_call(lambda: None))
     monkeypatch.setattr(power, "read_placement", lambda _key: HaPlacement("node1", "started"))
     for module in (checks, power):
@@ -238,6 +239,16 @@ def test_an_ha_managed_vm_keeps_everything_on_shared_storage(vm, managed):
     assert (remember("web"), read("web")) == (7, 1)
     assert [x["state"] for x in vm("disk list web --json")] == ["attached", "detached", "detached"]
     assert "web" not in hypervisor.list_persistent_vms()
+
+
+def test_a_rollback_clears_failed_starts_before_ha_starts_the_vm(vm, managed, monkeypatch):
+    seen = []
+    retry = plan_call(lambda: seen.append((read("web"), state("web"))))
+    monkeypatch.setattr(rollback, "plan_retry", lambda _resource: (retry,))
+    vm("snapshot web one")
+    write("web", 2)
+    vm("rollback web one --start")
+    assert seen == [(1, "")]
 
 
 def test_a_rollback_reaches_the_replicas_before_ha_starts_the_vm(vm, managed, monkeypatch):

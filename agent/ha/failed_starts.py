@@ -1,0 +1,13 @@
+"""Lets Pacemaker try a guest again that could start nowhere."""
+
+from __future__ import annotations
+
+from agent.cluster.pacemaker.crm_mon import parse_failed_starts
+from agent.core.command_plan import Command, command
+from agent.ha.query import read_crm_mon
+
+
+def plan_retry(resource: str) -> tuple[Command, ...]:
+    """Plan to clear such failures, which would bar a start for ten minutes."""
+    has_failed = resource in parse_failed_starts(read_crm_mon())
+    return (command("crm_resource", "--cleanup", "--resource", resource),) if has_failed else ()
