@@ -8,6 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from agent.access.known_accounts import is_known, spell_user
 from agent.access.sign_in.second_factors import files
 from agent.access.sign_in.second_factors import operations as members
 from agent.access.sign_in.second_factors.model import (
@@ -67,7 +68,7 @@ class SecondFactorList(LenientModel):
 @operation("sign-in.enrol", role=Role.ADMINISTRATOR, changes=True)
 def enrol_account(request: AccountRequest) -> NewSecondFactor:
     """Create a TOTP secret for all members, or for this node alone if that is not possible."""
-    user, node = _find_account_name(request.user) or request.user, local_node_name()
+    user, node = spell_user(request.user), local_node_name()
     with files.lock_secrets():
         cluster = _catch_up()
         account = find_record(user).read(cluster.store.texts()) if cluster else None
@@ -102,22 +103,25 @@ def enrol_account(request: AccountRequest) -> NewSecondFactor:
 @operation("sign-in.share", role=Role.ADMINISTRATOR, changes=True)
 def share_account(request: AccountRequest) -> None:
     """Give this node's secret of an account to all members that have none for it."""
+    user = spell_user(request.user)
     with files.lock_secrets():
         snapshot = store.read_snapshot(for_change=True)
         _catch_up()
-        if request.user not in files.read_secrets():
-            raise _not_enrolled_error(request.user, "this node")
+        if user not in files.read_secrets():
+            raise _not_enrolled_error(user, "this node")
         if snapshot.cluster:
-            members.publish_secret(snapshot.store, request.user)
+            members.publish_secret(snapshot.store, user)
     _notify_members()
 
 
 @operation("sign-in.remove", role=Role.ADMINISTRATOR, changes=True)
 def unenrol_account(request: AccountRequest) -> None:
     """Delete an account's secrets on all members, or without quorum on this node."""
-    user, node = request.user, local_node_name()
+    node = local_node_name()
     with files.lock_secrets():
         secrets = files.read_secrets()
+        # A secret that was enrolled while the directory was down has the name as it was typed.
+        user = request.user if request.user in secrets else spell_user(request.user)
         cluster = _catch_up()
         if cluster is None:
             second_factor.delete_second_factor(user, files.locate_folder())
@@ -197,14 +201,8 @@ def _query_members() -> tuple[dict[str, dict[str, Fingerprints]], dict[str, str]
 
 def _may_be_enrolled_elsewhere(user: str) -> bool:
     found, errors = _query_members()
-    return any(user in each for each in found.values()) or bool(errors and _find_account_name(user))
-
-
-def _find_account_name(user: str) -> str | None:
-    """Return the spelling that PAM uses; Active Directory ignores the case of a name."""
-    with suppress(KeyError):
-        return pwd.getpwnam(user).pw_name
-    return None
+    is_found = any(user in each for each in found.values())
+    return is_found or bool(errors and is_known(user, pwd.getpwnam))
 
 
 def _not_enrolled_error(user: str, place: str) -> SlipwayError:

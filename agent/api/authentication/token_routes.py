@@ -6,6 +6,7 @@ from typing import Any
 
 from pydantic import Field
 
+from agent.access.known_accounts import spell_user
 from agent.api.authentication import operations
 from agent.api.authentication.model import RoleName, Token, TokenName
 from agent.api.authentication.user_ids import REALM, format_user_id, parse_user_id
@@ -28,7 +29,7 @@ class UserParameters(Parameters):
     def user(self) -> str:
         """The account's name. Raises ApiError."""
         if user := parse_user_id(self.userid):
-            return user
+            return spell_user(user)
         raise invalid("userid", f"the only realm is {REALM}; use USER@{REALM}")
 
 

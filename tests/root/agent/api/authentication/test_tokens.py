@@ -208,6 +208,7 @@ def test_tokens_are_managed_through_the_api_and_audited(api, create):
     event = event_log.read_events(time.time(), event_log.FOLDER)[-1]
     assert event.who == "anna" and event.what.endswith("(API token ci)")
     assert manager.get(f"{path}/all").data == made["info"]
+    assert manager.get(f"{path}/all".replace("bert", "Bert")).data == made["info"]
     assert manager.get(path).data == [{"tokenid": "all", **made["info"]}]
     assert manager.post(f"{path}/look").data["info"]["role"] == "viewer"
     assert "privsep" in manager.post(f"{path}/x", privsep=0, role="viewer").errors

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pwd
+
 import pytest
 
 from agent.access.sign_in import operations
@@ -68,6 +70,15 @@ def test_all_members_get_the_secret_but_the_cib_does_not(nodes):
     with pytest.raises(SlipwayError, match="root has a second factor"):
         enrol(nodes, "node1")
     remove(nodes, "node2")
+    assert read_all(nodes) == [None] * 3
+
+
+def test_a_user_of_active_directory_may_be_named_with_capitals(nodes, monkeypatch):
+    monkeypatch.setattr(pwd, "getpwnam", lambda name, find=pwd.getpwnam: find(name.lower()))
+    write(nodes, "node1", OLD)
+    operations.share_account(operations.AccountRequest(user="Root"))
+    assert read_all(nodes) == [OLD] * 3
+    operations.unenrol_account(operations.AccountRequest(user="ROOT"))
     assert read_all(nodes) == [None] * 3
 
 
