@@ -8,6 +8,7 @@ from agent.backup import files
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.node import hypervisor
 from agent.storage import registry
+from agent.storage.reachability import check_share_answers
 
 # The backup directory on a storage, beside the disks.
 BACKUP_DIR_NAME = "backup"
@@ -16,6 +17,7 @@ BACKUP_DIR_NAME = "backup"
 def resolve_backup_target(word: str) -> Path:
     """Return the directory of a backup target: a path or a storage name. Raises SlipwayError."""
     if word.startswith("/"):
+        check_share_answers(word)
         if not Path(word).is_dir():
             raise SlipwayError(
                 "the backup directory does not exist", where=word, code=ErrorCode.NOT_FOUND
@@ -27,6 +29,7 @@ def resolve_backup_target(word: str) -> Path:
         raise SlipwayError(
             "this storage cannot hold backup files", where=f"storage {word}", code=ErrorCode.INVALID
         )
+    check_share_answers(root)
     if storage and storage.MOUNTED and not root.is_mount():
         raise SlipwayError(
             "the storage is not mounted", where=f"storage {word}", code=ErrorCode.UNAVAILABLE

@@ -34,6 +34,8 @@ from agent.node import config, hypervisor
 from agent.node.hypervisor import Pool
 from agent.node.storage import Directory
 from agent.storage.images import POOL_PATH
+from agent.storage.mounts import get_mount_name
+from agent.storage.reachability import is_dead_share
 from agent.storage.sources import DeviceSource
 from agent.storage.volumes.model import Volume
 from agent.storage.volumes.query import DEFAULT_STORAGE, NodeStorages, read_storages
@@ -105,6 +107,8 @@ def _find_media(vm: Vm) -> Iterator[tuple[str, Path]]:
     for part in vm.parts_of(DeviceKind.MEDIA):
         if part.source and not part.source.protocol and part.source.format in ("", RAW):
             path = Path(resolve_disk_path(str(part.source)))
+            if is_dead_share(get_mount_name(path)):
+                continue
             if path.is_file() and path.stat().st_size <= MAX_MEDIUM_BYTES:
                 yield part.name, path
 

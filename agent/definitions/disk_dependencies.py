@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import suppress
-from functools import cached_property
+from functools import cache, cached_property
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
@@ -31,6 +31,8 @@ from agent.definitions.lxc.volumes import ContainerVolumes
 from agent.node import hypervisor
 from agent.node.disk.block_stack import BlockStack, canonical_name
 from agent.storage.model import Storage
+from agent.storage.mounts import get_mount_name
+from agent.storage.reachability import is_dead_share, make_no_server_error
 from agent.storage.sources import DeviceSource, is_stored_on
 from agent.storage.users import StorageUsers
 
@@ -57,10 +59,15 @@ def list_dependent_guests(place: str | Path, *, but: str = "") -> tuple[str, ...
 class DiskUsers:
     """What each guest depends on. It is read once, so one instance is a snapshot in time."""
 
+    def __init__(self) -> None:
+        self._is_dead = cache(is_dead_share)
+
     def list_users(self, source: DeviceSource, *, but: str = "") -> tuple[str, ...]:
         """Return the display names of the guests that depend on a path or a disk on a server."""
         if source.protocol:
             users = self._on_servers.get((source.protocol, source.name), set())
+        elif self._is_dead(share := get_mount_name(source.path)):
+            raise make_no_server_error(share)
         else:
             users = self._on_node.get(canonical_name(source.path), set())
         return tuple(sorted(map(format_guest_key, users - {but})))
@@ -68,7 +75,12 @@ class DiskUsers:
     @cached_property
     def _on_node(self) -> dict[str, set[str]]:
         stack, users = BlockStack(), defaultdict(set)
-        for key, disk in _disks():
+        for key, disk, is_raw in _disks():
+            if self._is_dead(share := get_mount_name(disk)):
+                if is_raw:
+                    continue
+                hint = f"An image of {format_guest_key(key)} there may be based on other disks."
+                raise make_no_server_error(share, hint)
             for place in (below for each in _with_bases(disk) for below in stack.below(each)):
                 users[place].add(key)
         return users
@@ -131,14 +143,14 @@ def _read_vm_texts() -> Iterator[tuple[str, str]]:
             yield key, definition_copy_path(key).read_text()
 
 
-def _disks() -> Iterator[tuple[str, str]]:
-    """Yield the guest key and path of every guest disk known to this node."""
-    places = {(key, str(source)) for key, vm in read_vms() for source in _list_sources(vm)}
-    for key, place in places:
-        if path := resolve_disk_path(place):
-            yield key, path
+def _disks() -> Iterator[tuple[str, str, bool]]:
+    """Yield the guest key and path of every disk known to this node, and whether it is raw."""
+    for key, source in {(key, x) for key, vm in read_vms() for x in _list_sources(vm)}:
+        if path := resolve_disk_path(str(source)):
+            yield key, path, source.format == "raw"
     for name, each in list_container_disks():
-        yield f"container-{name}", ContainerVolumes(each.storage)[each.name_for(name)].location
+        volume = ContainerVolumes(each.storage)[each.name_for(name)]
+        yield f"container-{name}", volume.location, True
 
 
 def list_container_disks() -> Iterator[tuple[str, ContainerDisk]]:

@@ -19,6 +19,7 @@ from agent.definitions.disk_dependencies import DiskUsers
 from agent.guests.vm.model import DiskBytes, StorageName
 from agent.node import hypervisor
 from agent.storage import zvols
+from agent.storage.reachability import check_share_answers
 from agent.storage.sources import INDEPENDENT_NAME, is_independent
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.model import QCOW2, QUERY_SECONDS, RAW, UnsupportedError, Volume
@@ -80,6 +81,7 @@ def find_independent_volumes(storages: NodeStorages, storage: str) -> Iterator[V
     """Yield the independent volumes of an active storage. Raises SlipwayError."""
     pool, names = storages.get_active_pool(storage), []
     if pool.path:
+        check_share_answers(pool.path)
         names = [path.name for path in Path(pool.path).glob("vm-*")]
     elif pool.kind in LISTED_KINDS:
         if pool.kind == "rbd" and storage in storages.configured:

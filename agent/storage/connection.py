@@ -105,7 +105,8 @@ def list_backing_paths(name: str, storage: Storage) -> tuple[Path, ...]:
     folder = storage.folder(name)
     if folder is None:
         return tuple(storage.devices())
-    return () if storage.MOUNTED and not is_mounted(name) else (folder,)
+    is_absent = storage.MOUNTED and (not is_mounted(name) or reachability.is_dead_share(name))
+    return () if is_absent else (folder,)
 
 
 def disconnect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Plan:
@@ -127,14 +128,16 @@ def disconnect_storage(name: str, storage: Storage, *, dry_run: bool = False) ->
 
 def force_disconnect(name: str, storage: Storage, *, dry_run: bool = False) -> Plan:
     """Undo `connect_storage`, even if guests have disks on the storage."""
-    state = read_pool_state(name)
+    state, first = read_pool_state(name), list[Command]()
+    if reachability.is_dead_share(name):
+        state, first = replace(state, mounted=False), [plan.plan_forced_unmount(name)]
     if isinstance(storage, SharedLvm):
         others = (each for key, each in registry.load().items() if key != name)
         shares = any(getattr(each, "target", "") == storage.target for each in others)
         state = replace(state, shares_target=shares)
         if not dry_run:
             activation.deactivate_unused()
-    return apply_plan(plan.plan_disconnect(name, storage, state), dry_run=dry_run)
+    return apply_plan([*first, *plan.plan_disconnect(name, storage, state)], dry_run=dry_run)
 
 
 def connect_all() -> dict[str, str]:

@@ -17,6 +17,18 @@ def read_mount_sources(table: Path = TABLE) -> dict[Path, str]:
     return {Path(_plain(row[1])): _plain(row[0]) for row in rows}
 
 
+def get_mount_name(path: str | Path) -> str:
+    """Return the name of the storage below whose mount point a path is, or ""."""
+    head, _, rest = str(path).partition(f"{MOUNTS}/")
+    return "" if head else rest.partition("/")[0]
+
+
+def read_server_address(name: str) -> str:
+    """Return the address from which a storage is mounted, or "" unless that is by NFS or SMB."""
+    row = rf"^\S+ {re.escape(str(MOUNTS / name))} \S+ \S*,addr=([^, ]+)"
+    return found[1] if (found := re.search(row, TABLE.read_text(), re.MULTILINE)) else ""
+
+
 def find_mount(path: Path) -> tuple[Path, str, str, str]:
     """Return the mount point, source, type and options of the file system that holds a path."""
     rows = {Path(_plain(x[1])): x for x in map(str.split, TABLE.read_text().splitlines())}

@@ -103,6 +103,12 @@ def plan_disconnect(name: str, storage: StorageKind, state: PoolState) -> Iterat
         yield Command(("virsh", "secret-undefine", secret_id(name)), may_fail=True)
 
 
+def plan_forced_unmount(name: str) -> Command:
+    """Detach a dead server's share. libvirt would wait, and hold the pool's lock meanwhile."""
+    options = ("--force", "--lazy", "--no-canonicalize", "--internal-only")
+    return Command(("umount", *options, str(MOUNTS / name)))
+
+
 def _delete_mount_unit(name: str) -> Iterator[Command]:
     """Disable and delete the mount unit of a thin pool's file system."""
     unit = mount_unit_name(MOUNTS / name)

@@ -10,8 +10,10 @@ from agent.cluster.names import local_node_name
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.node.storage import StorageKind
+from agent.storage import registry
 from agent.storage.drbd.state import is_usable
 from agent.storage.model import Drbd, RemoteStorage, SharedLvm
+from agent.storage.mounts import get_mount_name, read_server_address
 
 # A server on the local network that does not answer within this timeout counts as down.
 TIMEOUT_SECONDS = 3.0
@@ -32,6 +34,28 @@ def find_reachable_server(storage: StorageKind) -> str | None:
         links = (Path(f"/dev/disk/by-id/scsi-{wwid}") for wwid in storage.wwids)
         return "" if all(link.exists() for link in links) else None
     return next((host for host, port in servers if _answers(host, port)), None if servers else "")
+
+
+def is_dead_share(name: str) -> bool:
+    """Return whether an access to a mounted NFS or SMB storage would hang.
+
+    This uses the mount's address, because the storage also works while DNS is down.
+    """
+    if (address := name and read_server_address(name)) and (storage := registry.load().get(name)):
+        return not all(_answers(address, port) for _, port in list_servers(storage))
+    return False
+
+
+def check_share_answers(path: str | Path) -> None:
+    """Raise SlipwayError if a path is on such a storage."""
+    if is_dead_share(name := get_mount_name(path)):
+        raise make_no_server_error(name)
+
+
+def make_no_server_error(storage: str, hint: str | None = None) -> SlipwayError:
+    """Return the error for a storage whose servers are down."""
+    message = f"no server of the storage {storage} answers"
+    return SlipwayError(message, hint=hint, code=ErrorCode.UNAVAILABLE)
 
 
 def _answers(host: str, port: int) -> bool:

@@ -2,18 +2,20 @@
 
 import json
 import os
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
 from agent.core.process import run
 from agent.core.wait import wait_until
+from agent.node.storage import MOUNTS
 from agent.storage import thin
 from agent.storage.images import POOL_PATH
 from tests.kernel import HOST, KERNEL, OTHER_HOST, SAN_WWIDS
 from tests.kernel.contents import MIB, Blocks, Files, qemu_io
 from tests.kernel.guests import DATA, Containers, Vms, find_disks, find_root
-from tests.kernel.node import add_storage, sh, slipway, take_disk
+from tests.kernel.node import add_storage, prepare, sh, slipway, take_disk
 from tests.root.agent.guests.container.real_node import inside
 from tests.unit.agent.own_node import define
 
@@ -151,3 +153,41 @@ def test_a_shared_group_in_use_gains_a_portal_and_a_lun():
     wait_until(lambda: sh("multipath -ll").count(" ready ") == 4, 90, "four paths", pause=1)
     Blocks().check(find_disks("sharing")[0], DATA)
     slipway("vm delete sharing")
+
+
+@contextmanager
+def cut_off(port):
+    sh("sync; echo 2 >/proc/sys/vm/drop_caches")
+    sh("nft 'add table ip cut; add chain ip cut replies { type filter hook input priority 0; }'")
+    sh(f"nft add rule ip cut replies tcp sport {port} drop")
+    try:
+        yield
+    finally:
+        sh("nft delete table ip cut")
+
+
+@pytest.mark.matrix
+@pytest.mark.parametrize("storage, port", [("nfs", 2049), ("smb", 445)])
+def test_commands_do_not_wait_for_a_dead_file_server(storage, port, tmp_path, capsys):
+    add_storage(storage)
+    Vms().create("remote", storage)
+    Vms().create("near", "local")
+    iso = MOUNTS / storage / "setup.iso"
+    iso.write_bytes(bytes(MIB))
+    sh(f"virsh attach-disk near {iso} sda --config --type cdrom --subdriver raw --targetbus sata")
+    with cut_off(port):
+        rows = json.loads(slipway("storage list --json"))["storages"]
+        assert [row["name"] for row in rows if not row["in_use"]] == [storage]
+        slipway("image list")
+        assert f"the storage {storage} is skipped" in capsys.readouterr().err
+        slipway(f"backup run near --to {tmp_path}")
+        for line in ("vm delete near", f"backup run near --to {storage}"):
+            slipway(line, status=1)
+            assert f"no server of the storage {storage} answers" in capsys.readouterr().err
+    Vms().check("remote", storage)
+    slipway("vm delete remote")
+    with cut_off(port):
+        slipway("vm delete near")
+        slipway(f"storage delete {storage}")
+    slipway(f"storage add {storage} {storage} {prepare(storage)}")
+    iso.unlink()

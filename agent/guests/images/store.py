@@ -20,9 +20,10 @@ from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path
 from agent.core.process import run
+from agent.core.progress import warn
 from agent.guests.images.formats import ImageError, inspect_image, is_iso, read_format
 from agent.node import hypervisor
-from agent.storage import registry
+from agent.storage import reachability, registry
 from agent.storage.mounts import is_unmounted_share
 
 DEFAULT_STORAGE = "local"
@@ -90,7 +91,7 @@ def list_images(storage: str = "") -> tuple[StoredImage, ...]:
 
 def list_importable_files() -> list[Path]:
     """Return the stored archives, and the backups that Proxmox VE has written to the storages."""
-    folders = (x / y for x in read_storage_folders().values() for y in (ARCHIVE_FOLDER, "dump"))
+    folders = (x / y for x in select_folders("").values() for y in (ARCHIVE_FOLDER, "dump"))
     paths = (path for folder in folders for path in folder.glob("[!.]*"))
     return sorted(path for path in paths if classify_name(path.name) == "archive")
 
@@ -192,7 +193,7 @@ def require_unused_name(path: Path) -> None:
 
 
 def select_folders(storage: str) -> dict[str, Path]:
-    """Return the directory of one storage, or of all that have one. Raises SlipwayError."""
+    """Return the directory of one storage, or of all that answer. Raises SlipwayError."""
     folders = read_storage_folders()
     if storage and storage not in folders:
         raise SlipwayError(
@@ -200,7 +201,13 @@ def select_folders(storage: str) -> dict[str, Path]:
             hint=f"these storages hold files: {', '.join(folders) or 'none'}",
             code=ErrorCode.NOT_FOUND,
         )
-    return {storage: folders[storage]} if storage else folders
+    folders = {storage: folders[storage]} if storage else folders
+    dead = list(filter(reachability.is_dead_share, folders))
+    for name in dead:
+        if storage:
+            raise reachability.make_no_server_error(name)
+        warn(f"the storage {name} is skipped, because its server does not answer")
+    return {name: folder for name, folder in folders.items() if name not in dead}
 
 
 def _place(folder: Path, name: str) -> Path:

@@ -168,9 +168,7 @@ class NodeStorages:
         """Return a server of a configured storage that answers."""
         if server := reachability.find_reachable_server(self.configured[storage]):
             return server
-        raise SlipwayError(
-            f"no server of the storage {storage} answers", code=ErrorCode.UNAVAILABLE
-        )
+        raise reachability.make_no_server_error(storage)
 
 
 def read_storages() -> NodeStorages:

@@ -17,6 +17,7 @@ from agent.definitions.guest_model.volume_record import Snapshot
 from agent.guests.devices.pci import get_device_folder
 from agent.network.guest_networks.needs import check_network_needs, list_network_needs
 from agent.network.guest_networks.operations import read_node_networks
+from agent.storage.reachability import check_share_answers
 from agent.storage.sources import DeviceSource
 
 # libvirt's hook writes a cloud-init seed there at each start.
@@ -47,7 +48,8 @@ def adapt_to_node(key: str, saved: Vm, snapshot: Snapshot, *, resumes: bool, sta
 def _is_missing(source: DeviceSource) -> bool:
     if source.protocol or source.path.startswith(GENERATED):
         return False
-    return not (path := resolve_disk_path(str(source))) or not Path(path).exists()
+    check_share_answers(path := resolve_disk_path(str(source)))
+    return not path or not Path(path).exists()
 
 
 def _is_missing_for_start(part: DeviceOrSetting) -> bool:

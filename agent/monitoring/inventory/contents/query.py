@@ -27,6 +27,7 @@ from agent.guests.templates.store import TemplateStore
 from agent.guests.volumes import find_independent_volumes
 from agent.monitoring.inventory.contents.model import ItemKind, StoredItem
 from agent.node import config
+from agent.storage.reachability import check_share_answers
 from agent.storage.sources import DeviceSource, is_independent, is_stored_on
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.model import QCOW2, RAW, Volume
@@ -42,18 +43,18 @@ def list_items(storage: str, kinds: Collection[ItemKind], guest: str = "") -> It
         yield from _list_repository(storage) if "backup" in kinds else ()
         return
     storages = read_storages()
-    has_files = bool(storages.get_active_pool(storage).path)
+    check_share_answers(folder := storages.get_active_pool(storage).path)
     if "vm-disk" in kinds:
         yield from _list_vm_disks(storages, storage, guest)
     if "container-disk" in kinds:
         yield from _list_container_disks(storage, guest)
-    if has_files and {"iso", "cloud", "archive"} & {*kinds}:
+    if folder and {"iso", "cloud", "archive"} & {*kinds}:
         yield from (item for item in _list_images(storage) if item.kind in kinds)
     if storage == DEFAULT_STORAGE and "template" in kinds:
         yield from _list_templates()
-    if has_files and "backup" in kinds:
+    if folder and "backup" in kinds:
         yield from _list_backups(storage)
-    if has_files and "snippet" in kinds:
+    if folder and "snippet" in kinds:
         yield from _list_snippets(storage)
     if "volume" in kinds:
         found = (_describe(x, "volume") for x in find_independent_volumes(storages, storage))
