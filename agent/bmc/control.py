@@ -32,10 +32,26 @@ class Connection:
         if self.driver.is_on() == on:
             return False
         self.driver.switch(on)
-        if poll_until(lambda x: x == on, self.driver.is_on, POWER_SECONDS, POLL_SECONDS) != on:
+        if not self.wait_for_power(on, POWER_SECONDS):
             what = f"the server is still {'off' if on else 'on'} after {POWER_SECONDS:g} seconds"
             raise BmcError("; ".join((what, *self.driver.list_faults())), where=self.bmc.url)
         return True
+
+    def wait_for_power(self, on: bool, seconds: float) -> bool:
+        """Return whether the BMC reports this state in time. It may fail while it switches."""
+
+        def read() -> bool | BmcError:
+            try:
+                return self.driver.is_on()
+            except LoginRejectedError:
+                raise
+            except BmcError as error:
+                return error
+
+        seen = poll_until(lambda x: x == on, read, seconds, POLL_SECONDS)
+        if isinstance(seen, BmcError):
+            raise seen
+        return seen == on
 
     def reset(self) -> None:
         """Reset the server, or power it on."""

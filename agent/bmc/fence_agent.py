@@ -5,14 +5,13 @@ from __future__ import annotations
 import logging
 from contextlib import suppress
 
-from agent.bmc.driver import Driver
+from agent.bmc.control import Connection
 from agent.bmc.model import BmcError
 from agent.bmc.nodes import connect_to_node
 from agent.bmc.section import SECTION
 from agent.cluster.names import local_node_name
 from agent.configuration import read_local_section
 from agent.core.errors import SlipwayError
-from agent.core.wait import poll_until
 
 POWER_ON_ATTEMPTS, POWER_ON_SECONDS = 3, 3.0
 log = logging.getLogger(__name__)
@@ -30,18 +29,18 @@ def fence(node: str, action: str) -> None:
             # A server that is already off stays off, because an administrator may have done that.
             was_on, is_fenced = connection.set_power(False), True
             if was_on and action == "reboot":
-                _restore_power(connection.driver)
+                _restore_power(connection)
     except SlipwayError as error:
         if not is_fenced:
             raise
         log.warning("%s is fenced, but stays off: %s", node, error)
 
 
-def _restore_power(driver: Driver) -> None:
+def _restore_power(connection: Connection) -> None:
     """A BMC may ignore or refuse this right after it has cut the power."""
     for _ in range(POWER_ON_ATTEMPTS):
         with suppress(BmcError):
-            driver.switch(True)
-        if poll_until(bool, driver.is_on, POWER_ON_SECONDS, pause=1):
+            connection.driver.switch(True)
+        if connection.wait_for_power(True, POWER_ON_SECONDS):
             return
     raise BmcError("the BMC does not power it on")

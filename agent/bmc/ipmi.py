@@ -21,8 +21,8 @@ MAX_LOG_ENTRIES = 3
 GET_SYSTEM_GUID = ("raw", "0x06", "0x37")
 # Without this request, the BMC forgets the boot device after 60 seconds.
 KEEP_BOOT_FLAGS = ("raw", "0x00", "0x08", "0x03", "0x08")
-# What ipmitool prints with -v.
-REJECTED = re.compile("HMAC is invalid|unauthorized (name|role)|invalid (integrity check|role)")
+# What ipmitool prints with -v. Only the RAKP messages involve the account.
+REJECTED = re.compile("RAKP.*(HMAC is invalid|unauthorized (name|role)|invalid (integrity|role))")
 # The first request of a session involves neither a cipher suite nor a password.
 NO_RESPONSE = "Get Auth Capabilities error"
 NO_SESSION = "Unable to establish IPMI v2"
@@ -122,6 +122,8 @@ class Ipmi:
         except CommandTimeout:
             raise BmcError("the BMC does not respond in time", where=bmc.url) from None
         if done.status == 0:
+            # A later failure, such as a lack of free sessions, is not the suite's.
+            del self._suites[1:]
             return done.stdout
         if REJECTED.search(done.stderr):
             raise LoginRejectedError(bmc)

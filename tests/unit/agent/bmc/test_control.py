@@ -10,6 +10,7 @@ from pydantic import SecretStr
 from agent.bmc import ipmi, redfish_session
 from agent.bmc.control import connect
 from agent.bmc.model import BmcError, Identity, LoginRejectedError, WrongServerError
+from agent.core.process import ProcessResult
 from tests import bmcs
 from tests.bmcs import PASSWORD, Recorded, ipmi_sim, redfish
 
@@ -127,3 +128,22 @@ def test_ipmi_resets_nothing_after_an_error(tmp_path, monkeypatch):
     with socket.socket(type=socket.SOCK_DGRAM) as silent, pytest.raises(BmcError, match="in time"):
         silent.bind(("127.0.0.1", 0))
         reset(bmc.model_copy(update={"url": f"ipmi://127.0.0.1:{silent.getsockname()[1]}"}))
+
+
+@pytest.mark.parametrize("suite", ipmi.CIPHER_SUITES)
+def test_ipmi_keeps_its_cipher_suite_after_a_failed_session(tmp_path, monkeypatch, suite):
+    run, commands = ipmi.run, [""]
+
+    def run_on_busy_bmc(argv, **options):
+        commands.append(argv[-1])
+        at = argv.index("-C") + 1
+        if argv[at] == suite and commands[-2] != "on":
+            return run([*argv[:at], "3", *argv[at + 1 :]], **options)
+        reason = "insufficient resources for session" if argv[at] == suite else "invalid role"
+        said = f"Error in open session response message : {reason}\n{ipmi.NO_SESSION}"
+        return ProcessResult(argv, 1, "", said)
+
+    monkeypatch.setattr(ipmi, "run", run_on_busy_bmc)
+    with ipmi_sim(tmp_path) as bmc, connect(bmc, set()) as connection:
+        assert connection.set_power(True)
+    assert commands[-3:] == ["on", "status", "status"]
