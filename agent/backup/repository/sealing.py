@@ -29,6 +29,7 @@ from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.process import run
 
 USER_PREFIX = "slipway-sealed-"
+AMAZON_HOST = re.compile(r"s3(-fips)?(\.dualstack)?[.-](?P<region>[a-z-]+\d+)\.amazonaws\.com.*")
 
 
 def seal_password(restic: Restic) -> bool:
@@ -88,6 +89,9 @@ def _read_key_files(restic: Restic) -> Iterator[str]:
             run(["sftp", *login, "-b", "-", host], input=fetch, timeout=QUERY_SECONDS)
             yield from map(read_text, Path(folder).iterdir())
     elif settings.server:
+        if url.netloc == "s3.amazonaws.com" and settings.region:
+            # That host only answers for the buckets of one region.
+            url = url._replace(netloc=f"s3.{settings.region}.amazonaws.com")
         listing = f"{url.geturl()}/keys/"
         if settings.kind == "s3":
             bucket, _, prefix = f"{url.path[1:]}/keys/".partition("/")
@@ -102,7 +106,10 @@ def _read_key_files(restic: Restic) -> Iterator[str]:
 def _download(settings: Repository, url: str) -> str:
     argv = ["curl", "--silent", "--show-error", "--fail", "--globoff", "--max-filesize", "1M"]
     if settings.kind == "s3":
-        argv += ["--aws-sigv4", f"aws:amz:{settings.region or 'us-east-1'}:s3"]
+        # restic finds the region itself, so a repository works without the setting.
+        found = AMAZON_HOST.fullmatch(settings.url.netloc)
+        region = settings.region or (found["region"] if found else "us-east-1")
+        argv += ["--aws-sigv4", f"aws:amz:{region}:s3"]
     if settings.ca_certificate:
         argv += ["--cacert", str(write_runtime_file(settings.ca_certificate))]
     login = ""
