@@ -154,6 +154,7 @@ def _catch_up(shared: RecordStore, own: str) -> None:
         return
     with lock_membership(shared, own):
         try:
+            removal_cleanup.catch_up_with_removals(shared, own, view.online)
             removal_cleanup.readmit_offline_members(shared)
         except CommandFailed as error:
             log.info("a member is still offline, and has the old keys: %s", error.output)

@@ -9,9 +9,10 @@ communicate.
 from __future__ import annotations
 
 import logging
+from collections.abc import Iterable
 from typing import Any
 
-from agent.cluster.pacemaker import pcs, restart
+from agent.cluster.pacemaker import corosync_conf, pcs, restart
 from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.records import RecordFamily
@@ -81,11 +82,29 @@ def rotate_shared_keys(shared: RecordStore) -> None:
         registry.COROSYNC_KEY_PENDING.delete(shared)
 
 
+def catch_up_with_removals(shared: RecordStore, own: str, online: Iterable[str]) -> None:
+    """Take another member's corosync.conf if it lacks removed nodes that this node's still has.
+
+    Corosync admits a member that was offline during a removal, and it can become the controller.
+    It must not distribute its old file then. Raises CommandFailed.
+    """
+    certified = {each.node for each in TrustRecords(shared.texts()).certificates()}
+    conf = corosync_conf.read_corosync_conf()
+    removed = {node.name for node in conf.nodes} - certified if conf else set()
+    for member in online:
+        if removed and member != own:
+            text = pcs.fetch_corosync_conf(member)
+            theirs = corosync_conf.parse_corosync_conf(text)
+            names = {node.name for node in theirs.nodes}
+            if own in names and names - certified < removed:
+                corosync_conf.write_corosync_conf(text, theirs)
+                removed = names - certified
+
+
 def readmit_offline_members(shared: RecordStore) -> None:
     """Readmit members that were offline during a removal, and rotate Corosync's key.
 
-    Corosync exits immediately if its configuration is older than the other members'. Raises
-    CommandFailed while a member is still offline.
+    Raises CommandFailed while a member is still offline.
     """
     pcs.distribute_corosync_conf()
     pcs.renew_corosync_key()

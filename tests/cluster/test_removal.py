@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from image.tryout.wait import wait_until
-from tests.cluster.laboratory import Laboratory, configuration, wait_online
+from tests.cluster.conftest import members
+from tests.cluster.laboratory import Laboratory, configuration, leader, wait_online
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
@@ -13,9 +14,8 @@ pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 BACK_SECONDS = 600.0
 
 
-def test_who_was_off_when_a_member_was_removed_comes_back(lab: Laboratory) -> None:
-    first = lab.create(1)
-    second, third, fourth = (lab.add(number, first) for number in (2, 3, 4))
+def test_who_was_off_when_a_member_was_removed_comes_back(lab: Laboratory, first) -> None:
+    second, third, fourth = members(lab, first, 2, 3, 4)
     wait_online(first, {"node1", "node2", "node3", "node4"})
     third.power_off()
     wait_online(first, {"node1", "node2", "node4"})
@@ -41,4 +41,29 @@ def test_who_was_off_when_a_member_was_removed_comes_back(lab: Laboratory) -> No
     wait_until(
         lambda: key.read_bytes() != before or None, BACK_SECONDS, "a new key", where=first.name
     )
-    assert (third.root / "etc/corosync/authkey").read_bytes() == key.read_bytes()
+    copy = third.root / "etc/corosync/authkey"
+    wait_until(
+        lambda: copy.read_bytes() == key.read_bytes() or None, 30, "the same key", where=third.name
+    )
+
+
+def test_a_controller_that_missed_a_removal_does_not_undo_it(lab, first):
+    second, third, _ = members(lab, first, 2, 3, 5)
+    # This keeps the former controller from updating it first.
+    third.run(["systemctl", "mask", "slipway-pcsd.socket"])
+    third.power_off()
+    wait_online(first, {"node1", "node2", "node5"})
+    first.run(["slipway", "cluster", "remove", "node5"], timeout=600)
+    key = first.root / "etc/corosync/authkey"
+    before = key.read_bytes()
+    third.boot()
+    wait_online(first, {"node1", "node2", "node3"}, BACK_SECONDS)
+    assert "node5" in configuration(third)
+    for verb, names in (("stop", {"node3"}), ("start", {"node1", "node2", "node3"})):
+        for node in (first, second):
+            node.run(["systemctl", verb, "pacemaker"], timeout=600)
+        wait_online(third, names, BACK_SECONDS)
+    assert leader(third) == third.name
+    third.run(["sh", "-c", "systemctl unmask $0 && systemctl start $0", "slipway-pcsd.socket"])
+    wait_until(lambda: key.read_bytes() != before or None, BACK_SECONDS, "a key", where=first.name)
+    assert not any("node5" in configuration(node) for node in (first, second, third))

@@ -119,6 +119,11 @@ def read_corosync_conf(path: Path = PATH, kept: Path = KEPT) -> CorosyncConf | N
     return made
 
 
+def parse_corosync_conf(text: str) -> CorosyncConf:
+    """Parse the text of a corosync.conf. Raises SlipwayError."""
+    return _parse(_ask_pcs(text.encode()), PATH)
+
+
 def write_corosync_conf(text: str, parsed: CorosyncConf) -> None:
     """Write a new corosync.conf, and cache its parsed form. Raises OSError."""
     _write_cache(_locate_cache(text.encode(), KEPT), parsed.model_dump_json())

@@ -264,6 +264,11 @@ def distribute_corosync_conf() -> None:
     run(["pcs", "cluster", "sync", "corosync"], timeout=TASK_SECONDS)
 
 
+def fetch_corosync_conf(node: str) -> str:
+    """Return another member's corosync.conf. Raises CommandFailed."""
+    return run(["pcs", "cluster", "corosync", node], timeout=TASK_SECONDS).stdout
+
+
 def destroy_local_cluster() -> None:
     """Stop the cluster's daemons and delete their configuration, on this node only."""
     run(["pcs", "cluster", "destroy"], timeout=TASK_SECONDS)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
@@ -170,3 +171,29 @@ def test_a_node_that_is_certainly_off_is_removed_whatever_pacemaker_says_to_that
         remove_node.remove_member("node3", state, off=True)
         assert Path("/var/tmp/ran").read_text() == "stonith confirm node3 --force\n"
     assert "node3" not in server.members
+
+
+@pytest.mark.parametrize(
+    "own, others, expected",
+    [
+        ("abcx", ("abcx", "abc"), "abc"),
+        ("abcxy", ("abc", "abcx"), "abc"),
+        ("abcx", ("", "abcxy"), "abcx"),
+    ],
+)
+def test_the_controller_takes_the_newest_member_list(tmp_path, monkeypatch, own, others, expected):
+    def parse(names):
+        nodes = [{"name": chr(each), "nodeid": each, "addrs": []} for each in names]
+        return json.dumps({"cluster_name": "lab", "nodes": nodes})
+
+    shared = Memory()
+    for name in "abc":
+        shared.replace(f"issued-{name}", f"{name}:2000000000")
+    monkeypatch.setattr(corosync_conf, "_ask_pcs", parse)
+    monkeypatch.setattr(
+        removal_cleanup.pcs, "fetch_corosync_conf", dict(zip("bc", others, strict=True)).get
+    )
+    with own_folders(tmp_path):
+        corosync_conf.PATH.write_text(own)
+        removal_cleanup.catch_up_with_removals(shared, "a", "abc")
+        assert corosync_conf.PATH.read_text() == expected
