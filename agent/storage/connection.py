@@ -15,7 +15,7 @@ from agent.node.storage import MOUNTS, LvmThin
 from agent.node.systemd import Systemd
 from agent.storage import activation, plan, reachability, registry, states
 from agent.storage.images import VmImageDirectoryMount
-from agent.storage.model import Drbd, SharedGroup, SharedLvm, Storage, format_location
+from agent.storage.model import Drbd, Nfs, SharedGroup, SharedLvm, Storage, format_location
 from agent.storage.mounts import is_mounted, is_unmounted_share
 from agent.storage.users import load_users
 
@@ -105,8 +105,13 @@ def list_backing_paths(name: str, storage: Storage) -> tuple[Path, ...]:
     folder = storage.folder(name)
     if folder is None:
         return tuple(storage.devices())
-    is_absent = storage.MOUNTED and (not is_mounted(name) or reachability.is_dead_share(name))
+    is_absent = storage.MOUNTED and (not is_mounted(name) or _needs_forced_unmount(name, storage))
     return () if is_absent else (folder,)
+
+
+def _needs_forced_unmount(name: str, storage: Storage) -> bool:
+    """With SMB, even that waits for a dead server, so the check of the storage's users refuses."""
+    return isinstance(storage, Nfs) and reachability.is_dead_share(name)
 
 
 def disconnect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Plan:
@@ -129,7 +134,7 @@ def disconnect_storage(name: str, storage: Storage, *, dry_run: bool = False) ->
 def force_disconnect(name: str, storage: Storage, *, dry_run: bool = False) -> Plan:
     """Undo `connect_storage`, even if guests have disks on the storage."""
     state, first = read_pool_state(name), list[Command]()
-    if reachability.is_dead_share(name):
+    if _needs_forced_unmount(name, storage):
         state, first = replace(state, mounted=False), [plan.plan_forced_unmount(name)]
     if isinstance(storage, SharedLvm):
         others = (each for key, each in registry.load().items() if key != name)

@@ -188,6 +188,7 @@ def test_commands_do_not_wait_for_a_dead_file_server(storage, port, tmp_path, ca
     slipway("vm delete remote")
     with cut_off(port):
         slipway("vm delete near")
-        slipway(f"storage delete {storage}")
-    slipway(f"storage add {storage} {storage} {prepare(storage)}")
+        slipway(f"storage delete {storage}", status=int(storage == "smb"))
+    if storage == "nfs":
+        slipway(f"storage add nfs nfs {prepare(storage)}")
     iso.unlink()
