@@ -6,7 +6,7 @@ import logging
 from contextlib import suppress
 
 from agent.bmc.control import Connection
-from agent.bmc.model import BmcError
+from agent.bmc.model import BmcError, LoginRejectedError
 from agent.bmc.nodes import connect_to_node
 from agent.bmc.section import SECTION
 from agent.cluster.names import local_node_name
@@ -41,6 +41,11 @@ def _restore_power(connection: Connection) -> None:
     for _ in range(POWER_ON_ATTEMPTS):
         with suppress(BmcError):
             connection.driver.switch(True)
-        if connection.wait_for_power(True, POWER_ON_SECONDS):
-            return
+        try:
+            if connection.wait_for_power(True, POWER_ON_SECONDS):
+                return
+        except LoginRejectedError:
+            raise
+        except BmcError as error:
+            log.info("the power state is unknown: %s", error)
     raise BmcError("the BMC does not power it on")
