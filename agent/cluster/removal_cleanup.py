@@ -9,7 +9,7 @@ communicate.
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from agent.cluster.pacemaker import corosync_conf, pcs, restart
@@ -82,23 +82,29 @@ def rotate_shared_keys(shared: RecordStore) -> None:
         registry.COROSYNC_KEY_PENDING.delete(shared)
 
 
-def catch_up_with_removals(shared: RecordStore, own: str, online: Iterable[str]) -> None:
-    """Take another member's corosync.conf if it lacks removed nodes that this node's still has.
+def list_missed_removals(texts: Mapping[str, str]) -> set[str]:
+    """Return the removed nodes that this node's corosync.conf still has. Raises SlipwayError.
 
-    Corosync admits a member that was offline during a removal, and it can become the controller.
-    It must not distribute its old file then. Raises CommandFailed.
+    The file has no version, so Corosync admits a member that was offline during a removal.
     """
-    certified = {each.node for each in TrustRecords(shared.texts()).certificates()}
-    conf = corosync_conf.read_corosync_conf()
-    removed = {node.name for node in conf.nodes} - certified if conf else set()
+    is_pending = registry.COROSYNC_KEY_PENDING.exists(texts)
+    conf = corosync_conf.read_corosync_conf() if is_pending else None
+    return _list_uncertified(conf, texts) if conf else set()
+
+
+def _list_uncertified(conf: corosync_conf.CorosyncConf, texts: Mapping[str, str]) -> set[str]:
+    return {x.name for x in conf.nodes} - {x.node for x in TrustRecords(texts).certificates()}
+
+
+def catch_up_with_removals(shared: RecordStore, own: str, online: Iterable[str]) -> None:
+    """Take the newest corosync.conf, before pcs distributes this node's. Raises SlipwayError."""
+    texts = shared.texts()
     for member in online:
-        if removed and member != own:
-            text = pcs.fetch_corosync_conf(member)
-            theirs = corosync_conf.parse_corosync_conf(text)
-            names = {node.name for node in theirs.nodes}
-            if own in names and names - certified < removed:
+        missed = list_missed_removals(texts)
+        if missed and member not in (own, *missed):
+            theirs = corosync_conf.parse_corosync_conf(text := pcs.fetch_corosync_conf(member))
+            if own in {x.name for x in theirs.nodes} and _list_uncertified(theirs, texts) < missed:
                 corosync_conf.write_corosync_conf(text, theirs)
-                removed = names - certified
 
 
 def readmit_offline_members(shared: RecordStore) -> None:

@@ -63,6 +63,8 @@ def remove_member(node: str, state: ClusterState, *, off: bool = False) -> None:
     if off:
         run(["pcs", "stonith", "confirm", node, "--force"], check=False, timeout=SECONDS)
     with lock_membership(shared, state.node):
+        online = (member.name for member in state.members if member.state == "online")
+        removal_cleanup.catch_up_with_removals(shared, state.node, online)
         # The kit's key is about to be replaced, so its absent nodes can no longer arrive.
         absent = close_kit(shared, pcsd)
         try:

@@ -56,7 +56,11 @@ def test_a_controller_that_missed_a_removal_does_not_undo_it(lab, first):
     first.run(["slipway", "cluster", "remove", "node5"], timeout=600)
     key = first.root / "etc/corosync/authkey"
     before = key.read_bytes()
-    third.boot()
+    # After a cold start, Corosync waits for all nodes in its file.
+    for node in (first, second):
+        node.power_off()
+    for node in (third, first, second):
+        node.boot()
     wait_online(first, {"node1", "node2", "node3"}, BACK_SECONDS)
     assert "node5" in configuration(third)
     for verb, names in (("stop", {"node3"}), ("start", {"node1", "node2", "node3"})):

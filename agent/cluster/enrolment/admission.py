@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from agent.cluster.enrolment_protocol import EnrolCommand, EnrolmentResponse, KitInquiry
 from agent.cluster.kit_state import KIT
+from agent.cluster.store.registry import COROSYNC_KEY_PENDING
 from agent.cluster.trust.authority import hash_public_key_pem
 from agent.cluster.trust.records import OPEN_SECONDS, PendingEnrolment, TrustRecords
 from agent.cluster.trust.token import is_secret_accepted
@@ -91,4 +92,7 @@ def decide_add_node_request(
         return EnrolmentResponse(status=403, error="no enrolment is open for this certificate")
     if missing := view.offline(but=node):
         return EnrolmentResponse(status=503, error=f"members are offline: {', '.join(missing)}")
+    if node not in view.members and COROSYNC_KEY_PENDING.exists(records.texts):
+        # pcs reuses a removed node's ID, and a member that missed the removal would reject that.
+        return EnrolmentResponse(status=503, error="the members are still replacing their key")
     return True

@@ -187,6 +187,7 @@ def test_the_controller_takes_the_newest_member_list(tmp_path, monkeypatch, own,
         return json.dumps({"cluster_name": "lab", "nodes": nodes})
 
     shared = Memory()
+    shared.replace("rotation-corosync", "yes")
     for name in "abc":
         shared.replace(f"issued-{name}", f"{name}:2000000000")
     monkeypatch.setattr(corosync_conf, "_ask_pcs", parse)

@@ -194,3 +194,11 @@ def test_a_node_is_told_why_not() -> None:
     assert "is the controller" in error(admission.check_can_add(elsewhere))
     assert "choosing" in error(admission.check_can_add(replace(VIEW, leader="node9")))
     assert "refused" in error(admission.REFUSED) and "quorum" in error(admission.NO_QUORUM)
+
+
+def test_only_a_replacement_joins_before_the_members_have_their_new_key():
+    pending = TrustRecords({**opened().texts, "rotation-corosync": "yes"})
+    asked = (pending, MADE.id, "node3", authority.key_digest(KEY))
+    assert admission.decide_add_node_request(VIEW, *asked).status == 503
+    with_dead_member = replace(VIEW, members={**MEMBERS, "node3": ()})
+    assert admission.decide_add_node_request(with_dead_member, *asked) is True
