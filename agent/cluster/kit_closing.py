@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import logging
 import time
+from collections.abc import Iterable
 
 from agent.cluster.kit_state import KIT, KitState
 from agent.cluster.membership_lock import lock_membership
@@ -44,7 +45,7 @@ def close_kit(shared: RecordStore, pcsd: Pcsd) -> tuple[str, ...]:
         log.warning("the kit is closed; these nodes now need a join token: %s", ", ".join(listed))
         pcsd.remove_nodes(listed)
     elif state.absent:
-        _purge_nodes(state.absent)
+        purge_nodes(state.absent)
     if state.absent:
         pcsd.forget_hosts(state.absent)
     change = Transaction()
@@ -54,8 +55,8 @@ def close_kit(shared: RecordStore, pcsd: Pcsd) -> tuple[str, ...]:
     return state.absent
 
 
-def _purge_nodes(names: tuple[str, ...]) -> None:
-    """Complete a removal that was interrupted after pcs had changed corosync.conf."""
+def purge_nodes(names: Iterable[str]) -> None:
+    """Make the running cluster forget nodes that corosync.conf no longer has."""
     run(["corosync-cfgtool", "-R"], timeout=SECONDS)
     for name in names:
         run(["crm_node", "--force", "--remove", name], timeout=SECONDS)

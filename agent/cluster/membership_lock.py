@@ -17,11 +17,18 @@ from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
 from agent.core.errors import TransientError
 from agent.core.lock import file_lock
+from agent.core.wait import Backoff
 
 FILE = Path("/run/slipway/add.lock")
 # Longer than adding a node takes on busy servers. If the lock does expire early, another member
 # begins only if the designated controller has also moved.
 HELD_SECONDS = 240
+# This outlasts the lock of a member that has failed.
+LOCK_RETRIES = Backoff(first=0.5, longest=3, total=HELD_SECONDS + 10)
+
+
+class MembershipLockedError(TransientError):
+    """Another member holds the lock."""
 
 
 def _parse_holder(text: str) -> tuple[str, str, int]:
@@ -49,7 +56,7 @@ def _held(shared: RecordStore, owner: str, clock: Callable[[], float]) -> Iterat
     if not LOCK.create(shared, mine):
         _remove_dead(shared, owner, clock())
         if not LOCK.create(shared, mine):
-            raise TransientError(
+            raise MembershipLockedError(
                 "another member is changing the cluster", hint="try again in a few minutes"
             )
     try:

@@ -21,7 +21,7 @@ from agent.cluster.join import store_ca_key
 from agent.cluster.kit_quorum import stop_waiting_for_absent_nodes
 from agent.cluster.membership_lock import lock_membership
 from agent.cluster.network import libvirt, links, tunnel
-from agent.cluster.pacemaker import corosync_conf, crm_mon
+from agent.cluster.pacemaker import corosync_conf, crm_mon, pcs
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.pcsd_token_rotation import rotate_token
 from agent.cluster.store import registry
@@ -152,12 +152,23 @@ def _catch_up(shared: RecordStore, own: str) -> None:
     view = crm_mon.read_pacemaker()
     if view is None or view.controller != own:
         return
-    with lock_membership(shared, own):
-        try:
+    missed = removal_cleanup.list_missed_removals(shared.texts())
+    try:
+        # A failed attempt would rewrite corosync.conf, and so trigger the next one at once.
+        pcs.check_members_answer(sorted(_list_configured_nodes() - missed))
+        with lock_membership(shared, own):
             removal_cleanup.catch_up_with_removals(shared, own, view.online)
             removal_cleanup.readmit_offline_members(shared)
-        except CommandFailed as error:
-            log.info("a member is still offline, and has the old keys: %s", error.output)
+            # A controller adds the nodes of its corosync.conf to the CIB.
+            if removed := {node.name for node in view.nodes} - _list_configured_nodes():
+                kit_closing.purge_nodes(sorted(removed))
+    except CommandFailed as error:
+        log.info("a member is still offline, and has the old keys: %s", error.output)
+
+
+def _list_configured_nodes() -> set[str]:
+    conf = corosync_conf.read_corosync_conf()
+    return {node.name for node in conf.nodes} if conf else set()
 
 
 def _fetch_ca_key(

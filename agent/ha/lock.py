@@ -5,17 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 
-from agent.cluster.membership_lock import HELD_SECONDS, lock_membership
+from agent.cluster.membership_lock import LOCK_RETRIES, lock_membership
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.controller import wait_for_failover
 from agent.core.errors import TransientError
-from agent.core.wait import Backoff, retry_with_backoff
+from agent.core.wait import retry_with_backoff
 from agent.ha.query import require_quorate_cluster
 from agent.node.guest_lock import lock_guests
-
-# This outlasts the lock of a member that has failed.
-LOCK_RETRIES = Backoff(first=0.5, longest=3, total=HELD_SECONDS + 10)
 
 
 @contextmanager

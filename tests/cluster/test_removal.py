@@ -71,3 +71,6 @@ def test_a_controller_that_missed_a_removal_does_not_undo_it(lab, first):
     third.run(["sh", "-c", "systemctl unmask $0 && systemctl start $0", "slipway-pcsd.socket"])
     wait_until(lambda: key.read_bytes() != before or None, BACK_SECONDS, "a key", where=first.name)
     assert not any("node5" in configuration(node) for node in (first, second, third))
+    nodes = ["cibadmin", "--query", "--scope", "nodes"]
+    what = "Pacemaker to forget the node"
+    wait_until(lambda: "node5" not in third.run(nodes).stdout or None, 120, what, where=third.name)

@@ -234,6 +234,11 @@ def list_members_rejecting_token() -> tuple[str, ...]:
     return tuple(node for node, _, state in lines if state == "Unable to authenticate")
 
 
+def check_members_answer(nodes: Sequence[str]) -> None:
+    """Raise CommandFailed unless the pcsd of each member accepts this node's token."""
+    run(["pcs", "pcsd", "status", *nodes], timeout=TASK_SECONDS)
+
+
 def renew_corosync_key() -> None:
     """Rotate Corosync's key on all members while it runs. Raises CommandFailed."""
     run(["pcs", "cluster", "authkey", "corosync"], timeout=TASK_SECONDS)

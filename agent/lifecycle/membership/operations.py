@@ -7,6 +7,7 @@ from pydantic import IPvAnyAddress
 from agent.cluster import leave, local_daemons, readdress, remove_node, status
 from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.kit_state import is_forming
+from agent.cluster.membership_lock import LOCK_RETRIES, MembershipLockedError
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf, pcs
 from agent.cluster.pacemaker.cib import Cib
@@ -18,7 +19,8 @@ from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
-from agent.core.progress import report_output
+from agent.core.progress import report_note, report_output
+from agent.core.wait import retry_with_backoff
 from agent.definitions import query as definitions_query
 from agent.definitions import report
 from agent.definitions.keys import definition_copy_path
@@ -108,6 +110,16 @@ def read_common_cpu(_request: Request) -> CommonCpu:
 @operation("cluster.remove", role=Role.ADMINISTRATOR, changes=True)
 def remove_member(request: RemoveMemberRequest) -> None:
     """Remove another node from the cluster."""
+    # After each join or removal, members take the lock in turn to replace their tokens.
+    retry_with_backoff(
+        lambda: _check_and_remove(request),
+        MembershipLockedError,
+        lambda error, _seconds: report_note(f"slipway: waiting: {error.message}"),
+        LOCK_RETRIES,
+    )
+
+
+def _check_and_remove(request: RemoveMemberRequest) -> None:
     state, _ = status.read_cluster(local_node_name())
     ceph.check_node_may_be_removed(
         request.node, off=request.off, accept_data_loss=request.accept_data_loss

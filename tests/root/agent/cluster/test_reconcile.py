@@ -297,6 +297,19 @@ def test_one_member_lets_in_who_was_off(
     assert ("rotation-corosync" in member.shared.texts()) is (leader != "node1")
 
 
+def test_nothing_is_locked_or_distributed_while_a_member_is_off(member, tmp_path, monkeypatch):
+    member.shared.replace("rotation-corosync", "yes")
+    monkeypatch.setattr(crm_mon, "read_pacemaker", lambda: PacemakerView(True, "node1", (), (), ()))
+    monkeypatch.setattr(reconcile, "lock_membership", lambda *_: pytest.fail("it took the lock"))
+    (tmp_path / "own").mkdir()
+    with own_folders(tmp_path / "own"):
+        install("pcs")
+        Path("/etc/slipway").mkdir(exist_ok=True)
+        Path("/etc/slipway/member-is-off").touch()
+        member.refresh()
+    assert "rotation-corosync" in member.shared.texts()
+
+
 def test_a_member_with_the_authoritys_key_says_so(member: Member) -> None:
     member.shared.delete("signer-node1")
     member.refresh()
