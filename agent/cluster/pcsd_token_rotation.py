@@ -18,7 +18,7 @@ from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.store.backend import RecordStore
-from agent.cluster.store.registry import PCSD_TOKEN_REQUESTS
+from agent.cluster.store.registry import COROSYNC_KEY_PENDING, PCSD_TOKEN_REQUESTS
 from agent.cluster.trust import authority
 from agent.cluster.trust.records import TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
@@ -79,10 +79,11 @@ def request_missing_tokens(
 ) -> None:
     """Request the tokens of the members whose pcsd rejects this one.
 
-    The check runs daily, and hourly while a member rejects this one.
+    The check runs daily, and hourly while a member rejects this one. Corosync's next key needs the
+    tokens, so a passed check is repeated every time while that key is due.
     """
     now = time.time() if now is None else now
-    if path.exists():
+    if path.exists() and (path.read_text() or not COROSYNC_KEY_PENDING.exists(shared.texts())):
         pause = TRIED_SECONDS if path.read_text() else ACCEPTED_SECONDS
         if 0 <= now - path.stat().st_mtime < pause:
             return

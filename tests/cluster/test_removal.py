@@ -63,13 +63,20 @@ def test_a_controller_that_missed_a_removal_does_not_undo_it(lab, first):
         node.boot()
     wait_online(first, {"node1", "node2", "node3"}, BACK_SECONDS)
     assert "node5" in configuration(third)
-    for verb, names in (("stop", {"node3"}), ("start", {"node1", "node2", "node3"})):
-        for node in (first, second):
-            node.run(["systemctl", verb, "pacemaker"], timeout=600)
-        wait_online(third, names, BACK_SECONDS)
-    assert leader(third) == third.name
+    for node in (first, second):
+        node.run(["systemctl", "stop", "pacemaker"], timeout=600)
+    status = ["crm_mon", "--one-shot"]
+    wait_until(
+        lambda: "DC: node3" in third.run(status).stdout or None,
+        120,
+        "the election",
+        where=third.name,
+    )
+    for node in (first, second):
+        node.run(["systemctl", "start", "pacemaker"])
     third.run(["sh", "-c", "systemctl unmask $0 && systemctl start $0", "slipway-pcsd.socket"])
     wait_until(lambda: key.read_bytes() != before or None, BACK_SECONDS, "a key", where=first.name)
+    assert leader(third) == third.name
     assert not any("node5" in configuration(node) for node in (first, second, third))
     nodes = ["cibadmin", "--query", "--scope", "nodes"]
     what = "Pacemaker to forget the node"
