@@ -104,9 +104,7 @@ def reconcile_credentials(
         libvirt.reload_certificates(systemd)
     for _ in range(LOOKS):
         if clock.is_clock_trusted():
-            made = corosync_conf.read_corosync_conf()
-            names = [node.name for node in made.nodes] if made else None
-            records.delete_expired_records(shared, time.time(), names)
+            records.delete_expired_records(shared, time.time(), _list_configured_nodes() or None)
         certificate = identity.read_node_certificate(folder)
         if certificate is None:
             raise SlipwayError("the node has no certificate", where=str(folder.certificate))
@@ -147,12 +145,13 @@ def _finish_membership_changes(
 
 def _catch_up(shared: RecordStore, own: str) -> None:
     """On the controller, update the members that were offline when a node was removed."""
-    if not registry.COROSYNC_KEY_PENDING.exists(shared.texts()):
+    texts = shared.texts()
+    if not registry.COROSYNC_KEY_PENDING.exists(texts):
         return
     view = crm_mon.read_pacemaker()
     if view is None or view.controller != own:
         return
-    missed = removal_cleanup.list_missed_removals(shared.texts())
+    missed = removal_cleanup.list_missed_removals(texts)
     try:
         # A failed attempt would rewrite corosync.conf, and so trigger the next one at once.
         pcs.check_members_answer(sorted(_list_configured_nodes() - missed))

@@ -72,8 +72,9 @@ def list_tokens(params: UserParameters) -> list[dict[str, Any]]:
 @route("GET", TOKEN_PATH, Role.ADMINISTRATOR)
 def read_token(params: TokenParameters) -> dict[str, Any]:
     """Return a token's role and expiry."""
+    wanted = params.user, params.tokenid
     for each in router.call(operations.list_api_tokens, Request()):
-        if (each.user, each.name) == (params.user, params.tokenid):
+        if (each.user, each.name) == wanted:
             return describe_token(each)
     raise ApiError(500, f"no such token: '{params.tokenid}' of '{params.userid}' does not exist")
 
