@@ -120,7 +120,8 @@ def test_the_first_node_is_down_for_ten_minutes(lab: Laboratory, first: Node) ->
     members(lab, first, 3)
     second = lab.nodes[2]
     before = online(first)
-    node = lab.machine(4)
+    # Joining under a former member's name would restart every pcsd while `leave` needs them.
+    node = lab.machine(7)
     token = lab.token(second, "--node", node.name)
     first.power_off()
     with quorum_kept(second):
