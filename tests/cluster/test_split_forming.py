@@ -61,7 +61,13 @@ def test_removing_the_absent_node_closes_the_kit(members, kit):
 
 def test_a_member_leaves(members):
     members[2].run(["slipway", "cluster", "leave"], timeout=2 * JOIN_SECONDS)
-    assert [node_ids(node) for node in members] == [[1, 2], [1, 2], []]
+    assert not node_ids(members[2])
+
+    def is_removed():
+        # pcs updates the remaining members last, and the command does not wait for that.
+        return [node_ids(node) for node in members[:2]] == [[1, 2]] * 2 or None
+
+    wait_until(is_removed, 120, "the members to drop node3", where=members[0].name)
 
 
 def test_the_certificates_are_renewed(members):
