@@ -25,7 +25,10 @@ def test_a_member_leaves_and_joins_again(lab: Laboratory) -> None:
     wait_online(first, {"node1", "node2"})
     second.run(["slipway", "cluster", "leave"], timeout=1200)
     wait_online(first, {"node1"})
-    assert configuration(second) == "" and "node2" not in configuration(first)
+    assert configuration(second) == ""
+    # pcs updates the remaining member last, and the command does not wait for that.
+    what = "the first to drop node2"
+    wait_until(lambda: "node2" not in configuration(first) or None, 120, what, where=first.name)
     assert "node1" not in (second.root / "etc/hosts").read_text()
     listening = second.run(["ss", "--listening", "--tcp", "--numeric"]).stdout
     assert not [port for port in DOORS if f":{port} " in listening]
