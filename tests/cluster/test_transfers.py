@@ -135,7 +135,8 @@ def dedicated(lab, members):
     for node in (first, second):
 
         def is_open(node=node):
-            rules = node.run(["nft", "list", "table", "inet", "slipway_cluster"], check=False)
+            # Other chains list all of the members' addresses, whatever they are used for.
+            rules = node.run(["nft", "list chain inet slipway_cluster members"], check=False)
             return ("10.99.7.1" in rules.stdout and "10.99.7.2" in rules.stdout) or None
 
         wait_until(is_open, 180, "the firewall to accept the network", where=node.name)
