@@ -164,6 +164,18 @@ def list_container_disks() -> Iterator[tuple[str, ContainerDisk]]:
             yield from ((name, disk) for disk in record.disks)
 
 
+def list_foreign_container_disks() -> Iterator[tuple[str, ContainerDisk]]:
+    """Yield the shared disks of other members' containers. Their copies may be outdated."""
+    own = set(containers_query.list_containers())
+    for key in definitions.read_copy_digests():
+        kind, name = parse_guest_key(key)
+        # One container's damaged record must not hide the disks of all others.
+        with suppress(SlipwayError, FileNotFoundError):
+            if kind == "container" and name not in own:
+                record = parse_metadata(definition_copy_path(key).read_text())
+                yield from ((name, x) for x in (record.disks if record else ()) if x.is_shared)
+
+
 def list_containers_on_storage(name: str, storage: Storage) -> list[str]:
     """Return this node's containers with a disk on a configured storage, even an inactive one."""
     wanted = containers_query.describe_storage(name, storage)

@@ -12,8 +12,9 @@ from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
+from agent.cluster.names import local_node_name
 from agent.core.command_plan import Command
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.definitions import owner
 from agent.definitions.keys import GuestKind
 from agent.definitions.sync import sync_definitions
@@ -113,7 +114,7 @@ def lock_owned_guest(
 ) -> Iterator[StateT]:
     """Lock and read a guest. Raises SlipwayError unless this node owns it."""
     with lock_guest(name, operation, skip=skip):
-        guest = read(name)
+        guest = _read_unless_moved(kind, name, read)
         try:
             owner.check_owned_locally(kind, name)
         except SlipwayError:
@@ -125,3 +126,18 @@ def lock_owned_guest(
                 owner.check_owned_locally(kind, name)
                 guest = read(name)
         yield guest
+
+
+def _read_unless_moved(kind: GuestKind, name: str, read: Callable[[str], StateT]) -> StateT:
+    """The lock's previous holder may have been a migration."""
+    try:
+        return read(name)
+    except SlipwayError as error:
+        node = owner.locate_guest(name, kind) if error.code == ErrorCode.NOT_FOUND else ""
+        if node in ("", local_node_name()):
+            raise
+        raise SlipwayError(
+            f"{name} is now on {node}",
+            hint="It may have migrated while this command was waiting. Repeat the command.",
+            code=ErrorCode.NOT_FOUND,
+        ) from error

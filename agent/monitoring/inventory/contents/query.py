@@ -13,7 +13,11 @@ from agent.backup.model import TIME_FORMAT, list_all_backups
 from agent.backup.repository.access import is_repository, open_repository
 from agent.backup.repository.snapshots import list_repository_backups
 from agent.core.errors import SlipwayError
-from agent.definitions.disk_dependencies import list_container_disks, read_vms
+from agent.definitions.disk_dependencies import (
+    list_container_disks,
+    list_foreign_container_disks,
+    read_vms,
+)
 from agent.definitions.guest_model.disks import list_disks
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.guest_model.volume_record import read_volume_record
@@ -122,17 +126,21 @@ def _measure(volume: Volume) -> int:
 
 
 def _list_container_disks(storage: str, guest: str) -> Iterator[StoredItem]:
-    disks = {(name, disk.id): disk for name, disk in list_container_disks()}
+    own = {(name, disk.id): disk for name, disk in list_container_disks()}
+    foreign = {(name, disk.id): disk for name, disk in list_foreign_container_disks()}
     settings = config.load()
-    for (name, _), disk in disks.items():
+    for (name, disk_id), disk in (foreign | own).items():
         key = make_guest_key("container", name)
-        if guest in ("", key) and find_storage_name(settings, disk.storage) == storage:
+        if guest not in ("", key) or find_storage_name(settings, disk.storage) != storage:
+            continue
+        volume = ContainerVolumes(disk.storage)[disk.name_for(name)]
+        if (name, disk_id) in own or volume.exists():
             yield StoredItem(
                 kind="container-disk",
                 name=disk.name_for(name),
                 format="subvol" if disk.storage.kind in ("zfs", "directory") else RAW,
                 size_bytes=disk.size_bytes,
-                path=ContainerVolumes(disk.storage)[disk.name_for(name)].location,
+                path=volume.location,
                 guest=key,
                 disk=str(disk),
             )

@@ -10,11 +10,15 @@ from agent.__main__ import main
 from agent.backup import local_guests
 from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed
+from agent.core.files import write_atomically
 from agent.core.process import run
+from agent.definitions import owner
+from agent.definitions.keys import definition_copy_path
 from agent.definitions.lxc import query
 from agent.definitions.lxc.model import FIRST_ID, container_dir
 from agent.guests.container import attachment
 from agent.guests.container.copying import plan_file_copy
+from agent.monitoring.inventory.contents.query import list_items
 from agent.node import hypervisor
 from agent.node.storage import MOUNTS
 from tests.root.agent.guests.container.real_node import (
@@ -269,6 +273,30 @@ def test_a_storage_with_the_disk_of_a_stopped_container_is_not_removed(capsys):
     run(["umount", MOUNTS / "nas"])
     assert main(["storage", "remove", "nas"]) == 1
     assert f"have disks on it: {WEB}" in capsys.readouterr().err
+
+
+def test_a_shared_storage_lists_the_disks_of_another_members_container(monkeypatch):
+    def list_disks(storage):
+        return [(x.guest, x.disk) for x in list_items(storage, ["container-disk"])]
+
+    container(f"{CREATE} --storage nas --volume /srv:64M:nas --volume /opt:64M:files")
+    pools = [hypervisor.Pool(x, "dir", True, "", 0, 0) for x in ("nas", "files")]
+    monkeypatch.setattr(hypervisor, "list_pools", lambda: pools)
+    key = f"container-{WEB}"
+    write_atomically(definition_copy_path(key), query.read_configuration(WEB))
+    assert list_disks("nas") == [(key, "rootfs"), (key, "/srv")]
+    shutil.rmtree(container_dir(WEB))
+    assert list_disks("nas") == [(key, "rootfs"), (key, "/srv")]
+    assert list_disks("files") == []
+    (IMAGES / f"{key}_disk1.raw").unlink()
+    assert list_disks("nas") == [(key, "rootfs")]
+
+
+def test_a_change_names_the_node_to_which_its_container_has_migrated(monkeypatch, capsys):
+    nodes = iter(["", "node2"])
+    monkeypatch.setattr(owner, "locate_guest", lambda *_: next(nodes))
+    container(f"set {WEB} --memory 128M", 1)
+    assert f"{WEB} is now on node2" in capsys.readouterr().err
 
 
 def test_bad_input_leaves_nothing(capsys):
