@@ -7,6 +7,7 @@ import shutil
 from contextlib import ExitStack
 
 import pytest
+from cryptography import x509
 
 from agent.cluster.trust import authority
 from agent.cluster.trust.authority import CertificateAuthority
@@ -159,10 +160,11 @@ def test_a_removed_node_opens_nothing(lab: Laboratory, first: Node) -> None:
     shutil.copytree(gone.root / STATE, stolen)
     key = (first.root / "etc/corosync/authkey").read_bytes()
     old_token = (first.root / STATE / "pcsd-token").read_text()
+    serial = authority.load_certificate((stolen / "node.crt").read_text()).serial_number
     with quorum_kept(first):
         first.run(["slipway", "cluster", "remove", "node4"])
         for member in (first, lab.nodes[2], lab.nodes[3]):
-            wait_for_rotation(member)
+            wait_for_rotation(member, serial)
     assert (first.root / "etc/corosync/authkey").read_bytes() != key
     assert (first.root / STATE / "pcsd-token").read_text() != old_token
     assert old_token not in (first.root / "var/lib/pcsd/pcs_users.conf").read_text()
@@ -181,13 +183,17 @@ def serves_alone(folder: ClusterStateDir) -> bool:
     return folder.serving.read_text().endswith(folder.serving_key.read_text())
 
 
-def wait_for_rotation(member: Node) -> None:
-    """Wait until a member has taken its part in the renewal of keys."""
+def wait_for_rotation(member: Node, serial: int) -> None:
+    """Wait until a member has renewed its keys, and knows that a certificate is revoked."""
     done = member.root / STATE / "rotation"
     wait_until(lambda: done.exists() or None, 180, "keys to be renewed", where=member.name)
-    crl = member.root / STATE / "revoked.crl"
-    what = "the list of revoked certificates"
-    wait_until(lambda: crl.stat().st_size or None, 180, what, where=member.name)
+
+    def find_revocation():
+        text = (member.root / STATE / "revoked.crl").read_bytes()
+        revoked = x509.load_pem_x509_crl(text) if text else ()
+        return serial in {each.serial_number for each in revoked} or None
+
+    wait_until(find_revocation, 180, "the certificate to be revoked", where=member.name)
 
 
 def handshake(node: Node, place: str) -> int:
