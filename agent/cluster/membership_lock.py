@@ -12,12 +12,14 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import TypeVar
 
 from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
 from agent.core.errors import TransientError
 from agent.core.lock import file_lock
-from agent.core.wait import Backoff
+from agent.core.progress import report_note
+from agent.core.wait import Backoff, retry_with_backoff
 
 FILE = Path("/run/slipway/add.lock")
 # Longer than adding a node takes on busy servers. If the lock does expire early, another member
@@ -25,6 +27,7 @@ FILE = Path("/run/slipway/add.lock")
 HELD_SECONDS = 240
 # This outlasts the lock of a member that has failed.
 LOCK_RETRIES = Backoff(first=0.5, longest=3, total=HELD_SECONDS + 10)
+T = TypeVar("T")
 
 
 class MembershipLockedError(TransientError):
@@ -49,6 +52,19 @@ def lock_membership(
     """
     with file_lock(file):
         yield from _held(shared, owner, clock)
+
+
+def retry_while_locked(attempt: Callable[[], T]) -> T:
+    """Repeat a user's request, with its checks, while another member holds the lock.
+
+    After each join or removal, members take the lock in turn to replace their tokens.
+    """
+    return retry_with_backoff(
+        attempt,
+        MembershipLockedError,
+        lambda error, _seconds: report_note(f"slipway: waiting: {error.message}"),
+        LOCK_RETRIES,
+    )
 
 
 def _held(shared: RecordStore, owner: str, clock: Callable[[], float]) -> Iterator[None]:

@@ -22,7 +22,7 @@ from agent.cluster import (
 from agent.cluster.clock import peers
 from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.kit_state import check_not_forming
-from agent.cluster.membership_lock import lock_membership
+from agent.cluster.membership_lock import lock_membership, retry_while_locked
 from agent.cluster.names import check_node_name, local_node_name
 from agent.cluster.network import links
 from agent.cluster.pacemaker import corosync_conf, fencing
@@ -117,6 +117,10 @@ def create_cluster(request: CreateClusterRequest) -> None:
 @operation("cluster.renew-authority", role=Role.ADMINISTRATOR, changes=True)
 def renew_authority(_request: Request) -> None:
     """Replace the cluster's CA with one whose key is on this node."""
+    retry_while_locked(_replace_authority)
+
+
+def _replace_authority() -> None:
     own, shared = local_node_name(), Cib()
     state, _ = status.read_cluster(own)
     if not state.quorum.quorate:
@@ -191,8 +195,10 @@ def refresh_credentials(_request: Request) -> None:
 @operation("token.create", role=Role.ADMINISTRATOR, changes=True)
 def create_join_token(request: CreateTokenRequest) -> str:
     """Create a join token and return it. It is a secret."""
-    return join_tokens.create_token(
-        ClusterStateDir(), Cib(), Pcsd(), request.seconds, request.node, replace=request.replace
+    return retry_while_locked(
+        lambda: join_tokens.create_token(
+            ClusterStateDir(), Cib(), Pcsd(), request.seconds, request.node, replace=request.replace
+        )
     ).encode()
 
 
@@ -205,6 +211,4 @@ def list_join_tokens(_request: Request) -> tuple[join_tokens.ListedToken, ...]:
 @operation("token.revoke", role=Role.ADMINISTRATOR, changes=True)
 def revoke_join_token(request: RevokeTokenRequest) -> None:
     """Revoke a join token."""
-    cluster = corosync_conf.read_corosync_conf()
-    members = [node.name for node in cluster.nodes] if cluster else ()
-    join_tokens.revoke_token(Cib(), request.id, members)
+    join_tokens.revoke_token(Cib(), request.id, corosync_conf.list_node_names())

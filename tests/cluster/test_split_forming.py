@@ -77,11 +77,6 @@ def test_the_certificates_are_renewed(members):
     def is_renewed():
         return len(read_authorities()) == 1 and read_authorities() != before or None
 
-    def renew():
-        # The members take the membership lock in turn while they rotate their pcsd tokens.
-        done = members[0].run(["slipway", "cluster", "renew-authority"], check=False)
-        return done.status == 0 or None
-
     before = read_authorities()
-    wait_until(renew, JOIN_SECONDS, "a new CA", where=members[0].name)
+    members[0].run(["slipway", "cluster", "renew-authority"], timeout=JOIN_SECONDS)
     wait_until(is_renewed, JOIN_SECONDS, "new certificates", where=members[0].name)

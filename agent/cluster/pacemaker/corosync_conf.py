@@ -119,6 +119,12 @@ def read_corosync_conf(path: Path = PATH, kept: Path = KEPT) -> CorosyncConf | N
     return made
 
 
+def list_node_names() -> tuple[str, ...]:
+    """Return the names in corosync.conf; none on a standalone node. Raises SlipwayError."""
+    conf = read_corosync_conf()
+    return tuple(node.name for node in conf.nodes) if conf else ()
+
+
 def parse_corosync_conf(text: str) -> CorosyncConf:
     """Parse the text of a corosync.conf. Raises SlipwayError."""
     return _parse(_ask_pcs(text.encode()), PATH)

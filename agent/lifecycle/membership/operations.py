@@ -7,7 +7,7 @@ from pydantic import IPvAnyAddress
 from agent.cluster import leave, local_daemons, readdress, remove_node, status
 from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.kit_state import is_forming
-from agent.cluster.membership_lock import LOCK_RETRIES, MembershipLockedError
+from agent.cluster.membership_lock import retry_while_locked
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf, pcs
 from agent.cluster.pacemaker.cib import Cib
@@ -19,8 +19,7 @@ from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
-from agent.core.progress import report_note, report_output
-from agent.core.wait import retry_with_backoff
+from agent.core.progress import report_output
 from agent.definitions import query as definitions_query
 from agent.definitions import report
 from agent.definitions.keys import definition_copy_path
@@ -110,13 +109,7 @@ def read_common_cpu(_request: Request) -> CommonCpu:
 @operation("cluster.remove", role=Role.ADMINISTRATOR, changes=True)
 def remove_member(request: RemoveMemberRequest) -> None:
     """Remove another node from the cluster."""
-    # After each join or removal, members take the lock in turn to replace their tokens.
-    retry_with_backoff(
-        lambda: _check_and_remove(request),
-        MembershipLockedError,
-        lambda error, _seconds: report_note(f"slipway: waiting: {error.message}"),
-        LOCK_RETRIES,
-    )
+    retry_while_locked(lambda: _check_and_remove(request))
 
 
 def _check_and_remove(request: RemoveMemberRequest) -> None:
