@@ -42,8 +42,7 @@ def read_service_state(_request: Request) -> str:
 @operation("api.status", role=Role.VIEWER, changes=False)
 def read_api_status(request: Request) -> ApiStatus:
     """Return the setting, and the state on all members, which are queried in parallel."""
-    conf = corosync_conf.read_corosync_conf()
-    names = [member.name for member in conf.nodes] if conf else [local_node_name()]
+    names = corosync_conf.list_node_names() or (local_node_name(),)
     nodes, errors = {}, {}
     for name, answer in call_in_parallel(read_service_state, request, names).items():
         try:

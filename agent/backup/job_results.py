@@ -48,8 +48,7 @@ def read_local_results(_request: Request) -> dict[str, list[GuestBackupStatus]]:
 @operation("backup.job.list", role=Role.VIEWER, changes=False)
 def list_jobs(request: Request) -> tuple[JobStatus, ...]:
     """List the jobs with their results on all members."""
-    jobs, conf = list_schedules(request), corosync_conf.read_corosync_conf()
-    nodes = [member.name for member in conf.nodes] if conf else [""]
+    jobs, nodes = list_schedules(request), corosync_conf.list_node_names() or ("",)
     reports, silent = [], {}
     for node, answer in call_in_parallel(read_local_results, request, nodes).items():
         try:

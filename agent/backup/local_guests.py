@@ -35,8 +35,7 @@ from agent.node import hypervisor
 
 def list_used_names() -> dict[str, GuestKind]:
     """Return the guests whose names are in use, on this node or on another member."""
-    cluster = corosync_conf.read_corosync_conf()
-    others = {node.name for node in cluster.nodes} - {local_node_name()} if cluster else set()
+    others = set(corosync_conf.list_node_names()) - {local_node_name()}
     elsewhere = (parse_guest_key(key) for key, claim in _claims().items() if claim.node in others)
     return {name: kind for kind, name in (*_list_local_guests(), *elsewhere)}
 

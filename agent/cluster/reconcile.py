@@ -166,8 +166,7 @@ def _catch_up(shared: RecordStore, own: str) -> None:
 
 
 def _list_configured_nodes() -> set[str]:
-    conf = corosync_conf.read_corosync_conf()
-    return {node.name for node in conf.nodes} if conf else set()
+    return set(corosync_conf.list_node_names())
 
 
 def _fetch_ca_key(

@@ -191,5 +191,5 @@ def decode_section(section: Section[T], texts: Mapping[str, str]) -> T:
 
 def list_member_names() -> tuple[str, ...]:
     """Return all members, online or not; on a standalone node, only itself."""
-    conf = corosync_conf.read_corosync_conf() if find_cluster() else None
-    return tuple(node.name for node in conf.nodes) if conf else (local_node_name(),)
+    names = corosync_conf.list_node_names() if find_cluster() else ()
+    return names or (local_node_name(),)

@@ -79,8 +79,7 @@ def is_member_responding(node: str) -> bool:
 
 def list_members() -> set[str]:
     """Return the names in corosync.conf."""
-    conf = corosync_conf.read_corosync_conf()
-    return {node.name for node in conf.nodes} if conf else set()
+    return set(corosync_conf.list_node_names())
 
 
 def _read_owners(keys: Collection[str], members: Collection[str]) -> dict[str, str]:

@@ -172,7 +172,6 @@ def _take_over(
     shared: RecordStore,
 ) -> None:
     own = local_node_name()
-    made = corosync_conf.read_corosync_conf()
     text = query.read_local_definition(guest)
     if text is not None:
         text = query.exclude_ha_container_configs({guest: text}, managed).get(guest)
@@ -180,7 +179,7 @@ def _take_over(
         own=own,
         guest=guest,
         claim=claim,
-        members=[node.name for node in made.nodes] if made else [],
+        members=corosync_conf.list_node_names(),
         definition=None if text is None else hash_definition(text),
         copy=copy,
         managed=guest in managed,

@@ -119,8 +119,7 @@ def _take_slot() -> ExitStack:
 def _relay_members() -> None:
     threads: dict[str, Thread] = {}
     while True:
-        conf = corosync_conf.read_corosync_conf()
-        for node in {local_node_name(), *(each.name for each in (conf.nodes if conf else ()))}:
+        for node in {local_node_name(), *corosync_conf.list_node_names()}:
             if node not in threads or not threads[node].is_alive():
                 # The thread needs the context, which holds the caller.
                 threads[node] = Thread(target=copy_context().run, args=(_relay, node), daemon=True)

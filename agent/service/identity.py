@@ -51,8 +51,7 @@ def identify_caller(peer: LocalPeer | MemberPeer, forwarded: Caller | None) -> C
     """Return the caller. Only members may forward an identity. Raises SlipwayError."""
     if isinstance(peer, LocalPeer):
         return identify_user(find_user_name(peer.uid), peer.uid, peer.groups)
-    conf = corosync_conf.read_corosync_conf()
-    if not conf or not forwarded or peer.node not in {member.name for member in conf.nodes}:
+    if not forwarded or peer.node not in corosync_conf.list_node_names():
         raise SlipwayError(
             "only a member of the cluster may forward a request, and it must name the caller",
             code=ErrorCode.FORBIDDEN,

@@ -93,9 +93,8 @@ def plan_local_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
 def _plan_clean_members(
     vm: VmState, clean: Cleaner, nodes: Collection[str], datasets: Collection[str]
 ) -> Iterator[Command]:
-    conf = corosync_conf.read_corosync_conf()
-    if conf and (datasets or firmware.has_uefi_or_tpm_state(vm.stored)):
-        members = sorted(each.name for each in conf.nodes)
+    members = sorted(corosync_conf.list_node_names())
+    if members and (datasets or firmware.has_uefi_or_tpm_state(vm.stored)):
         about = f"delete the replicas and firmware state of {vm.name} on {', '.join(members)}"
         yield plan_described_call(lambda: _clean(vm, clean, members, nodes, datasets), about)
 

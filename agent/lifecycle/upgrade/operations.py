@@ -184,9 +184,10 @@ def read_installation(_request: Request) -> NodeVersionAndKey:
 def is_security_update_turn(_request: Request) -> bool:
     """Return whether this node installs security updates tonight; one node does per night."""
     # A host that is not adopted yet has Debian's example of corosync.conf.
-    cluster = corosync_conf.read_corosync_conf() if config.PATH.exists() else None
-    members = [node.name for node in cluster.nodes] if cluster else [local_node_name()]
-    return order.select_security_update_node(date.today(), members) == local_node_name()
+    members, own = (
+        corosync_conf.list_node_names() if config.PATH.exists() else ()
+    ), local_node_name()
+    return order.select_security_update_node(date.today(), members or (own,)) == own
 
 
 @operation("upgrade.prepare-rollback", role=Role.ROOT, changes=True)

@@ -12,7 +12,7 @@ from pydantic import Field
 
 from agent.access.section import SECTION as ACCESS
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker.corosync_conf import read_corosync_conf
+from agent.cluster.pacemaker.corosync_conf import list_node_names
 from agent.configuration import (
     Change,
     change_section,
@@ -302,8 +302,7 @@ def _change(
 
 
 def _is_member(name: str) -> bool:
-    conf = read_corosync_conf()
-    return name in ([node.name for node in conf.nodes] if conf else [local_node_name()])
+    return name in (list_node_names() or (local_node_name(),))
 
 
 @operation("firewall.confirm", role=ADMINISTRATOR, changes=True)

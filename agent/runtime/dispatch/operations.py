@@ -38,8 +38,7 @@ class TaskList(LenientModel):
 @operation("task.list", role=Role.VIEWER, changes=False, scope=OWN_TASKS)
 def list_tasks(request: TaskListRequest) -> TaskList:
     """List the tasks of all members, which are queried in parallel."""
-    conf = corosync_conf.read_corosync_conf()
-    nodes = [member.name for member in conf.nodes] if conf else [""]
+    nodes = corosync_conf.list_node_names() or ("",)
     tasks: list[Task] = []
     errors = {}
     for node, answer in call_in_parallel(list_local_tasks, request, nodes).items():
@@ -61,8 +60,7 @@ def list_features(_request: Request) -> tuple[str, ...]:
 
 def list_members_without(feature: str) -> list[str]:
     """Return the responding members whose release lacks a feature."""
-    conf, lacking = corosync_conf.read_corosync_conf(), []
-    nodes = [member.name for member in conf.nodes] if conf else []
+    nodes, lacking = corosync_conf.list_node_names(), []
     for node, answer in call_in_parallel(list_features, Request(), nodes).items():
         try:
             lacking += [] if feature in answer.result() else [node]
@@ -73,8 +71,7 @@ def list_members_without(feature: str) -> list[str]:
 
 def have_all_members(feature: str) -> bool:
     """Return whether every member responds, and has a feature."""
-    conf = corosync_conf.read_corosync_conf()
-    if conf is None:
+    if not (nodes := corosync_conf.list_node_names()):
         return feature in list_features(Request())
-    answers = call_in_parallel(list_features, Request(), [x.name for x in conf.nodes]).values()
+    answers = call_in_parallel(list_features, Request(), nodes).values()
     return all(not each.exception() and feature in each.result() for each in answers)

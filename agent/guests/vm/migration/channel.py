@@ -113,10 +113,7 @@ def _exchange_certificates(node: str, dry_run: bool) -> str:
     if not reply.encrypts:
         return f"{node} has its own TLS settings for QEMU"
     if not dry_run:
-        cluster = corosync_conf.read_corosync_conf()
-        certificates.trust_member(
-            node, reply.ca, [x.name for x in cluster.nodes] if cluster else ()
-        )
+        certificates.trust_member(node, reply.ca, corosync_conf.list_node_names())
     return ""
 
 

@@ -64,10 +64,10 @@ def read_node_guests(known: str, is_visible: Callable[[str], bool]) -> NodeGuest
         for key in keys
     }
     digest = hashlib.sha256(repr(guests).encode()).hexdigest()[:16]
-    conf, own = corosync_conf.read_corosync_conf(), local_node_name()
+    own = local_node_name()
     return NodeGuests(
         node=own,
-        members=tuple(sorted({own, *(member.name for member in (conf.nodes if conf else ()))})),
+        members=tuple(sorted({own, *corosync_conf.list_node_names()})),
         digest=digest,
         guests=None if digest == known else guests,
         active={
