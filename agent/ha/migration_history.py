@@ -26,17 +26,20 @@ _FAILED = "lrm_rsc_op[starts-with(@operation, 'migrate_')][@rc-code!=0][@op-stat
 
 def forget_migrations() -> None:
     """Call this before anything that makes Pacemaker move guests. Raises SlipwayError."""
-    found = run(["cibadmin", "--query", _SUPERSEDED], check=False, timeout=SECONDS)
-    if found.status == 0:
+    if _has_match(_SUPERSEDED):
         run(["cibadmin", "--delete-all", "--force", _SUPERSEDED], timeout=SECONDS)
-    elif found.status != NO_MATCH:
-        raise CommandFailed(found.argv, found.status, found.stderr)
 
 
 def has_migration_failed(resource: str, since: float) -> bool:
-    """Return whether Pacemaker has recorded a failed live migration that began after that time."""
-    path = f"{_VMS}[@id='{resource}']/{_FAILED}[@last-rc-change>={int(since)}]"
-    return run(["cibadmin", "--query", path], check=False, timeout=SECONDS).status == 0
+    """Return whether a live migration that began after that time failed. Raises SlipwayError."""
+    return _has_match(f"{_VMS}[@id='{resource}']/{_FAILED}[@last-rc-change>={int(since)}]")
+
+
+def _has_match(xpath: str) -> bool:
+    found = run(["cibadmin", "--query", xpath], check=False, timeout=SECONDS)
+    if found.status not in (0, NO_MATCH):
+        raise CommandFailed(found.argv, found.status, found.stderr)
+    return found.status == 0
 
 
 def reconcile_migrations(own: str) -> None:

@@ -302,11 +302,15 @@ def plan_ha_move(
         begin = time.time()
         result = move()
         note.forget()
-        if has_migration_failed(resource.id, begin):
-            warn(
-                f"the live migration failed, so {format_guest_key(moving.key)} was restarted on "
-                f"{node}; see: pcs status"
-            )
+        guest = format_guest_key(moving.key)
+        try:
+            if has_migration_failed(resource.id, begin):
+                warn(
+                    f"the live migration failed, so {guest} was restarted on {node}; "
+                    "see: pcs status"
+                )
+        except SlipwayError:
+            warn(f"{guest} is on {node}, but whether it was restarted is unknown; see: pcs status")
         return result
 
     wait = f"--wait={MIGRATION_TIMEOUT_SECONDS}"

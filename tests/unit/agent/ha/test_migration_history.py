@@ -71,6 +71,8 @@ def test_an_unreadable_history_is_not_taken_for_an_empty_one(history):
     history.path.write_text("<cib")
     with pytest.raises(CommandFailed):
         forget_migrations()
+    with pytest.raises(CommandFailed):
+        has_migration_failed("vm-web", since=1)
 
 
 @pytest.mark.parametrize(
