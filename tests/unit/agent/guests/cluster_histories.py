@@ -22,11 +22,13 @@ from types import SimpleNamespace
 import pytest
 
 from agent.backup import executor as backup
+from agent.backup.plan import get_partial_path, plan_begin_and_commit, plan_flush
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import process
+from agent.core.command_plan import command
 from agent.core.errors import SlipwayError
 from agent.definitions import query, start_guard
 from agent.definitions.disk_locations import list_vm_disks
@@ -87,6 +89,8 @@ class Years(World):
         patch.setattr(process.sh, "Command", self.program)
         patch.setattr(time, "time", lambda: self.time + self.nodes[self.here].ahead)
         patch.setattr(backup, "datetime", Clock)
+        patch.setattr(backup.labels, "make_label", lambda *_: backup.labels.BackupLabel())
+        patch.setattr(backup.vms, "plan_backup", plan_backup)
         patch.setattr(socket, "gethostname", lambda: self.nodes[self.here].hostname)
         patch.setattr(ClusterStateDir, "read", lambda *_: self.here)
         patch.setattr(local_daemons, "is_cluster_configured", lambda: True)
@@ -335,6 +339,13 @@ class Clock(datetime):
     @classmethod
     def now(cls, tz: object = None) -> datetime:
         return datetime.fromtimestamp(time.time(), UTC)
+
+
+def plan_backup(name, place, time):
+    """The model has no libvirt. It tests the names, the commit and the retention of backups."""
+    begin, end = plan_begin_and_commit(place, "vm", name, time)
+    copy = command("virtnbdbackup", "--domain", name, "--output", get_partial_path(end))
+    return *begin, copy, plan_flush(end), end
 
 
 def disk(guest: str) -> str:

@@ -158,6 +158,8 @@ def backup_run(world: Years, name: str, guest: str) -> None:
         with world.on(name) as node:
             lock = world.place / "lock"
             failed = backup.back_up_guests([guest[3:]], world.place, KEEP, lock=lock)
+        # Only a guest that belongs to another member may be refused.
+        assert all(backup.UNKNOWN_GUEST in each for each in failed), failed
         if not failed:
             world.saved.setdefault(guest, []).append(node.pool[disk(guest)].text)
 
