@@ -26,11 +26,17 @@ serial0: socket
 """
 
 
+@pytest.fixture(scope="session")
+def image():
+    """It is built before the node's fixture leaves the host's network."""
+    return build_guest_image()
+
+
 @pytest.mark.lab
 @pytest.mark.matrix
-def test_imported_vm_boots_and_its_nic_keeps_its_name(node, tmp_path):
+def test_imported_vm_boots_and_its_nic_keeps_its_name(image, node, tmp_path):
     raw, backup = tmp_path / "raw", tmp_path / "backup.vma"
-    run(["qemu-img", "convert", "-fqcow2", "-Oraw", build_guest_image(), raw])
+    run(["qemu-img", "convert", "-fqcow2", "-Oraw", image, raw])
     with raw.open("rb") as disk, backup.open("wb") as file:
         header = make_vma_header({"qemu-server.conf": CONFIG}, {"drive-scsi0": DISK_BYTES})
         file.writelines(chain([header], make_vma_extents(split_clusters(1, disk))))

@@ -33,7 +33,7 @@ from tests.unit.agent.own_node import stand_in
 
 WEB, COPY = make_name("web"), make_name("copy")
 CREATE = f"create {WEB} --template tiny --disk 64M"
-KEY = "ssh-ed25519 AAAA" + "C" * 64 + " admin@example.org"
+KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + "A" * 43 + " admin@example.org"
 IMAGES = MOUNTS / "nas/containers"
 
 

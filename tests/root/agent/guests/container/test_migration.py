@@ -145,7 +145,7 @@ def test_local_disks_are_copied_and_shared_ones_released(cluster, monkeypatch):
     (root / "hard").hardlink_to(root / "data")
     os.mkfifo(root / "pipe")
     os.mknod(root / "whiteout", stat.S_IFCHR)
-    plan_stop = departure.lxc.plan_lxc_stop
+    plan_stop = departure.config.plan_lxc_stop
     with (root / "data").open("r+b") as file, mmap.mmap(file.fileno(), 0) as mapped:
 
         def change_without_new_time(stop):
@@ -158,7 +158,7 @@ def test_local_disks_are_copied_and_shared_ones_released(cluster, monkeypatch):
         def plan_changing_stop(*arguments, **options):
             return replace(plan_stop(*arguments, **options), guard=change_without_new_time)
 
-        monkeypatch.setattr(departure.lxc, "plan_lxc_stop", plan_changing_stop)
+        monkeypatch.setattr(departure.config, "plan_lxc_stop", plan_changing_stop)
         container(f"migrate {WEB} node2 --dry-run")
         assert cluster.there(has_nothing)
         container(f"migrate {WEB} node2")
