@@ -12,6 +12,7 @@ from contextlib import suppress
 from functools import cache, cached_property
 from pathlib import Path
 
+from agent.cluster.network.csync2 import COPIES
 from agent.core.errors import SlipwayError
 from agent.definitions import query as definitions
 from agent.definitions.disk_locations import is_storage_used_by_vm
@@ -23,7 +24,7 @@ from agent.definitions.guest_model.volume_record import (
     read_volume_record,
     without_volume_record,
 )
-from agent.definitions.keys import definition_copy_path, format_guest_key, parse_guest_key
+from agent.definitions.keys import SUFFIXES, definition_copy_path, format_guest_key, parse_guest_key
 from agent.definitions.lxc import query as containers_query
 from agent.definitions.lxc.model import ContainerDisk
 from agent.definitions.lxc.record import parse_metadata
@@ -167,13 +168,12 @@ def list_container_disks() -> Iterator[tuple[str, ContainerDisk]]:
 def list_foreign_container_disks() -> Iterator[tuple[str, ContainerDisk]]:
     """Yield the shared disks of other members' containers. Their copies may be outdated."""
     own = set(containers_query.list_containers())
-    for key in definitions.read_copy_digests():
-        kind, name = parse_guest_key(key)
-        # One container's damaged record must not hide the disks of all others.
+    for copy in sorted(COPIES.glob(f"container-*{SUFFIXES['container']}")):
+        name = parse_guest_key(copy.stem)[1]
+        # One container's damaged or deleted copy must not hide the disks of all others.
         with suppress(SlipwayError, FileNotFoundError):
-            if kind == "container" and name not in own:
-                record = parse_metadata(definition_copy_path(key).read_text())
-                yield from ((name, x) for x in (record.disks if record else ()) if x.is_shared)
+            if name not in own and (record := parse_metadata(copy.read_text())):
+                yield from ((name, disk) for disk in record.disks if disk.is_shared)
 
 
 def list_containers_on_storage(name: str, storage: Storage) -> list[str]:

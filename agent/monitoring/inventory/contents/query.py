@@ -126,21 +126,18 @@ def _measure(volume: Volume) -> int:
 
 
 def _list_container_disks(storage: str, guest: str) -> Iterator[StoredItem]:
-    own = {(name, disk.id): disk for name, disk in list_container_disks()}
-    foreign = {(name, disk.id): disk for name, disk in list_foreign_container_disks()}
+    found = (*list_foreign_container_disks(), *list_container_disks())
+    disks = {(name, disk.id): disk for name, disk in found}
     settings = config.load()
-    for (name, disk_id), disk in (foreign | own).items():
+    for (name, _), disk in disks.items():
         key = make_guest_key("container", name)
-        if guest not in ("", key) or find_storage_name(settings, disk.storage) != storage:
-            continue
-        volume = ContainerVolumes(disk.storage)[disk.name_for(name)]
-        if (name, disk_id) in own or volume.exists():
+        if guest in ("", key) and find_storage_name(settings, disk.storage) == storage:
             yield StoredItem(
                 kind="container-disk",
                 name=disk.name_for(name),
                 format="subvol" if disk.storage.kind in ("zfs", "directory") else RAW,
                 size_bytes=disk.size_bytes,
-                path=volume.location,
+                path=ContainerVolumes(disk.storage)[disk.name_for(name)].location,
                 guest=key,
                 disk=str(disk),
             )

@@ -284,12 +284,11 @@ def test_a_shared_storage_lists_the_disks_of_another_members_container(monkeypat
     monkeypatch.setattr(hypervisor, "list_pools", lambda: pools)
     key = f"container-{WEB}"
     write_atomically(definition_copy_path(key), query.read_configuration(WEB))
+    definition_copy_path("container-deleted").symlink_to("missing")
     assert list_disks("nas") == [(key, "rootfs"), (key, "/srv")]
     shutil.rmtree(container_dir(WEB))
     assert list_disks("nas") == [(key, "rootfs"), (key, "/srv")]
     assert list_disks("files") == []
-    (IMAGES / f"{key}_disk1.raw").unlink()
-    assert list_disks("nas") == [(key, "rootfs")]
 
 
 def test_a_change_names_the_node_to_which_its_container_has_migrated(monkeypatch, capsys):
