@@ -184,9 +184,8 @@ def read_installation(_request: Request) -> NodeVersionAndKey:
 def is_security_update_turn(_request: Request) -> bool:
     """Return whether this node installs security updates tonight; one node does per night."""
     # A host that is not adopted yet has Debian's example of corosync.conf.
-    members, own = (
-        corosync_conf.list_node_names() if config.PATH.exists() else ()
-    ), local_node_name()
+    members = corosync_conf.list_node_names() if config.PATH.exists() else ()
+    own = local_node_name()
     return order.select_security_update_node(date.today(), members or (own,)) == own
 
 

@@ -196,7 +196,7 @@ class Years(World):
                 Path(old).rename(new)
             case "rm", "--recursive", "--force", "--one-file-system", folder:
                 shutil.rmtree(folder)
-            case ("find" | "fallocate" | "sync", *_):
+            case ("find" | "sync", *_):
                 pass
             case _:
                 raise AssertionError(f"the model has no: {' '.join(argv)}")
