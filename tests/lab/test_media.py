@@ -17,7 +17,6 @@ from image.media.prepare import PrepareOptions, prepare_iso
 from image.tryout.accelerator import add_slowed_clock_to_spec
 from image.tryout.answers import format_answer_toml, make_answer
 from image.tryout.install import (
-    INSTALLER_FAILED,
     INSTALLER_MILESTONES,
     MENU_TIMEOUT,
     ExpectedConsoleLine,
@@ -85,8 +84,10 @@ def test_a_stick_of_another_site_is_left_alone(
     spec = replace(make_node_spec("two-sites", firmware, LAYOUT), media=media)
     with QemuVm(add_slowed_clock_to_spec(spec, accelerator), home, folder, accelerator) as machine:
         limit = STARTED.limit + INSTALLER_MILESTONES[1].limit
-        found = machine.serial.wait_for(INSTALLER_FAILED, limit, "the missing disk")
-        assert "disk-of-the-new-site" in found.match[0]
+        # A line is searched while it arrives, so the pattern must reach the disk's name.
+        missing = r"slipway-installer: failed: .*disk-of-the-(old|new)-site"
+        found = machine.serial.wait_for(missing, limit, "the missing disk", unless="Kernel panic")
+        assert found.match[1] == "new"
         assert machine.writes() == 0
 
 
