@@ -63,8 +63,11 @@ def wait_running(members: Members, *names: str) -> None:
 
 
 def restart(member: EmulatedMember) -> None:
-    member.ssh.run(["reboot"], check=False)
     limit = JOIN_TIMEOUT * member.machine.spec.slowness
+    # Skip the unread output, which has the firmware's lines if another module has booted the node.
+    member.ssh.run(["sh", "-c", "echo planned reboot >/dev/ttyS0"])
+    member.machine.serial.wait_for("planned reboot", limit, "the marker")
+    member.ssh.run(["reboot"], check=False)
     # The firmware comes without this line when the watchdog has reset it.
     member.machine.serial.wait_for("reboot: Restarting system", limit, "its end", unless="BdsDxe")
 
