@@ -16,7 +16,7 @@ from agent.core.audit import audit_failure
 from agent.core.caller import Caller, Role, acting_as, current_caller
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import Operation, RequestT, ResultT
-from agent.core.progress import Message, current_listener, listening, report_note
+from agent.core.progress import Message, current_listener, listening, report_note, warn
 from agent.core.wait import Backoff, retry_with_backoff
 from agent.node.stack import require_role
 from agent.runtime.dispatch import client
@@ -260,4 +260,10 @@ def _send(
         reply = client.send_call(connection, operation.name, body)
     except SlipwayError as error:
         raise _name_node(error, node if forwarded else "") from None
+    except KeyboardInterrupt:
+        # The service finishes a change without its client.
+        if operation.is_change(request):
+            name = operation.name.replace(".", " ")
+            warn(f"`{name}` may still take effect; see its result with: slipway events")
+        raise
     return StartedTask(reply.task) if reply.task else operation.parse_result(reply.result)

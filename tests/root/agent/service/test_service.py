@@ -24,7 +24,7 @@ from agent.core.caller import Caller, Role, acting_as
 from agent.core.command_plan import command, plan_create_directory
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.operation import Plan, Request, apply_plan
-from agent.core.progress import Message
+from agent.core.progress import Message, listening
 from agent.runtime.dispatch import client, protocol, router
 from agent.runtime.dispatch.protocol import Call
 from agent.runtime.tasks import files
@@ -288,6 +288,28 @@ def test_ctrl_c_cancels_the_task():
         router.call(samples.copy, Copy())
     assert not WORK.exists()
     assert [task.state for task in files.load_tasks()] == ["cancelled"]
+
+
+def test_ctrl_c_warns_of_a_change_that_the_service_finishes(monkeypatch):
+    def interrupt(operation, request):
+        def listen(message):
+            seen.append(message.text)
+            if len(seen) == 1:
+                raise KeyboardInterrupt
+
+        seen = []
+        with listening(listen), pytest.raises(KeyboardInterrupt):
+            router.call(operation, request)
+        return seen[1:]
+
+    monkeypatch.setattr(router.os, "geteuid", lambda: NOBODY)
+    assert interrupt(samples.whoami, Request()) == []
+    assert interrupt(samples.login, Login(name="slow", password="x")) == [
+        "`sample login` may still take effect; see its result with: slipway events"
+    ]
+    GATE.touch()
+    wait_for(read_audit_log, "the change to end")
+    assert [outcome for outcome, _, _ in read_audit_log()] == ["done"]
 
 
 def run_interrupted_task(plan):

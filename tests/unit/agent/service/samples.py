@@ -17,6 +17,7 @@ from agent.core.operation import (
     operation,
 )
 from agent.core.progress import report_note, report_progress, warn
+from agent.core.wait import wait_until
 
 WORK = Path("/var/lib/work")
 GATE = Path("/var/lib/gate")
@@ -44,6 +45,9 @@ def login(request: Login) -> int:
         raise SlipwayError("there is no such account", hint="a hint", code=ErrorCode.NOT_FOUND)
     if request.name == "bug":
         raise KeyError(request.name)
+    if request.name == "slow":
+        report_note("waiting")
+        wait_until(GATE.exists, 120, "the gate")
     return len(request.password.get_secret_value())
 
 
