@@ -16,7 +16,7 @@ from agent.cluster.names import local_node_name
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.definitions import owner
-from agent.definitions.keys import GuestKind
+from agent.definitions.keys import GuestKind, make_guest_key
 from agent.definitions.sync import sync_definitions
 from agent.features import GUEST_DRIVERS
 from agent.guests.model import GuestPowerState
@@ -101,6 +101,10 @@ def load_driver(kind: GuestKind) -> Driver:
 
 class _State(Protocol):
     @property
+    def resource(self) -> str:
+        """The guest's Pacemaker resource; empty unless it is HA-managed."""
+
+    @property
     def is_run_by_ha(self) -> bool:
         """Whether Pacemaker runs the guest on this node."""
 
@@ -131,13 +135,22 @@ def lock_owned_guest(
 def _read_unless_moved(kind: GuestKind, name: str, read: Callable[[str], StateT]) -> StateT:
     """The lock's previous holder may have been a migration."""
     try:
-        return read(name)
+        guest = read(name)
     except SlipwayError as error:
-        node = owner.locate_guest(name, kind) if error.code == ErrorCode.NOT_FOUND else ""
-        if node in ("", local_node_name()):
-            raise
+        if error.code == ErrorCode.NOT_FOUND:
+            _check_not_elsewhere(name, owner.locate_guest(name, kind))
+        raise
+    if guest.resource and not guest.is_run_by_ha:
+        # Until the new node has claimed it, the guest looks like a stopped one of this node.
+        key = make_guest_key(kind, name)
+        _check_not_elsewhere(name, owner.read_active_nodes([key]).get(key, ""))
+    return guest
+
+
+def _check_not_elsewhere(name: str, node: str) -> None:
+    if node and node != local_node_name():
         raise SlipwayError(
             f"{name} is now on {node}",
             hint="It may have migrated while this command was waiting. Repeat the command.",
             code=ErrorCode.NOT_FOUND,
-        ) from error
+        )

@@ -64,6 +64,11 @@ def wait_for(condition, what):
     return wait_until(lambda: condition() or None, 300, what, where="node1", interval=0.3)
 
 
+def read_log(node, task_id):
+    done = slipway(node, f"task log {task_id}")
+    return done.stdout + done.stderr
+
+
 def list_files(node, folder):
     return sorted(node.run(["find", folder, "-type", "f"]).stdout.split())
 
@@ -158,6 +163,18 @@ def test_ha_migration_and_replication_commands(members):
     assert replicas.disk("spare", second).read_text() == "data"
     slipway(third, "replicate remove spare")
     assert said(second, "replicate", "list")["jobs"] == []
+
+
+def test_a_change_that_waits_for_a_migration_is_not_made_on_the_old_node(members):
+    third, change = members[2], "vm set web --description moved"
+    task_id = slipway(third, "migrate web node2 --no-wait").stdout.strip()
+    wait_for(lambda: "pcs resource move" in read_log(third, task_id), "the migration")
+    refused = slipway(third, change, check=False)
+    assert "waiting for it to finish" in refused.stderr
+    assert refused.status == 1 and "web is now on node2" in refused.stderr
+    slipway(third, change)
+    for node in members:
+        assert said(node, "vm", "show", "web")["metadata"]["description"] == "moved"
 
 
 @pytest.fixture(scope="module")

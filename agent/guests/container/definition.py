@@ -28,7 +28,7 @@ from agent.definitions.lxc.volumes import ContainerVolumes
 from agent.guests.container import attachment, plan
 from agent.guests.driver import lock_owned_guest
 from agent.guests.power import find_resource
-from agent.guests.vm.definition import plan_publish
+from agent.guests.vm.definition import plan_publish_change
 from agent.ha import query as ha
 from agent.ha.model import HaResource, parse_ha_resources
 
@@ -189,4 +189,4 @@ def plan_change(
 
 def plan_announce(container: Container) -> Command:
     """Plan to send the stored configuration to the other members. Nothing is undone after it."""
-    return plan_publish(required=bool(container.resource))
+    return plan_publish_change("container", container.name, managed=bool(container.resource))

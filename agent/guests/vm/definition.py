@@ -27,7 +27,7 @@ from agent.definitions.archive import archive_definition
 from agent.definitions.copies import write_copy
 from agent.definitions.guest_model.live import copy_disks_from_running_vm
 from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import definition_copy_path, make_guest_key
+from agent.definitions.keys import GuestKind, definition_copy_path, make_guest_key
 from agent.definitions.limits import MAX_DEFINITION_BYTES
 from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
 from agent.definitions.sync import sync_definitions
@@ -147,7 +147,7 @@ def plan_definition_change(vm: VmState, edit: Edit) -> tuple[Command, ...]:
     copy = ("install", "--mode=0600", "/dev/stdin", str(definition_copy_path(vm.key)))
     argv = copy if vm.resource else (*VIRSH, "define", "/dev/stdin")
     step = Command(argv, input=new.without_secrets().xml, call=store, undo_call=restore)
-    return step, plan_publish(required=bool(vm.resource))
+    return step, plan_publish_change("vm", vm.name, managed=bool(vm.resource))
 
 
 def _check_size(definition: Vm) -> None:
@@ -222,3 +222,25 @@ def plan_publish(*, required: bool = False) -> Command:
             warn(message)
 
     return replace(plan_call(publish, "guest", "sync"), final=True)
+
+
+def plan_publish_change(kind: GuestKind, name: str, *, managed: bool) -> Command:
+    """Like `plan_publish`, but fail unless an HA-managed guest's change has reached its claim.
+
+    Pacemaker can move the guest at any time. If the new node claims it first, the synchronization
+    succeeds by replacing the changed copy with that node's.
+    """
+
+    def confirm(publish: Callable[[], object]) -> None:
+        publish()
+        try:
+            owner.check_owned_locally(kind, name)
+        except SlipwayError as error:
+            raise SlipwayError(
+                f"outcome unknown: {name} may have moved to another node during the change",
+                hint="Check the result, and repeat the command if necessary.",
+                code=ErrorCode.UNAVAILABLE,
+            ) from error
+
+    step = plan_publish(required=managed)
+    return replace(step, guard=confirm) if managed else step
