@@ -118,33 +118,36 @@ def lock_owned_guest(
 ) -> Iterator[StateT]:
     """Lock and read a guest. Raises SlipwayError unless this node owns it."""
     with lock_guest(name, operation, skip=skip):
-        guest = _read_unless_moved(kind, name, read)
         try:
             owner.check_owned_locally(kind, name)
         except SlipwayError:
             # The claim follows a guest that Pacemaker has moved only at the next synchronization.
-            if not guest.is_run_by_ha:
+            if not _read_unless_moved(kind, name, read).is_run_by_ha:
                 raise
             if not skip:
                 sync_definitions()
                 owner.check_owned_locally(kind, name)
-                guest = read(name)
+        # Only the owner's copy is known to be the newest, so it is read after the check.
+        guest = _read_unless_moved(kind, name, read)
+        check_runs_nowhere_else(kind, name, guest)
         yield guest
+
+
+def check_runs_nowhere_else(kind: GuestKind, name: str, guest: _State) -> None:
+    """Raise SlipwayError if a guest that looks stopped is run by Pacemaker on another node."""
+    if guest.resource and not guest.is_run_by_ha:
+        key = make_guest_key(kind, name)
+        _check_not_elsewhere(name, owner.read_active_nodes([key]).get(key, ""))
 
 
 def _read_unless_moved(kind: GuestKind, name: str, read: Callable[[str], StateT]) -> StateT:
     """The lock's previous holder may have been a migration."""
     try:
-        guest = read(name)
+        return read(name)
     except SlipwayError as error:
         if error.code == ErrorCode.NOT_FOUND:
             _check_not_elsewhere(name, owner.locate_guest(name, kind))
         raise
-    if guest.resource and not guest.is_run_by_ha:
-        # Until the new node has claimed it, the guest looks like a stopped one of this node.
-        key = make_guest_key(kind, name)
-        _check_not_elsewhere(name, owner.read_active_nodes([key]).get(key, ""))
-    return guest
 
 
 def _check_not_elsewhere(name: str, node: str) -> None:
@@ -152,5 +155,5 @@ def _check_not_elsewhere(name: str, node: str) -> None:
         raise SlipwayError(
             f"{name} is now on {node}",
             hint="It may have migrated while this command was waiting. Repeat the command.",
-            code=ErrorCode.NOT_FOUND,
+            code=ErrorCode.CONFLICT,
         )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import pty
+import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
@@ -171,7 +172,7 @@ def test_a_change_that_waits_for_a_migration_is_not_made_on_the_old_node(members
     wait_for(lambda: "pcs resource move" in read_log(third, task_id), "the migration")
     refused = slipway(third, change, check=False)
     assert "waiting for it to finish" in refused.stderr
-    assert refused.status == 1 and "web is now on node2" in refused.stderr
+    assert refused.status == 1 and re.search("web is (now )?on node2", refused.stderr)
     slipway(third, change)
     for node in members:
         assert said(node, "vm", "show", "web")["metadata"]["description"] == "moved"

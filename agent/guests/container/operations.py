@@ -53,7 +53,7 @@ from agent.guests.container.model import (
     TemplateRequest,
 )
 from agent.guests.container.networks import plan_change_with_network_files
-from agent.guests.driver import Shutdown, load_driver
+from agent.guests.driver import Shutdown, check_runs_nowhere_else, load_driver
 from agent.guests.power import choose_power_node, plan_stop, start, stop, suspend
 from agent.ha.query import check_still_fails_over, require_quorate_cluster
 from agent.node.guest_lock import lock_guest
@@ -283,6 +283,7 @@ def create_snapshot(request: CreateSnapshotRequest) -> Plan:
     """Take a snapshot of a container's attached disks."""
     with lock_guest(request.name, "container snapshot", skip=request.dry_run):
         container, label = read_container(request.name), model.check_snapshot_name(request.snapshot)
+        check_runs_nowhere_else("container", request.name, container)
         if not container.seen.is_active and any(x.disk.is_shared for x in container.disks):
             # Pacemaker must not start it on another node while its disks are copied.
             container = prepare_offline_change(container, dry_run=request.dry_run)

@@ -31,7 +31,7 @@ from agent.definitions.keys import GuestKind, definition_copy_path, make_guest_k
 from agent.definitions.limits import MAX_DEFINITION_BYTES
 from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
 from agent.definitions.sync import sync_definitions
-from agent.guests.driver import lock_owned_guest
+from agent.guests.driver import check_runs_nowhere_else, lock_owned_guest
 from agent.guests.power import VIRSH, find_resource
 from agent.ha.query import require_quorate_cluster
 from agent.node import hypervisor
@@ -134,7 +134,10 @@ def plan_definition_change(vm: VmState, edit: Edit) -> tuple[Command, ...]:
     def store() -> None:
         # The VM may have left HA for this change.
         current = read_vm(vm.name)
-        _store(current, edit(current.stored))
+        changed = edit(current.stored)
+        if not vm.running:
+            _check_disks_may_change(current, changed)
+        _store(current, changed)
         replaced.append(current)
 
     def restore() -> None:
@@ -148,6 +151,19 @@ def plan_definition_change(vm: VmState, edit: Edit) -> tuple[Command, ...]:
     argv = copy if vm.resource else (*VIRSH, "define", "/dev/stdin")
     step = Command(argv, input=new.without_secrets().xml, call=store, undo_call=restore)
     return step, plan_publish_change("vm", vm.name, managed=bool(vm.resource))
+
+
+def _check_disks_may_change(vm: VmState, new: Vm) -> None:
+    """Pacemaker starts a VM without its lock. The copy would then lose a change of the disks."""
+    if not vm.resource or copy_disks_from_running_vm(new, vm.stored) == new:
+        return
+    check_runs_nowhere_else("vm", vm.name, vm)
+    if vm.running:
+        raise SlipwayError(
+            f"the VM {vm.name} has started during the change of its disks",
+            hint="Repeat the command.",
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def _check_size(definition: Vm) -> None:

@@ -2,6 +2,7 @@
 
 import socket
 from contextlib import nullcontext
+from dataclasses import replace
 from itertools import count
 from types import SimpleNamespace
 
@@ -14,6 +15,7 @@ from agent.definitions.guest_model.vm import Vm
 from agent.definitions.keys import OwnershipClaim
 from agent.definitions.start_guard import write_claim
 from agent.guests import driver
+from agent.guests.container import operations
 from agent.guests.container.definition import plan_announce
 from agent.guests.vm import definition
 from tests.unit.agent.cluster.shared import Memory
@@ -21,6 +23,8 @@ from tests.unit.agent.cluster.shared import Memory
 OWN, DIGESTS = socket.gethostname(), ("1" * 64,)
 WEB = definition.VmState(Vm("<domain><name>web</name></domain>"), resource="vm-web")
 CHANGED = Vm("<domain><name>web</name><description>new</description></domain>")
+DISK = "<disk type='file'><source file='/nas/web'/><target dev='vda'/></disk>"
+WITH_DISK = Vm(f"<domain><name>web</name><devices>{DISK}</devices></domain>")
 PUBLICATIONS = {
     "vm": lambda: definition.plan_definition_change(WEB, lambda _: CHANGED)[-1],
     "container": lambda: plan_announce(SimpleNamespace(name="web", resource="container-web")),
@@ -59,3 +63,39 @@ def test_a_change_fails_if_another_node_claims_the_guest_meanwhile(monkeypatch, 
     run_plan([PUBLICATIONS[kind]()])
     with pytest.raises(SlipwayError, match="outcome unknown: web may have moved"):
         run_plan([PUBLICATIONS[kind]()])
+
+
+def test_the_guest_is_read_after_its_claim_has_arrived(monkeypatch, claim):
+    """The reconciler refreshes the copy, and then claims the guest."""
+    copies = [replace(WEB, running=WEB.stored)]
+    claim("vm-web", OWN)
+    texts = owner.Cib.texts
+
+    def refresh_and_answer(cib):
+        copies.append(replace(copies[0], stored=CHANGED))
+        return texts(cib)
+
+    monkeypatch.setattr(owner.Cib, "texts", refresh_and_answer)
+    with driver.lock_owned_guest("vm", "web", "vm set", lambda _: copies[-1], skip=False) as vm:
+        assert vm.stored == CHANGED
+
+
+@pytest.mark.parametrize(("node", "reason"), [("", "has started"), ("another", "on another")])
+def test_a_stopped_vm_gets_no_disk_once_it_has_started(monkeypatch, node, reason):
+    stored, started = [], replace(WEB, running=None if node else WEB.stored)
+    monkeypatch.setattr(owner, "read_active_nodes", lambda _keys: {"vm-web": node or OWN})
+    monkeypatch.setattr(definition, "read_vm", lambda _name: started)
+    monkeypatch.setattr(definition, "_store", lambda _vm, new: stored.append(new))
+    run_plan(definition.plan_definition_change(WEB, lambda _: CHANGED)[:1])
+    with pytest.raises(SlipwayError, match=reason):
+        run_plan(definition.plan_definition_change(WEB, lambda _: WITH_DISK)[:1])
+    assert stored == [CHANGED]
+
+
+def test_no_snapshot_is_taken_of_the_replica_that_a_container_has_left(monkeypatch):
+    left = SimpleNamespace(resource="container-web", is_run_by_ha=False)
+    monkeypatch.setattr(owner, "read_active_nodes", lambda _keys: {"container-web": "another"})
+    monkeypatch.setattr(operations, "read_container", lambda _name: left)
+    request = operations.CreateSnapshotRequest(name="web", snapshot="now", dry_run=True)
+    with pytest.raises(SlipwayError, match="web is now on another"):
+        operations.create_snapshot(request)
