@@ -204,9 +204,10 @@ def _check_ha(
 ) -> None:
     what, name, group = format_guest_key(moving.key), parse_guest_key(moving.key)[1], moving.group
     if moving.state != "started":
+        is_disabled = resource.wanted == "stopped"
         raise SlipwayError(
             f"{what} is {moving.state or 'not started'}",
-            hint=f"pcs resource enable {resource.id}",
+            hint=f"slipway guest start {name}" if is_disabled else "see: slipway ha list",
             code=ErrorCode.CONFLICT,
         )
     if node == moving.claim.node:

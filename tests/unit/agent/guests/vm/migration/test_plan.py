@@ -170,6 +170,12 @@ def test_ha_refuses_what_pacemaker_would_undo() -> None:
     assert "vm web is on node1 already" in refusal(UNDER_HA, "node1")
 
 
+def test_only_a_guest_that_was_stopped_is_to_be_started() -> None:
+    disabled = replace(UNDER_HA.resource, wanted="stopped")
+    assert "guest start web" in refusal(replace(UNDER_HA, resource=disabled, state="stopped"))
+    assert refusal(replace(UNDER_HA, state="migrating")).endswith("see: slipway ha list")
+
+
 def test_ha_with_local_disks_needs_a_replica_there() -> None:
     local = replace(UNDER_HA, resource=HaResource("vm-web", None, "started", False, local=True))
     assert "has local disks and no replica on node2" in refusal(local)
