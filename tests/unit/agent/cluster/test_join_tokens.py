@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.cluster import join_tokens
+from agent.cluster import join_tokens, operations
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.trust import authority, token
 from agent.cluster.trust.authority import CertificateAuthority
@@ -17,7 +17,10 @@ from agent.cluster.trust.records import PendingEnrolment, TrustRecords, consume_
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import SlipwayError, TransientError
 from tests.unit.agent.cluster import pcsd
+from tests.unit.agent.cluster.held_lock import WAITING, events
 from tests.unit.agent.cluster.shared import Memory
+
+__all__ = ["events"]
 
 OWN = CertificateAuthority.create("lab", datetime.datetime.now(datetime.UTC))
 
@@ -118,3 +121,13 @@ def test_a_token_of_a_large_cluster_stays_short(member: Member, monkeypatch) -> 
     many = {f"node{n}": (f"192.0.2.{n}", f"198.51.100.{n}") for n in range(1, 33)}
     monkeypatch.setattr(Pcsd, "members", lambda _: many)
     assert member.create(None).members == tuple(f"192.0.2.{n}:2226" for n in range(1, 9))
+
+
+def test_a_token_closes_the_kit_after_the_lock_is_released(monkeypatch, member, events):
+    monkeypatch.setattr(operations, "ClusterStateDir", lambda: member.folder)
+    monkeypatch.setattr(operations, "Pcsd", lambda: member.pcsd)
+    monkeypatch.setattr(join_tokens, "list_absent_nodes", lambda _texts: ("node3",))
+    monkeypatch.setattr(join_tokens, "close_kit", lambda *_: events.append("closed"))
+    operations.create_join_token(operations.CreateTokenRequest(seconds=600))
+    assert events == [WAITING, "closed"]
+    assert len(join_tokens.list_tokens(operations.Cib())) == 1

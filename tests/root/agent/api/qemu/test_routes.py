@@ -349,6 +349,7 @@ def test_an_ha_managed_vm_changes_in_its_copy(client, monkeypatch):
     copy.parent.mkdir(parents=True, exist_ok=True)
     copy.write_text(read_xml())
     monkeypatch.setattr(definition, "find_resource", lambda _kind, name: f"vm-{name}")
+    monkeypatch.setattr(definition.owner, "read_active_nodes", lambda _keys: {})
     assert (
         client.put(f"{VM}/config", onboot=0, machine="pc", ide0="none", serial2="socket").data
         is None

@@ -271,6 +271,7 @@ def copy(vm, monkeypatch):
     path.write_text(hypervisor.read_definition("ha", stored=True))
     run(["virsh", "undefine", "ha"])
     monkeypatch.setattr(definition, "find_resource", lambda _kind, name: f"vm-{name}")
+    monkeypatch.setattr(definition.owner, "read_active_nodes", lambda _keys: {})
     yield path
     path.unlink()
 

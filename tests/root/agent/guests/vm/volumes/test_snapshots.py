@@ -210,6 +210,7 @@ def managed(vm, monkeypatch, tmp_path):
         return plan_call(lambda: started and run(agent, env=settings, check=False))
 
     monkeypatch.setattr(definition, "find_resource", lambda _kind, name: "vm-web" * (name == "web"))
+    monkeypatch.setattr(definition.owner, "read_active_nodes", lambda _keys: {})
     monkeypatch.setattr(power, "plan_target_role", set_role)
     monkeypatch.setattr(rollback, "plan_retry", lambda _resource: ())
     monkeypatch.setattr(power, "plan_pcs_cib_write", lambda *_words: plan_call(lambda: None))
