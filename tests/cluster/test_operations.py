@@ -13,6 +13,7 @@ import pytest
 
 from agent.core.caller import Role
 from agent.core.operation import load_operations
+from agent.definitions.keys import definition_copy_path
 from image.tryout.wait import wait_until
 from tests.cluster import replicas
 from tests.cluster.busy import busy_members
@@ -176,6 +177,14 @@ def test_a_change_that_waits_for_a_migration_is_not_made_on_the_old_node(members
     slipway(third, change)
     for node in members:
         assert said(node, "vm", "show", "web")["metadata"]["description"] == "moved"
+
+
+def test_a_change_of_an_ha_managed_vm_is_kept_although_libvirt_stores_the_vm(members):
+    first, second, _ = members
+    second.run(["virsh", "define", str(definition_copy_path("vm-web"))])
+    slipway(first, "vm set web --description defined")
+    second.run(["virsh", "undefine", "web"])
+    assert said(first, "vm", "show", "web")["metadata"]["description"] == "defined"
 
 
 @pytest.fixture(scope="module")

@@ -3,6 +3,9 @@
 libvirt stores the definition of an ordinary VM. That of an HA-managed VM is its owner's copy, and
 libvirt knows the VM only while it runs. The copy always follows the disks of the running VM
 (agent.definitions.running), so a running HA-managed VM's disks can only change live.
+
+After `virsh define` or an interrupted `ha add`, libvirt stores an HA-managed VM too. The
+synchronization then replaces the copy with that definition, so a change must reach both.
 """
 
 from __future__ import annotations
@@ -78,7 +81,7 @@ def read_vm(name: str) -> VmState:
     """Read a VM of this node. Raises SlipwayError if there is none."""
     resource, copy = find_resource("vm", name), definition_copy_path(make_guest_key("vm", name))
     active = hypervisor.read_definition(name) if name in hypervisor.list_active_vms() else None
-    if resource and copy.exists():
+    if resource and copy.exists() and name not in hypervisor.list_persistent_vms():
         xml: str | None = copy.read_text()
     else:
         xml = hypervisor.read_definition(name, stored=True)
@@ -125,8 +128,10 @@ def plan_definition_change(vm: VmState, edit: Edit) -> tuple[Command, ...]:
     change in Cockpit meanwhile is kept. It must accept a definition that has its change already.
     """
     new = edit(vm.stored)
+    publish = plan_publish_change("vm", vm.name, managed=bool(vm.resource))
     if new == vm.stored:
-        return ()
+        # An earlier attempt may have stored the change, and failed to publish it.
+        return (publish,) if vm.resource else ()
     if len(new.xml) > len(vm.stored.xml):
         _check_size(new)
     replaced: list[VmState] = []
@@ -150,7 +155,7 @@ def plan_definition_change(vm: VmState, edit: Edit) -> tuple[Command, ...]:
     copy = ("install", "--mode=0600", "/dev/stdin", str(definition_copy_path(vm.key)))
     argv = copy if vm.resource else (*VIRSH, "define", "/dev/stdin")
     step = Command(argv, input=new.without_secrets().xml, call=store, undo_call=restore)
-    return step, plan_publish_change("vm", vm.name, managed=bool(vm.resource))
+    return step, publish
 
 
 def _check_disks_may_change(vm: VmState, new: Vm) -> None:
@@ -186,6 +191,8 @@ def _store(vm: VmState, new: Vm) -> None:
     # more of the node than a definition does, so it counts only if the old definition passes.
     if (problem := _find_problem(new)) and not _find_problem(vm.stored):
         raise SlipwayError(f"libvirt rejects the change: {problem}", code=ErrorCode.INVALID)
+    if vm.name in hypervisor.list_persistent_vms():
+        _define(new)
     with file_lock(running.WATCH_LIST_DIR / f"{vm.key}.lock"):
         write_copy(definition_copy_path(vm.key), new.with_persistent_tpm().xml)
 

@@ -27,6 +27,7 @@ DISK = "<disk type='file'><source file='/nas/web'/><target dev='vda'/></disk>"
 WITH_DISK = Vm(f"<domain><name>web</name><devices>{DISK}</devices></domain>")
 PUBLICATIONS = {
     "vm": lambda: definition.plan_definition_change(WEB, lambda _: CHANGED)[-1],
+    "vm-unchanged": lambda: definition.plan_definition_change(WEB, lambda same: same)[-1],
     "container": lambda: plan_announce(SimpleNamespace(name="web", resource="container-web")),
 }
 
@@ -56,13 +57,14 @@ def test_a_guest_that_runs_elsewhere_is_refused_before_its_claim_has_followed(mo
         lock(monkeypatch, {"vm-web": "another"})
 
 
-@pytest.mark.parametrize("kind", PUBLICATIONS)
-def test_a_change_fails_if_another_node_claims_the_guest_meanwhile(monkeypatch, claim, kind):
-    owners = iter((OWN, "another"))
+@pytest.mark.parametrize("change", PUBLICATIONS)
+def test_a_change_fails_if_another_node_claims_the_guest_meanwhile(monkeypatch, claim, change):
+    """A command that is repeated after a failed publication finds the VM unchanged."""
+    owners, kind = iter((OWN, "another")), change.partition("-")[0]
     monkeypatch.setattr(definition, "sync_definitions", lambda: claim(f"{kind}-web", next(owners)))
-    run_plan([PUBLICATIONS[kind]()])
+    run_plan([PUBLICATIONS[change]()])
     with pytest.raises(SlipwayError, match="outcome unknown: web may have moved"):
-        run_plan([PUBLICATIONS[kind]()])
+        run_plan([PUBLICATIONS[change]()])
 
 
 def test_the_guest_is_read_after_its_claim_has_arrived(monkeypatch, claim):

@@ -19,7 +19,7 @@ from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.definitions.guest_model import firmware
 from agent.definitions.guest_model.document import serialize
-from agent.definitions.guest_model.metadata import GuestMetadata, with_metadata
+from agent.definitions.guest_model.metadata import GuestMetadata, read_metadata, with_metadata
 from agent.definitions.guest_model.vm import Vm, get_seed_path
 from agent.definitions.keys import definition_copy_path
 from agent.guests import shutdown
@@ -296,6 +296,16 @@ def test_an_ha_managed_vm_changes_in_its_copy(vm, copy):
     run(["virsh", "create", copy])
     shown = vm.show("ha")
     assert (shown["pending"], len(shown["nics"]), shown["hardware"]["cores"]) == ([], 2, 2)
+
+
+def test_an_ha_managed_vm_also_changes_in_libvirt_if_it_is_defined_there(vm, copy):
+    """An interrupted `ha add` leaves this. The synchronization copies libvirt's definition."""
+    run(["virsh", "define", copy])
+    run(["virsh", "desc", "ha", "--config", "not copied yet"])
+    vm("set", "ha", "--tags", "db")
+    for xml in (copy.read_text(), hypervisor.read_definition("ha", stored=True)):
+        metadata = read_metadata(Vm(xml))
+        assert (metadata.tags, metadata.description) == (("db",), "not copied yet")
 
 
 def test_a_renamed_vm_keeps_its_uefi_variables_apart_from_its_successor(vm):
