@@ -20,7 +20,7 @@ class DefinitionsState:
         definitions: The digests of the guests defined on this node.
         copies: The digests of this node's copies.
         claims: The claims in the CIB.
-        same: Running guests whose local definition and copy describe the same VM.
+        same: Running or HA-managed guests whose local definition and copy describe the same VM.
         active: Guests that are running or paused here.
         running: Active guests that are not paused.
         managed: Guests that Pacemaker starts from the copies.
@@ -108,6 +108,13 @@ class DeleteLeftoverDefinition:
 
 
 @dataclass(frozen=True)
+class UndefineVm:
+    """Delete libvirt's definition of an HA-managed VM that belongs to another member."""
+
+    guest: str
+
+
+@dataclass(frozen=True)
 class SetHaMarker:
     """Create or delete the marker that a guest of this node is HA-managed."""
 
@@ -133,6 +140,7 @@ SyncAction = (
     | RequestCopies
     | StartGuest
     | DeleteLeftoverDefinition
+    | UndefineVm
 )
 
 
@@ -178,6 +186,7 @@ def plan_sync(state: DefinitionsState) -> tuple[SyncAction, ...]:
         actions += [DeleteClaim(key) for key in sorted(state.void - kept.keys())]
     actions += [DeleteClaim(key) for key in gone]
     actions += [DeleteCopy(key) for key in sorted({*gone, *unclaimed})]
+    actions += [UndefineVm(key) for key in sorted(state.same) if _is_left_behind(state, key)]
     actions += _exchange_with_old_members(state, kept)
     return tuple(actions)
 
@@ -334,8 +343,18 @@ def _takes(state: DefinitionsState, key: str) -> bool:
     It does if the same guest runs here, or if it was defined here after its owner was removed.
     """
     if key in state.running:
-        return key not in state.definitions or key in state.same
+        is_current = key in state.same and not _is_left_behind(state, key)
+        return key not in state.definitions or is_current
     return key in state.definitions and state.claims[key].node not in state.members
+
+
+def _is_left_behind(state: DefinitionsState, key: str) -> bool:
+    """Return whether a VM that is defined here is HA-managed and belongs to another member.
+
+    Its definition would replace the newer copy if the VM migrated back, or block a failover.
+    """
+    claim = state.claims.get(key)
+    return key in state.managed and claim is not None and claim.node in state.members - {state.own}
 
 
 def _gone(state: DefinitionsState, key: str) -> bool:

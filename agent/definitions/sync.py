@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import groupby
 from pathlib import Path
@@ -50,6 +51,7 @@ from agent.definitions.plan import (
     SetHaMarker,
     StartGuest,
     SyncAction,
+    UndefineVm,
     WriteClaim,
     is_final,
     plan_sync,
@@ -58,6 +60,7 @@ from agent.definitions.plan import (
 from agent.definitions.sealing import DefinitionCipher
 from agent.definitions.start_guard import REFUSED_START_DIR
 from agent.node import hypervisor
+from agent.node.guest_lock import GuestBusy, lock_guest
 
 START_SECONDS = 300
 # The definition of an HA-managed guest takes two rounds, and others may change meanwhile.
@@ -138,6 +141,8 @@ class SyncExecutor:
                 (query.LIBVIRT_DEFINITIONS_DIR / f"{parse_guest_key(name)[1]}.xml").unlink(
                     missing_ok=True
                 )
+            case UndefineVm(guest=name):
+                self._undefine(name)
 
     def _commit(self, actions: Sequence[WriteClaim | DeleteClaim], seen: Mapping[str, str]) -> None:
         written = {each.guest: each.claim for each in actions if isinstance(each, WriteClaim)}
@@ -181,6 +186,15 @@ class SyncExecutor:
         else:
             text = definition_copy_path(name, self.folder).read_text()
             write_atomically(container_dir(plain) / CONFIG_FILE, text, mode=0o640)
+
+    def _undefine(self, name: str) -> None:
+        """`ha remove` holds the lock from defining a VM until it has deleted the VM's resource."""
+        plain = parse_guest_key(name)[1]
+        with suppress(GuestBusy), lock_guest(plain, "guest sync", timeout=0):
+            if name in query.list_ha_guests(self.folder):
+                log.warning("%s is HA-managed, so it is undefined in libvirt", plain)
+                archive_definition(query.LIBVIRT_DEFINITIONS_DIR / f"{plain}.xml", self.earlier)
+                run(["virsh", "undefine", "--domain", plain, *hypervisor.UNDEFINE_OPTIONS])
 
     def _start(self, name: str) -> None:
         kind, plain = parse_guest_key(name)

@@ -4,8 +4,8 @@ The lock is a file lock, so it ends with its holder. It is named after the guest
 guest's kind, so an operation can take it before it reads anything. An operation that holds it may
 call another one, directly or through Slipway's command line.
 
-Hooks and resource agents never take it: libvirt and Pacemaker call them on behalf of an operation
-that may hold the lock and wait for them.
+Hooks and resource agents never wait for it: libvirt and Pacemaker call them on behalf of an
+operation that may hold the lock and wait for them.
 """
 
 from __future__ import annotations

@@ -21,6 +21,11 @@ QEMU_USER = "libvirt-qemu"
 # While this file exists, slipway-resume.service starts the autostart guests, in their order.
 ORDERED_START = Path("/run/slipway/ordered-start")
 SAVED_MEMORY = "its memory is saved"
+# With these, `virsh undefine` accepts every VM, and keeps its UEFI variables and TPM state.
+UNDEFINE_OPTIONS = (
+    *("--managed-save", "--snapshots-metadata", "--checkpoints-metadata"),
+    *("--keep-nvram", "--keep-tpm"),
+)
 
 
 def verify_hypervisor(uri: str) -> None:

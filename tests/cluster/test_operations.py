@@ -183,8 +183,13 @@ def test_a_change_of_an_ha_managed_vm_is_kept_although_libvirt_stores_the_vm(mem
     first, second, _ = members
     second.run(["virsh", "define", str(definition_copy_path("vm-web"))])
     slipway(first, "vm set web --description defined")
-    second.run(["virsh", "undefine", "web"])
     assert said(first, "vm", "show", "web")["metadata"]["description"] == "defined"
+    slipway(first, "migrate web node3")
+    slipway(first, "vm set web --description away")
+    wait_for(lambda: "web" not in second.run(["virsh", "list", "--all"]).stdout, "its deletion")
+    slipway(first, "migrate web node2")
+    wait_for_owner(first, "web", "node2")
+    assert said(first, "vm", "show", "web")["metadata"]["description"] == "away"
 
 
 @pytest.fixture(scope="module")

@@ -81,10 +81,11 @@ def read_vm(name: str) -> VmState:
     """Read a VM of this node. Raises SlipwayError if there is none."""
     resource, copy = find_resource("vm", name), definition_copy_path(make_guest_key("vm", name))
     active = hypervisor.read_definition(name) if name in hypervisor.list_active_vms() else None
-    if resource and copy.exists() and name not in hypervisor.list_persistent_vms():
-        xml: str | None = copy.read_text()
-    else:
+    has_copy, xml = bool(resource) and copy.exists(), None
+    if not has_copy or name in hypervisor.list_persistent_vms():
         xml = hypervisor.read_definition(name, stored=True)
+    if xml is None and has_copy:
+        xml = copy.read_text()
     if xml is None:
         raise SlipwayError(
             f"there is no VM {name}",

@@ -42,13 +42,13 @@ from agent.guests.vm.disks.ownership import is_managed, list_owned_sources, plan
 from agent.guests.vm.model import LeftoversRequest
 from agent.guests.vm.power import require_stopped
 from agent.node import hypervisor
+from agent.node.hypervisor import UNDEFINE_OPTIONS
 from agent.runtime.dispatch import router
 from agent.storage.sources import DeviceSource
 from agent.storage.volumes.query import read_storages
 from agent.storage.zvols import ZVOLS
 
 Cleaner = Operation[LeftoversRequest, None]
-UNDEFINE_OPTIONS = ("--managed-save", "--snapshots-metadata", "--checkpoints-metadata")
 
 
 def plan_local_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
@@ -66,7 +66,6 @@ def plan_local_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
     )
     undefine = destructive_command(
         *(*VIRSH, "undefine", "--domain", vm.stored.uuid, *UNDEFINE_OPTIONS),
-        *("--keep-nvram", "--keep-tpm"),
         proofs=[stopped],
     )
 

@@ -156,6 +156,29 @@ def test_a_node_takes_a_guest_over_with_the_newest_definition(under_ha):
     assert claim(under_ha) == OwnershipClaim("node2", (TWO,))
 
 
+@pytest.mark.parametrize("fenced", [False, True], ids=["migrated", "fenced"])
+def test_a_vm_that_returns_does_not_get_the_definition_that_libvirt_has_kept(under_ha, fenced):
+    first, second, _ = under_ha.nodes.values()
+    first.definitions[WEB] = ONE
+    under_ha.settle()
+    assert first.definitions == {WEB: ONE}
+    first.online, second.active = not fenced, {WEB}
+    under_ha.settle()
+    second.copies[WEB] = TWO
+    under_ha.settle()
+    first.online, first.active, second.active = True, {WEB}, set()
+    under_ha.settle()
+    assert claim(under_ha) == OwnershipClaim("node1", (TWO,)) and not first.definitions
+
+
+def test_libvirt_keeps_a_namesake_of_an_ha_managed_vm_and_a_vm_of_a_removed_member(under_ha):
+    under_ha.nodes["node2"].definitions[WEB] = TWO
+    assert plan_sync(replace(under_ha.state("node2"), same=frozenset())) == ()
+    del under_ha.nodes["node1"]
+    under_ha.settle()
+    assert claim(under_ha) == OwnershipClaim("node2", (TWO,))
+
+
 def test_records_that_are_lost_cost_no_guest_under_ha(under_ha: World) -> None:
     for text in under_ha.guest_records():
         under_ha.cib.delete(text)

@@ -23,6 +23,7 @@ from agent.definitions.plan import (
     SetHaMarker,
     StartGuest,
     SyncAction,
+    UndefineVm,
     WriteClaim,
     find_stale_copies,
     is_final,
@@ -140,6 +141,8 @@ class World:
                 node.definitions[guest] = node.copies[guest]
             case DeleteLeftoverDefinition(guest=guest):
                 node.left.discard(guest)
+            case UndefineVm(guest=guest):
+                del node.definitions[guest]
 
     def settle(self) -> None:
         """Run every member that is online until nobody has anything to do."""

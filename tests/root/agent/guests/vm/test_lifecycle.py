@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
 import shutil
@@ -17,22 +18,25 @@ from agent.access.rights import read_rights
 from agent.core.caller import Caller, Role
 from agent.core.errors import SlipwayError
 from agent.core.process import run
+from agent.definitions import sync
 from agent.definitions.guest_model import firmware
 from agent.definitions.guest_model.document import serialize
 from agent.definitions.guest_model.metadata import GuestMetadata, read_metadata, with_metadata
 from agent.definitions.guest_model.vm import Vm, get_seed_path
 from agent.definitions.keys import definition_copy_path
+from agent.definitions.plan import UndefineVm
 from agent.guests import shutdown
 from agent.guests.vm import definition, osinfo
 from agent.guests.vm.seed import write_seed
 from agent.guests.vm.snapshots import needs
 from agent.network.guest_networks.needs import NodeNetworks
-from agent.node import hypervisor
+from agent.node import guest_lock, hypervisor
 from tests.places import TOP
 from tests.root.agent.guests.vm.real_node import POOL, SMALL, list_files, node, vm
 from tests.unit.agent import own_node
 from tests.unit.agent.access.calls import call as call_as
 from tests.unit.agent.access.conftest import create_pool, grant
+from tests.unit.agent.cluster.shared import Memory
 
 __all__ = ["node", "vm"]
 
@@ -306,6 +310,30 @@ def test_an_ha_managed_vm_also_changes_in_libvirt_if_it_is_defined_there(vm, cop
     for xml in (copy.read_text(), hypervisor.read_definition("ha", stored=True)):
         metadata = read_metadata(Vm(xml))
         assert (metadata.tags, metadata.description) == (("db",), "not copied yet")
+
+
+def test_an_ha_managed_vm_is_found_while_libvirt_forgets_it(copy, monkeypatch):
+    monkeypatch.setattr(hypervisor, "list_persistent_vms", lambda: {"ha"})
+    assert definition.read_vm("ha").stored == Vm(copy.read_text())
+
+
+def test_an_outdated_definition_is_deleted_unless_the_vm_leaves_ha(vm, monkeypatch, tmp_path):
+    vm("create", "web", *SMALL, "--firmware", "uefi")
+    stored, managed = definition.read_vm("web").stored, set()
+    firmware.write_state(stored, {firmware.VARIABLES: b"boot entries"})
+    run(["virsh", "snapshot-create-as", "web", "--disk-only"])
+    monkeypatch.setattr(sync.query, "list_ha_guests", lambda _folder: managed)
+    executor = sync.SyncExecutor("node1", Memory(), earlier=tmp_path)
+    executor.do(UndefineVm("vm-web"))
+    managed.add("vm-web")
+    with (guest_lock.FOLDER / "web.lock").open() as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        executor.do(UndefineVm("vm-web"))
+    assert hypervisor.list_persistent_vms() == {"web"}
+    executor.do(UndefineVm("vm-web"))
+    assert not hypervisor.list_persistent_vms()
+    assert [Vm(path.read_text()).uuid for path in tmp_path.glob("web.*")] == [stored.uuid]
+    assert firmware.read_state(stored) == {firmware.VARIABLES: b"boot entries"}
 
 
 def test_a_renamed_vm_keeps_its_uefi_variables_apart_from_its_successor(vm):
