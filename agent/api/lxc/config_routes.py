@@ -24,8 +24,8 @@ from agent.api.unreadable import format_partial_config, read_or_substitute
 from agent.core.caller import Role
 from agent.guests.container.disks import ResizeRequest, resize_disk
 from agent.guests.container.interfaces import Interface
-from agent.guests.container.model import ContainerDetails, ContainerQuery
-from agent.guests.container.operations import show_container
+from agent.guests.container.model import ContainerDetails, ContainerQuery, SetRequest
+from agent.guests.container.operations import change_settings, show_container
 from agent.runtime.dispatch.router import call
 
 CONTAINER = "/nodes/{node}/lxc/{vmid}"
@@ -95,6 +95,9 @@ def change_config(params: ChangeParameters) -> None:
     steps = plan_changes(details, params.vmid, texts)
     if params.digest and steps:
         steps.insert(0, plan_claim(details))
+    if details.ha and not steps:
+        # An earlier request may have stored the change, and failed to publish it.
+        steps = [(change_settings, SetRequest(name=details.name))]
     for operation, request in steps[1:]:
         call(operation, request.model_copy(update={"dry_run": True}))
     for operation, request in steps:

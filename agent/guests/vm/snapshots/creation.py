@@ -35,7 +35,7 @@ from agent.guests.vm.disks.orphans import note_volume
 from agent.guests.vm.disks.ownership import is_managed, list_attached_disks
 from agent.guests.vm.firmware import read_firmware_state
 from agent.guests.vm.snapshots import files
-from agent.guests.vm.snapshots.deletion import find_open_image, plan_delete_snapshot
+from agent.guests.vm.snapshots.deletion import find_open_image, plan_discard_snapshot
 from agent.guests.vm.snapshots.files import MEMORY, STATE
 from agent.guests.vm.snapshots.model import MAX_SNAPSHOTS, CreateRequest
 from agent.node import hypervisor
@@ -208,6 +208,6 @@ def _discard(name: str, label: str, storages: NodeStorages) -> None:
             vm = read_vm(name)
             for each in read_volume_record(vm.stored).snapshots:
                 if each.label == label and not each.complete:
-                    apply_plan(plan_delete_snapshot(vm, each, storages))
+                    apply_plan(plan_discard_snapshot(vm, each, storages))
         except (SlipwayError, OSError) as error:
             warn(f"the incomplete snapshot remains; delete it with --remove: {error}")

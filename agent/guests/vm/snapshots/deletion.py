@@ -6,10 +6,8 @@ from collections.abc import Iterator
 
 from agent.core.command_plan import Command
 from agent.definitions.guest_model.disks import Disk, list_disks
-from agent.definitions.guest_model.vm import Vm
 from agent.definitions.guest_model.volume_record import Snapshot, with_snapshot, without_snapshot
 from agent.guests.vm.definition import VmState, plan_definition_change
-from agent.guests.vm.disks.changes import plan_later_change
 from agent.guests.vm.disks.live import plan_internal_snapshot
 from agent.guests.vm.snapshots.files import plan_delete_work_directory
 from agent.storage.volumes.model import QCOW2, Volume
@@ -19,18 +17,24 @@ from agent.storage.volumes.query import NodeStorages
 def plan_delete_snapshot(
     vm: VmState, snapshot: Snapshot, storages: NodeStorages
 ) -> tuple[Command, ...]:
+    """Plan to mark a snapshot as incomplete on all members, and then to discard it."""
+    incomplete = snapshot.model_copy(update={"complete": False})
+    return (
+        *plan_definition_change(vm, lambda stored: with_snapshot(stored, incomplete)),
+        *plan_discard_snapshot(vm, snapshot, storages),
+    )
+
+
+def plan_discard_snapshot(
+    vm: VmState, snapshot: Snapshot, storages: NodeStorages
+) -> tuple[Command, ...]:
     """Plan to delete the parts that exist. The record goes last, so the command can be repeated."""
-
-    def mark(stored: Vm) -> Vm:
-        return with_snapshot(stored, snapshot.model_copy(update={"complete": False}))
-
     files = [storages.find_volume(file.volume) for file in snapshot.files]
     return (
-        *plan_definition_change(vm, mark),
         *_plan_disks(vm, snapshot, storages),
         *(step for volume in files for step in volume.plan_delete_if_exists()),
         plan_delete_work_directory(vm.stored),
-        *plan_later_change(vm, mark, lambda stored: without_snapshot(stored, snapshot.name)),
+        *plan_definition_change(vm, lambda stored: without_snapshot(stored, snapshot.name)),
     )
 
 

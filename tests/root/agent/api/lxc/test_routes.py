@@ -15,9 +15,11 @@ from agent.api.lxc import config_routes
 from agent.backup import local_guests
 from agent.core import wait
 from agent.core.caller import Caller, Role
+from agent.core.command_plan import plan_call
 from agent.core.process import run
 from agent.definitions.lxc import query
 from agent.definitions.lxc.model import container_dir
+from agent.guests.container import definition
 from agent.guests.numbers.holding import reserving_number
 from agent.node import hypervisor
 from agent.runtime.tasks import runner
@@ -73,6 +75,20 @@ def test_only_one_of_two_changes_with_the_same_digest_is_made(api, monkeypatch):
         assert api.put(f"{path}/config", digest=digest, net0=NET).data is None
         assert "modified" in api.put(f"{path}/config", digest=digest, memory=64).message
     assert api.get(f"{path}/config").data["memory"] == 512
+
+
+def test_a_repeated_change_of_an_ha_managed_container_is_published(api, monkeypatch):
+    path, name = create(api)
+    before, published = api.get(f"{path}/config").data, []
+    managed = config_routes.read_details(SimpleNamespace(name=name)).model_copy(update={"ha": True})
+    monkeypatch.setattr(
+        definition, "plan_announce", lambda x: plan_call(lambda: published.append(x.name))
+    )
+    assert api.put(f"{path}/config", memory=512).data is None and published == []
+    with monkeypatch.context() as patch:
+        patch.setattr(config_routes, "read_details", lambda _guest: managed)
+        assert api.put(f"{path}/config", memory=512, digest=before["digest"]).data is None
+    assert published == [name] and api.get(f"{path}/config").data == before
 
 
 def test_the_cpu_weight_is_a_real_setting(api):

@@ -1,5 +1,6 @@
 """Snapshots, rollback, clones and templates, with real libvirt, QEMU and swtpm."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -240,6 +241,18 @@ def test_an_ha_managed_vm_keeps_everything_on_shared_storage(vm, managed):
     assert (remember("web"), read("web")) == (7, 1)
     assert [x["state"] for x in vm("disk list web --json")] == ["attached", "detached", "detached"]
     assert "web" not in hypervisor.list_persistent_vms()
+
+
+def test_a_snapshot_that_cannot_be_published_is_discarded(vm, managed, monkeypatch):
+    def publish():
+        raise SlipwayError("no quorum")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(
+            definition, "plan_publish", lambda **_: replace(plan_call(publish), final=True)
+        )
+        assert "no quorum" in vm("snapshot web one", 1)
+    vm("snapshot web one")
 
 
 def test_a_rollback_clears_failed_starts_before_ha_starts_the_vm(vm, managed, monkeypatch):
