@@ -191,10 +191,12 @@ class SyncExecutor:
         """`ha remove` holds the lock from defining a VM until it has deleted the VM's resource."""
         plain = parse_guest_key(name)[1]
         with suppress(GuestBusy), lock_guest(plain, "guest sync", timeout=0):
-            if name in query.list_ha_guests(self.folder):
+            is_defined = plain in hypervisor.list_persistent_vms()
+            if is_defined and name in query.list_ha_guests(self.folder):
                 log.warning("%s is HA-managed, so it is undefined in libvirt", plain)
                 archive_definition(query.LIBVIRT_DEFINITIONS_DIR / f"{plain}.xml", self.earlier)
-                run(["virsh", "undefine", "--domain", plain, *hypervisor.UNDEFINE_OPTIONS])
+                domain = hypervisor.identify_vm(plain)
+                run(["virsh", "undefine", "--domain", domain, *hypervisor.UNDEFINE_OPTIONS])
 
     def _start(self, name: str) -> None:
         kind, plain = parse_guest_key(name)
@@ -212,6 +214,7 @@ def sync_definitions() -> None:
     Raises SlipwayError, OSError, and TransientError without quorum.
     """
     executor = SyncExecutor(local_node_name(), Cib())
+    tried: set[SyncAction] = set()
     for _ in range(MAX_ROUNDS):
         state = query.read_definitions_state(REFUSED_START_DIR)
         if state is None:
@@ -219,7 +222,8 @@ def sync_definitions() -> None:
         if state.own in state.old_members and declare_upgraded(state.own, executor.shared):
             continue
         state = _update_copies(state, executor.shared)
-        actions = plan_sync(state)
+        # A VM whose lock is held is undefined by a later synchronization.
+        actions = [each for each in plan_sync(state) if each not in tried]
         if not actions:
             archive.delete_expired_definitions()
             return
@@ -228,6 +232,7 @@ def sync_definitions() -> None:
         except (ClaimConflictError, DefinitionChangedError) as error:
             log.info("%s", error.message)
             continue
+        tried.update(each for each in actions if isinstance(each, UndefineVm))
         if is_final(state, actions):
             return
     raise TransientError("guest definitions keep changing during synchronization")

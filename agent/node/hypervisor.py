@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -21,6 +22,8 @@ QEMU_USER = "libvirt-qemu"
 # While this file exists, slipway-resume.service starts the autostart guests, in their order.
 ORDERED_START = Path("/run/slipway/ordered-start")
 SAVED_MEMORY = "its memory is saved"
+# virsh takes such a name for the ID or the UUID of another VM.
+AMBIGUOUS_VM_NAME = re.compile(r"\s*\+?[0-9]+|[0-9a-fA-F\s-]{36}")
 # With these, `virsh undefine` accepts every VM, and keeps its UEFI variables and TPM state.
 UNDEFINE_OPTIONS = (
     *("--managed-save", "--snapshots-metadata", "--checkpoints-metadata"),
@@ -158,6 +161,12 @@ def read_definition(name: str, uri: str = SYSTEM_URI, *, stored: bool = False) -
             if error.get_error_code() == libvirt.VIR_ERR_NO_DOMAIN:
                 return None
             raise
+
+
+def identify_vm(name: str) -> str:
+    """Return a VM's name for virsh, or its UUID if the name is ambiguous. Raises TransientError."""
+    xml = read_definition(name) if AMBIGUOUS_VM_NAME.fullmatch(name) else None
+    return ElementTree.fromstring(xml).findtext("uuid", name) if xml else name
 
 
 def list_active_vms(uri: str = SYSTEM_URI) -> dict[str, bool]:

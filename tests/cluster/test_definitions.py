@@ -6,6 +6,7 @@ Guests are machines without disks, which QEMU emulates.
 from __future__ import annotations
 
 import json
+import re
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -157,9 +158,17 @@ def test_the_old_owner_returns_and_does_not_start_it(members: Members) -> None:
     first.boot()
     wait_online(second, {node.name for node in members})
     done = first.run(["virsh", "start", "web"], check=False)
-    assert done.status != 0 and "vm web belongs to node" in done.stderr, done.stderr
-    what = "what is left on node1 to be named"
-    wait_until(lambda: guests(first)["elsewhere"] or None, SYNCED_SECONDS, what, where=first.name)
+    # The synchronization may have undefined it already.
+    assert done.status != 0 and re.search("web belongs to node|failed to get domain", done.stderr)
+    listing, what = ["virsh", "list", "--all", "--name"], "the HA-managed VM to be undefined"
+    wait_until(
+        lambda: "web" not in first.run(listing).stdout or None,
+        SYNCED_SECONDS,
+        what,
+        where=first.name,
+    )
+    assert list((first.root / "var/lib/slipway/earlier-definitions").glob("web.*"))
+    assert not guests(first)["elsewhere"]
 
 
 def test_a_machine_that_starts_with_the_node_starts_once_there_is_quorum(

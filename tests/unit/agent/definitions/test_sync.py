@@ -110,6 +110,18 @@ def test_it_ends_when_definitions_change_all_the_time(
         sync.sync_definitions()
 
 
+def test_it_ends_while_a_vm_that_must_be_undefined_is_locked(executor, monkeypatch):
+    everyone, web = frozenset({"node1", "node2"}), frozenset({WEB})
+    claims, tried = {WEB: OwnershipClaim("node2", ("1",))}, []
+    state = DefinitionsState("node1", everyone, everyone, claims=claims, same=web, managed=web)
+    monkeypatch.setattr(query, "read_definitions_state", lambda _: state)
+    monkeypatch.setattr(sync, "Cib", lambda: executor.shared)
+    monkeypatch.setattr(sync, "_update_copies", lambda state, _shared: state)
+    monkeypatch.setattr(SyncExecutor, "_undefine", lambda _self, key: tried.append(key))
+    sync.sync_definitions()
+    assert tried == [WEB]
+
+
 def test_without_quorum_it_waits(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(query, "read_definitions_state", lambda _: None)
     with pytest.raises(TransientError, match="no cluster with quorum"):
