@@ -6,7 +6,6 @@ that it calls in turn need no scope of their own.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any, TypeVar
@@ -19,10 +18,9 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.scope import Scope
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.keys import SUFFIXES, GuestKind, make_guest_key, parse_guest_key
+from agent.node.hypervisor import AMBIGUOUS_VM_NAME
 
 ResultT = TypeVar("ResultT")
-# virsh takes such a name for the ID or the UUID of another VM.
-_AMBIGUOUS_VM_NAME = re.compile(r"\s*\+?[0-9]+|[0-9a-fA-F\s-]{36}")
 
 
 @dataclass(frozen=True)
@@ -169,7 +167,7 @@ def _require_role(
 
 
 def _check_name(kind: GuestKind | None, name: str) -> None:
-    if kind == "vm" and _AMBIGUOUS_VM_NAME.fullmatch(name):
+    if kind == "vm" and AMBIGUOUS_VM_NAME.fullmatch(name):
         raise SlipwayError(
             f"the VM name {name} needs the role on the whole cluster, because libvirt can take a "
             "number or a UUID for another VM",

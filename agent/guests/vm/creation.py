@@ -82,9 +82,11 @@ def create_vm(request: CreateRequest) -> Plan:
     check_name_free("vm", request.name)
     plan = _plan_recommended_vm if request.slot_disks is None else _plan_exact_vm
     commands = plan(request, _choose_kind(request))
-    commands += [plan_autostart(request.name, True)] if request.start_at_boot else []
     with creating("vm", request.name, request.pool, dry_run=request.dry_run):
         created = apply_plan(commands, dry_run=request.dry_run, undo=True)
+        if request.start_at_boot:
+            # Planned only now, because libvirt must know the VM to identify it.
+            created += apply_plan([plan_autostart(request.name, True)], dry_run=request.dry_run)
     return created + _start(request)
 
 

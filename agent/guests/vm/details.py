@@ -92,7 +92,8 @@ def _read_addresses(running: Vm) -> tuple[str, ...]:
     """The guest chooses the agent's answer, so only what looks like an address is returned."""
     if not has_connected_agent(running):
         return ()
-    argv = (*VIRSH, "domifaddr", "--domain", running.name, "--source", "agent")
+    domain = hypervisor.identify_vm(running.name)
+    argv = (*VIRSH, "domifaddr", "--domain", domain, "--source", "agent")
     with suppress(CommandTimeout):
         table = run(argv, check=False, timeout=AGENT_SECONDS).stdout
         found = re.findall(r"\sipv[46]\s+([0-9a-f.:]{2,45})/\d+", table)

@@ -76,7 +76,7 @@ class _VmDriver(Driver):
 
 
 def _virsh(verb: str, name: str) -> Command:
-    return command(*VIRSH, verb, "--domain", name)
+    return command(*VIRSH, verb, "--domain", hypervisor.identify_vm(name))
 
 
 def _wait_for_shutdown(name: str, how: Shutdown) -> None:

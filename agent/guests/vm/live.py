@@ -97,7 +97,10 @@ def _list_plugged(running: Vm) -> dict[str, Element]:
 
 
 def _plan(name: str, words: tuple[str, ...], device: Element | None) -> Command:
-    step = Command((*VIRSH, words[0], "--domain", name, "--live", *words[1:]), guard=_try)
+    step = Command(
+        (*VIRSH, words[0], "--domain", hypervisor.identify_vm(name), "--live", *words[1:]),
+        guard=_try,
+    )
     if device is None:
         return step
     return replace(step, argv=(*step.argv, "--file", "/dev/stdin"), input=serialize(device).strip())

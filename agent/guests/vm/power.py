@@ -16,7 +16,7 @@ from agent.guests.vm.model import STOP_SECONDS
 from agent.guests.vm.pending import list_pending_changes
 from agent.ha.model import parse_ha_resources
 from agent.ha.query import read_cib, read_placement
-from agent.node.hypervisor import SAVED_VMS
+from agent.node.hypervisor import SAVED_VMS, identify_vm
 from agent.storage import space
 
 # Pacemaker's timeouts for these actions, and the time to schedule them.
@@ -29,7 +29,7 @@ def plan_reboot(
     """Plan a reboot, or with `force` a reset. Only a new QEMU process applies pending changes."""
     require_running(vm)
     if force or not list_pending_changes(vm):
-        return (command(*VIRSH, "reset" if force else "reboot", "--domain", vm.name),)
+        return (command(*VIRSH, "reset" if force else "reboot", "--domain", identify_vm(vm.name)),)
     return power.plan_restart("vm", vm.name, Shutdown(timeout=timeout))
 
 
@@ -45,7 +45,7 @@ def plan_hibernation(vm: VmState) -> Command:
         message = f"the VM {vm.name} cannot hibernate, because {reason}"
         raise SlipwayError(message, code=ErrorCode.CONFLICT)
     disk = space.Destination("the node's system disk", partial(space.measure_folder, SAVED_VMS))
-    save = command(*VIRSH, "managedsave", "--running", "--domain", vm.name)
+    save = command(*VIRSH, "managedsave", "--running", "--domain", identify_vm(vm.name))
     return disk.guard(save, read_hardware(running).memory_bytes)
 
 

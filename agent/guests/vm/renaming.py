@@ -23,8 +23,8 @@ def plan_local_rename(vm: VmState, new: str) -> tuple[Command, ...]:
     """Plan to rename a VM once it has left HA. Raises SlipwayError."""
     require_stopped(vm)
     rename = plan_create_with_undo(
-        *(*VIRSH, "domrename", "--domain", vm.name, "--new-name", new),
-        undo=(*VIRSH, "domrename", "--domain", new, "--new-name", vm.name),
+        *(*VIRSH, "domrename", "--domain", vm.stored.uuid, "--new-name", new),
+        undo=(*VIRSH, "domrename", "--domain", vm.stored.uuid, "--new-name", vm.name),
         mine=make_identity_check(new, vm.stored.uuid),
     )
     move, forget = _plan_move_variables(vm)

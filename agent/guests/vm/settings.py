@@ -38,6 +38,7 @@ from agent.guests.vm.model import NicSettings, SetRequest
 from agent.guests.vm.pending import list_pending_changes
 from agent.ha.query import check_still_fails_over
 from agent.network.firewall.bridges import check_filterable
+from agent.node.hypervisor import identify_vm
 from agent.node.ovs import query as ovs
 
 
@@ -167,7 +168,9 @@ def set_vm(vm: VmState, request: SetRequest) -> Plan:
 
 def plan_autostart(name: str, enabled: bool) -> Command:
     """Plan to set whether a VM starts when its node boots."""
-    return command(*VIRSH, "autostart", "--domain", name, *(() if enabled else ("--disable",)))
+    return command(
+        *VIRSH, "autostart", "--domain", identify_vm(name), *(() if enabled else ("--disable",))
+    )
 
 
 def add_nic(vm: VmState, settings: NicSettings, *, dry_run: bool) -> Plan:

@@ -64,7 +64,7 @@ def plan_usb(vm: Vm, wanted: Sequence[Collection[Place]], taken: set[Place]) -> 
     slots: Mapping[str, Collection[Place]] = {
         f"{GENERATED_ALIAS}usb{number}": places for number, places in enumerate(wanted)
     }
-    live = ("--domain", vm.name, "--live", "--file", "/dev/stdin")
+    live = ("--domain", hypervisor.identify_vm(vm.name), "--live", "--file", "/dev/stdin")
     for alias in [alias for alias, place in plugged.items() if place not in slots.get(alias, ())]:
         taken.discard(place := plugged.pop(alias))
         # Unlike detach-device-alias, this waits until the alias is free again.

@@ -25,7 +25,7 @@ UNPLUG_SECONDS = 60.0
 
 def virsh_argv(verb: str, name: str, *options: str) -> tuple[str, ...]:
     """Return the command line of a virsh command for a VM."""
-    return "virsh", verb, "--domain", name, *options
+    return "virsh", verb, "--domain", hypervisor.identify_vm(name), *options
 
 
 def plan_plug(running: Vm, new: Vm, bus: Bus, target: str) -> Iterator[Command]:

@@ -332,8 +332,28 @@ def test_an_outdated_definition_is_deleted_unless_the_vm_leaves_ha(vm, monkeypat
     assert hypervisor.list_persistent_vms() == {"web"}
     executor.do(UndefineVm("vm-web"))
     assert not hypervisor.list_persistent_vms()
+    executor.do(UndefineVm("vm-web"))
     assert [Vm(path.read_text()).uuid for path in tmp_path.glob("web.*")] == [stored.uuid]
     assert firmware.read_state(stored) == {firmware.VARIABLES: b"boot entries"}
+
+
+def test_a_vm_that_is_named_like_the_id_of_another_is_not_taken_for_it(vm):
+    define_with_virsh("other")
+    vm("start", "other")
+    name = run(["virsh", "domid", "other"]).stdout.strip()
+    before = hypervisor.read_definition("other")
+    vm("create", name, *SMALL, "--start-at-boot")
+    vm("start", name)
+    vm("set", name, "--tags", "db")
+    vm("nic", "add", name, "--bridge", "vmbr1")
+    vm("disk", "add", name, "1M")
+    vm("suspend", name)
+    assert hypervisor.list_active_vms() == {"other": True, name: False}
+    vm("stop", name, "--force")
+    vm("rename", name, "new")
+    assert hypervisor.read_definition("other") == before
+    seen = {each.name: (each.state, each.autostart) for each in hypervisor.list_vms()}
+    assert seen == {"other": ("running", False), "new": ("stopped", True)}
 
 
 def test_a_renamed_vm_keeps_its_uefi_variables_apart_from_its_successor(vm):
