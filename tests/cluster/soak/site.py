@@ -62,23 +62,33 @@ class Site:
 
     def recover(self):
         """Give members their power back, as after a reset, and wait until the cluster is idle."""
-        names = {node.name for node in self.members}
 
-        def is_settled():
+        def boot_and_check():
             for node in self.members:
                 if node.ended():
                     node.boot()
-                if node.run(["ip", "link", "show", BRIDGE], check=False).status:
-                    start_bridge(node)
-            if not all(online(node) == names and is_serving(node) for node in self.members):
-                return False
-            sh(self.members[0], "crm_resource --wait")
-            if any(sh(node, LIST_NOTES) for node in self.members):
-                return False
-            found = said(self.members[0], "task", "list")
-            return not found["errors"] and all(x["state"] != "running" for x in found["tasks"])
+            try:
+                return self.is_settled()
+            except (AssertionError, IndexError, OSError):
+                # Pacemaker can reject a member's first join after a power cut, and fence it.
+                if not (off := [node.name for node in self.members if node.ended()]):
+                    raise
+                return log("reset during the recovery:", *off)
 
-        self.wait(is_settled, "all members to be online, and all tasks to end")
+        self.wait(boot_and_check, "all members to be online, and all tasks to end")
+
+    def is_settled(self):
+        names = {node.name for node in self.members}
+        for node in self.members:
+            if node.run(["ip", "link", "show", BRIDGE], check=False).status:
+                start_bridge(node)
+        if not all(online(node) == names and is_serving(node) for node in self.members):
+            return False
+        sh(self.members[0], "crm_resource --wait")
+        if any(sh(node, LIST_NOTES) for node in self.members):
+            return False
+        found = said(self.members[0], "task", "list")
+        return not found["errors"] and all(x["state"] != "running" for x in found["tasks"])
 
     def read_writes(self, name):
         """Return each number that a VM has confirmed, with the node on which it did."""
