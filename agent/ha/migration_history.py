@@ -3,6 +3,8 @@
 Pacemaker 3.0 pairs a `migrate_to` with any `migrate_from` of the same two nodes, however old. If it
 plans again between the two actions, it therefore regards the VM as stopped, although it runs on the
 target, and may start it on a third node too.
+
+Pacemaker answers a deletion by cibadmin with an election of its controller.
 """
 
 from __future__ import annotations
