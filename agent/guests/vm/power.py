@@ -10,7 +10,7 @@ from agent.definitions.guest_model.hardware import read_hardware
 from agent.definitions.guest_model.parts import DeviceKind
 from agent.guests import power
 from agent.guests.driver import Shutdown
-from agent.guests.power import VIRSH
+from agent.guests.power import VIRSH, make_vm_argv
 from agent.guests.vm.definition import VmState
 from agent.guests.vm.model import STOP_SECONDS
 from agent.guests.vm.pending import list_pending_changes
@@ -29,7 +29,7 @@ def plan_reboot(
     """Plan a reboot, or with `force` a reset. Only a new QEMU process applies pending changes."""
     require_running(vm)
     if force or not list_pending_changes(vm):
-        return (command(*VIRSH, "reset" if force else "reboot", "--domain", identify_vm(vm.name)),)
+        return (command(*make_vm_argv("reset" if force else "reboot", vm.name)),)
     return power.plan_restart("vm", vm.name, Shutdown(timeout=timeout))
 
 

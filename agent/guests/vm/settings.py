@@ -28,7 +28,7 @@ from agent.definitions.guest_model.vm import Vm
 from agent.definitions.lxc.query import list_bridges
 from agent.guests.images.lookup import find_iso
 from agent.guests.networking import DEFAULT_BRIDGE, provide_vlan
-from agent.guests.power import VIRSH
+from agent.guests.power import make_vm_argv
 from agent.guests.vm import capabilities, cloud_init
 from agent.guests.vm.definition import Edit, VmState, plan_definition_change, read_vm
 from agent.guests.vm.drives import prepare_drives_edit
@@ -38,7 +38,6 @@ from agent.guests.vm.model import NicSettings, SetRequest
 from agent.guests.vm.pending import list_pending_changes
 from agent.ha.query import check_still_fails_over
 from agent.network.firewall.bridges import check_filterable
-from agent.node.hypervisor import identify_vm
 from agent.node.ovs import query as ovs
 
 
@@ -168,9 +167,7 @@ def set_vm(vm: VmState, request: SetRequest) -> Plan:
 
 def plan_autostart(name: str, enabled: bool) -> Command:
     """Plan to set whether a VM starts when its node boots."""
-    return command(
-        *VIRSH, "autostart", "--domain", identify_vm(name), *(() if enabled else ("--disable",))
-    )
+    return command(*make_vm_argv("autostart", name, *(() if enabled else ("--disable",))))
 
 
 def add_nic(vm: VmState, settings: NicSettings, *, dry_run: bool) -> Plan:
