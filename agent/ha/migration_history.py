@@ -4,7 +4,9 @@ Pacemaker 3.0 pairs a `migrate_to` with any `migrate_from` of the same two nodes
 plans again between the two actions, it therefore regards the VM as stopped, although it runs on the
 target, and may start it on a third node too.
 
-Pacemaker answers a deletion by cibadmin with an election of its controller.
+Pacemaker answers a deletion by cibadmin with an election of its controller, in which every node
+sends its latest actions again. `crm_resource --refresh` starts none, but it would also erase the
+VM's failures, probe a node that is being upgraded, and need one call for each VM.
 """
 
 from __future__ import annotations
