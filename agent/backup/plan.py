@@ -35,7 +35,7 @@ from agent.core.preconditions import require_absent, require_output
 from agent.definitions.guest_model.restore import list_boot_files
 from agent.definitions.guest_model.vm import Vm
 from agent.guests.vm.firmware import plan_restore_non_disk_data
-from agent.node.hypervisor import QEMU_USER
+from agent.node.hypervisor import QEMU_USER, choose_vm_identifier
 from agent.storage.space import UNKNOWN_SIZE, Destination
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.meters import meter_reading
@@ -242,16 +242,18 @@ class RestoredVm:
 def plan_define_vm(name: str, restored: RestoredVm, disk: str) -> Iterator[Command]:
     """Plan to define a restored VM. A VM with the new `disk`, if any, is known to be this one."""
     free = require_absent("virsh", "domid", name, otherwise=f"a VM named {name} already exists")
+    vm = Vm(restored.xml)
+    domain = choose_vm_identifier(name, vm.uuid)
     defined = plan_create_with_undo(
         *("virsh", "define", "/dev/stdin"),
         # The firmware state is undone separately, because older state may have existed.
-        undo=("virsh", "undefine", name, "--keep-nvram", "--keep-tpm"),
-        mine=require_output("virsh", "domblklist", name, says=disk) if disk else None,
+        undo=("virsh", "undefine", domain, "--keep-nvram", "--keep-tpm"),
+        mine=require_output("virsh", "domblklist", domain, says=disk) if disk else None,
     )
-    yield from plan_restore_non_disk_data(Vm(restored.xml), restored.state, restored.copies)
+    yield from plan_restore_non_disk_data(vm, restored.state, restored.copies)
     yield replace(defined, input=restored.xml, proofs=(free,))
     if restored.autostart:
-        yield command("virsh", "autostart", name)
+        yield command("virsh", "autostart", domain)
 
 
 def plan_restore_disk(

@@ -14,6 +14,7 @@ from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.progress import warn
 from agent.core.wait import poll_until
+from agent.node.hypervisor import identify_vm
 
 STOP_SECONDS = 10
 WARNING_PATTERN = re.compile(r"WARNING \S+ \S+ - (?P<function>\S+) \[[^]]*\]: (?P<text>.*)")
@@ -51,8 +52,9 @@ def run_backup_tool(guest: str, socket: Path, call: Callable[[], object]) -> obj
         with uninterruptible():
             _stop_nbd_servers(f"{socket}.")
             with suppress(SlipwayError):
-                run(["sh", "-c", END_JOB_SCRIPT, "sh", guest, socket, f"{socket}."], check=False)
-                run(["virsh", "domfsthaw", guest], check=False)
+                domain = identify_vm(guest)
+                run(["sh", "-c", END_JOB_SCRIPT, "sh", domain, socket, f"{socket}."], check=False)
+                run(["virsh", "domfsthaw", domain], check=False)
         raise
 
 

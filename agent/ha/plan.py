@@ -34,6 +34,7 @@ from agent.ha.model import (
 )
 from agent.ha.node_dependencies import HINT as TIES_HINT
 from agent.ha.transaction import make_resource_exists_check, plan_cib_transaction
+from agent.node.hypervisor import identify_vm
 
 GROUP_NAME_PATTERN = re.compile(r"[a-z][a-z0-9-]{0,40}")
 MAX_PRIORITY = 999
@@ -158,7 +159,8 @@ def plan_ha_add(
         {k: v for k, v in DEFAULT_CLUSTER_PROPERTIES.items() if k not in situation.properties},
     )
     kind, name = parse_guest_key(candidate.key)
-    undefine = command("virsh", "undefine", name, "--keep-nvram", "--keep-tpm")
+    domain = identify_vm(name) if kind == "vm" else name
+    undefine = command("virsh", "undefine", domain, "--keep-nvram", "--keep-tpm")
     # Pacemaker also undefines the VM when it starts the VM here.
     gone = require_absent(
         "test",
@@ -415,8 +417,8 @@ def plan_ha_remove(
 
 def plan_define_from_copy(key: str) -> tuple[Command, ...]:
     """Return the commands that define a VM in libvirt from its copy."""
-    name = parse_guest_key(key)[1]
-    undo = ("virsh", "undefine", name, "--keep-nvram", "--keep-tpm")
+    domain = identify_vm(parse_guest_key(key)[1])
+    undo = ("virsh", "undefine", domain, "--keep-nvram", "--keep-tpm")
     return (command("virsh", "define", definition_copy_path(key), undo=undo),)
 
 

@@ -22,8 +22,9 @@ QEMU_USER = "libvirt-qemu"
 # While this file exists, slipway-resume.service starts the autostart guests, in their order.
 ORDERED_START = Path("/run/slipway/ordered-start")
 SAVED_MEMORY = "its memory is saved"
-# virsh takes such a name for the ID or the UUID of another VM.
+# virsh takes such a name for the ID or the UUID of another VM. `start` and `domid` accept no ID.
 AMBIGUOUS_VM_NAME = re.compile(r"\s*\+?[0-9]+|[0-9a-fA-F\s-]{36}")
+NO_VM = "00000000-0000-0000-0000-000000000000"
 # With these, `virsh undefine` accepts every VM, and keeps its UEFI variables and TPM state.
 UNDEFINE_OPTIONS = (
     *("--managed-save", "--snapshots-metadata", "--checkpoints-metadata"),
@@ -163,10 +164,19 @@ def read_definition(name: str, uri: str = SYSTEM_URI, *, stored: bool = False) -
             raise
 
 
-def identify_vm(name: str) -> str:
-    """Return a VM's name for virsh, or its UUID if the name is ambiguous. Raises TransientError."""
-    xml = read_definition(name) if AMBIGUOUS_VM_NAME.fullmatch(name) else None
-    return ElementTree.fromstring(xml).findtext("uuid", name) if xml else name
+def choose_vm_identifier(name: str, uuid: str) -> str:
+    """Return a VM's name for virsh, or its UUID if the name is ambiguous. Pure.
+
+    Without a UUID, an ambiguous name gives an identifier that matches no VM.
+    """
+    return (uuid or NO_VM) if AMBIGUOUS_VM_NAME.fullmatch(name) else name
+
+
+def identify_vm(name: str, uri: str = SYSTEM_URI) -> str:
+    """Like `choose_vm_identifier`, with the UUID that libvirt has now. Raises TransientError."""
+    xml = read_definition(name, uri) if AMBIGUOUS_VM_NAME.fullmatch(name) else None
+    uuid = ElementTree.fromstring(xml).findtext("uuid", "") if xml else ""
+    return choose_vm_identifier(name, uuid)
 
 
 def list_active_vms(uri: str = SYSTEM_URI) -> dict[str, bool]:

@@ -74,7 +74,7 @@ def plan_power_action(
         return tuple(load_driver("vm" if kind == "machine" else kind).plan_start(name))
     if kind == "container":
         return (lxc.plan_lxc_stop(name, force=force),)
-    return (command(*power.VIRSH, "destroy" if force else "shutdown", "--domain", name),)
+    return (command(*power.make_vm_argv("destroy" if force else "shutdown", name)),)
 
 
 def plan_vm_start(name: str) -> Commands:

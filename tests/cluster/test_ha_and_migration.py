@@ -17,6 +17,7 @@ from image.tryout.wait import wait_until
 from tests.cluster.laboratory import Laboratory, record
 from tests.cluster.members import (
     ENABLE_SECONDS,
+    MOVED_SECONDS,
     Members,
     define,
     domain,
@@ -234,6 +235,59 @@ def test_replication_has_keys_and_a_timer_where_the_guest_is(members: Members) -
     assert said(second, "replicate", "list") == {"jobs": [], "newer": []}
     timers = first.run(["systemctl", "list-timers", "--all", "--no-pager"]).stdout
     assert "slipway-replicate" not in timers
+
+
+def read_id(node: Node, name: str) -> int:
+    return int(node.run(["virsh", "domid", name]).stdout)
+
+
+def start_with_equal_ids(nodes: dict[str, Node]) -> int:
+    """Start a VM of each name on its node, and return the ID that they all have."""
+    for name, node in nodes.items():
+        define(node, domain(name))
+        node.run(["virsh", "start", name])
+    highest = max(read_id(node, name) for name, node in nodes.items())
+    for name, node in nodes.items():
+        while read_id(node, name) < highest:
+            node.run(["virsh", "destroy", name])
+            node.run(["virsh", "start", name])
+    return highest
+
+
+def test_a_vm_that_is_named_like_the_id_of_another_is_not_taken_for_it(members: Members) -> None:
+    first, second, _ = members
+    others = {"other1": first, "other2": second}
+    name = str(number := start_with_equal_ids(others))
+
+    def run_and_check(*argv: str, runs_on: Node | None) -> None:
+        first.run(["slipway", *argv], timeout=MOVED_SECONDS)
+        assert [node for node in members if name in running(node)] == [runs_on] * bool(runs_on)
+        for other, node in others.items():
+            assert read_id(node, other) == number and other in defined(node)
+            assert node.run(["virsh", "domstate", other]).stdout.strip() == "running"
+            assert other not in node.run(["virsh", "list", "--name", "--autostart"]).stdout
+
+    small = ("--no-kvm", "--memory", "64M", "--disk", "8M", "--boot", "disk")
+    run_and_check("vm", "create", name, *small, "--start-at-boot", runs_on=None)
+    run_and_check("vm", "start", name, runs_on=first)
+    run_and_check("backup", "run", name, "--to", "/var/backups", runs_on=first)
+    run_and_check("migrate", name, "node2", runs_on=second)
+    run_and_check("vm", "stop", name, "--force", runs_on=None)
+    run_and_check("migrate", name, "node1", runs_on=None)
+    run_and_check("vm", "delete", name, "--yes", runs_on=None)
+    run_and_check("backup", "restore", name, "--from", "/var/backups", runs_on=None)
+    assert name in first.run(["virsh", "list", "--name", "--all", "--autostart"]).stdout.split()
+    run_and_check("vm", "delete", name, "--yes", runs_on=None)
+
+    define(first, domain(name))
+    wait_for_owner(second, name, "node1")
+    run_and_check("vm", "start", name, runs_on=first)
+    run_and_check("ha", "add", name, runs_on=first)
+    wait_for_ha(first, name, "node1")
+    run_and_check("migrate", name, "node2", runs_on=second)
+    assert f"{name}: live migration from node1 succeeded" in journal(second)
+    run_and_check("ha", "remove", name, runs_on=second)
+    assert name in defined(second)
 
 
 def journal(node: Node) -> str:

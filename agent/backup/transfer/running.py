@@ -54,7 +54,8 @@ def open_running_disks(
     """Yield the disks by target, while the VM continues to write. Raises SlipwayError, OSError."""
     prefix = f"{SCRATCH_DIR / vm.uuid}."
     socket = Path(f"{prefix}socket")
-    arguments = ("sh", vm.name, str(socket), prefix)
+    domain = hypervisor.choose_vm_identifier(vm.name, vm.uuid)
+    arguments = ("sh", domain, str(socket), prefix)
 
     def end_job() -> None:
         run(["sh", "-c", END_JOB_SCRIPT, *arguments], check=False)
@@ -69,7 +70,7 @@ def open_running_disks(
             watchdog.send("frozen\n")
             with _frozen(vm):
                 request = _format_job(targets, socket, prefix)
-                run(["virsh", "backup-begin", vm.name, "/dev/stdin"], input=request)
+                run(["virsh", "backup-begin", domain, "/dev/stdin"], input=request)
             watchdog.send("thawed\n")
         raise_if_cancelled()
         is_over = threading.Event()
@@ -82,7 +83,7 @@ def open_running_disks(
                     return end_job()
 
         threading.Thread(target=watch_space, daemon=True).start()
-        job = ElementTree.fromstring(run(["virsh", "backup-dumpxml", vm.name]).stdout)
+        job = ElementTree.fromstring(run(["virsh", "backup-dumpxml", domain]).stdout)
         nodes = {x.get("name", ""): f"libvirt-{x.get('index')}-format" for x in job.iter("disk")}
         exports = {each: stack.enter_context(connect_to_export(socket, each)) for each in targets}
         yield tracking.stamp_disks(exports, nodes, socket)
@@ -145,7 +146,7 @@ def _frozen(vm: Vm) -> Iterator[None]:
 
 def _call_agent(name: str, verb: str, *, report: bool) -> bool:
     try:
-        run(["virsh", f"domfs{verb}", "--domain", name])
+        run(["virsh", f"domfs{verb}", "--domain", hypervisor.identify_vm(name)])
     except SlipwayError as error:
         reason = error.output if isinstance(error, CommandFailed) else str(error)
         if report:

@@ -23,6 +23,7 @@ from agent.core.foreground import run_in_foreground
 from agent.core.wait import poll_until
 from agent.guests.power import VIRSH
 from agent.guests.vm import model, operations
+from agent.node.hypervisor import SYSTEM_URI, identify_vm
 
 
 def add_parsers(actions: Subcommands) -> None:
@@ -181,4 +182,5 @@ def open_console(options: argparse.Namespace) -> int:
         )
     virsh = ("virsh", "--connect", console.uri) if is_remote else VIRSH
     force = ("--force",) if options.force else ()
-    return run_in_foreground((*virsh, "console", "--domain", options.name, *force))
+    domain = identify_vm(options.name, console.uri if is_remote else SYSTEM_URI)
+    return run_in_foreground((*virsh, "console", "--domain", domain, *force))

@@ -18,6 +18,7 @@ from agent.definitions.lxc.model import SYNC_SNAPSHOT_PREFIX
 from agent.definitions.replication_records import ReplicationJob
 from agent.ha.model import HaPlacement
 from agent.ha.transfers.model import Route
+from agent.node.hypervisor import identify_vm
 from agent.node.storage import StorageKind
 
 SSH_DIR = Path("/etc/slipway/replication")
@@ -260,7 +261,7 @@ def plan_snapshots(what: GuestDisks, name: str, *, pause: bool = False) -> tuple
     )
     if not pause:
         return commands
-    vm = ("--domain", parse_guest_key(what.key)[1])
+    vm = ("--domain", identify_vm(parse_guest_key(what.key)[1]))
     resume = ("virsh", "resume", *vm)
     return (command("virsh", "suspend", *vm, undo=resume), *commands, command(*resume))
 

@@ -14,6 +14,7 @@ from agent.definitions.keys import parse_guest_key
 from agent.ha.replication import plan, snapshots
 from agent.ha.replication.diverged_disks import list_snapshots
 from agent.ha.transfers.model import Route
+from agent.node.hypervisor import identify_vm
 
 
 @dataclass
@@ -76,7 +77,8 @@ def _copy_quota(node: str, dataset: str) -> bool:
 
 
 def _is_running(name: str) -> bool:
-    return run(["virsh", "domstate", "--domain", name], check=False).stdout.strip() == "running"
+    argv = ["virsh", "domstate", "--domain", identify_vm(name)]
+    return run(argv, check=False).stdout.strip() == "running"
 
 
 def _verify(node: str, dataset: str, name: str, output: str) -> None:

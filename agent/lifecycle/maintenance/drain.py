@@ -49,7 +49,7 @@ from agent.lifecycle.maintenance.model import (
     parse_maintenance_records,
 )
 from agent.lifecycle.maintenance.plan import check_drain_plan
-from agent.node import config
+from agent.node import config, hypervisor
 from agent.node.guest_lock import lock_guest, lock_guests
 from agent.storage.ceph.availability import check_node_may_stop
 from agent.storage.drbd.availability import wait_until_node_may_stop, wait_until_node_serves
@@ -153,8 +153,8 @@ def drain_for_shutdown(own: str, seconds: float, shared: RecordStore = Cib()) ->
     mover.join(limit)
     if mover.is_alive():
         log.warning("drain timed out after %g seconds; shutting down the remaining guests", limit)
-        for name in vms:
-            run(["virsh", "domjobabort", name], check=False)
+        for domain in vms:
+            run(["virsh", "domjobabort", domain], check=False)
         mover.join(ABORT_SECONDS)
 
 
@@ -166,7 +166,7 @@ def _leave(own: str, end: float, vms: set[str], shared: RecordStore) -> None:
             if time.monotonic() >= end:
                 return
             if row.fate == "moves" and row.kind == "machine":
-                vms.add(row.name)
+                vms.add(hypervisor.identify_vm(row.name))
             try:
                 _give(row, own, shared, shutdown.RESUME_DIR)
             except SlipwayError as error:

@@ -112,11 +112,11 @@ def _check_disks(what: MigratingGuest) -> None:
 @contextmanager
 def _cancelled_after(seconds: float, name: str) -> Iterator[None]:
     """Have libvirt abort the VM's migration after this time. The VM keeps running here."""
-    expired = threading.Event()
+    expired, domain = threading.Event(), hypervisor.identify_vm(name)
 
     def cancel() -> None:
         expired.set()
-        run(["virsh", "domjobabort", name], check=False)
+        run(["virsh", "domjobabort", domain], check=False)
 
     timer = threading.Timer(seconds, cancel)
     timer.daemon = True
@@ -151,15 +151,16 @@ def _begin(move: MigrationPlan, name: str, node: str) -> None:
 
 def _abort_job(name: str) -> bool:
     """End a migration that has outlived virsh, and return whether it has ended."""
-    if not _has_job(name):
+    domain = hypervisor.identify_vm(name)
+    if not _has_job(domain):
         return True
-    run(["virsh", "domjobabort", name], check=False)
-    return not poll_until(lambda active: not active, lambda: _has_job(name), ABORT_SECONDS)
+    run(["virsh", "domjobabort", domain], check=False)
+    return not poll_until(lambda active: not active, lambda: _has_job(domain), ABORT_SECONDS)
 
 
-def _has_job(name: str) -> bool:
+def _has_job(domain: str) -> bool:
     # The types 1 and 2 are VIR_DOMAIN_JOB_BOUNDED and VIR_DOMAIN_JOB_UNBOUNDED.
-    output = run(["virsh", "domjobinfo", "--rawstats", "--domain", name], check=False).stdout
+    output = run(["virsh", "domjobinfo", "--rawstats", "--domain", domain], check=False).stdout
     return bool(re.match(r"Job type: [12]\b", output))
 
 

@@ -30,7 +30,7 @@ from agent.ha.placement.enforcement import update_constraints
 from agent.ha.plan import MIGRATION_URI, build_migrate_options
 from agent.ha.transfers.model import Route
 from agent.network.guest_networks.needs import NetworkNeed, NodeNetworks, check_network_needs
-from agent.node.hypervisor import Volume
+from agent.node.hypervisor import Volume, choose_vm_identifier
 
 # This equals Pacemaker's timeout for migrate_to.
 MIGRATION_TIMEOUT_SECONDS = 3600
@@ -256,11 +256,11 @@ def plan_migration(
     if moving.resource is not None:
         return MigrationPlan((*snapshots, plan_ha_move(moving, moving.resource, node, cluster)))
     _check_target(moving, node, target)
-    local = _local(moving)
+    local, domain = _local(moving), choose_vm_identifier(name, moving.uuid)
     how = (
         *_migrate_arguments(moving, node, target.channel),
         "--persistent",
-        name,
+        domain,
         member_uri(node),
     )
     migrate = replace(command("virsh", "migrate", *how), proofs=moving.unchanged)
@@ -275,11 +275,11 @@ def plan_migration(
         finish=(
             plan_call(partial(transfer_claim, "vm", name, node), "guest", "give", "vm", name, node),
             *(
-                (command("virsh", "--connect", member_uri(node), "autostart", name),)
+                (command("virsh", "--connect", member_uri(node), "autostart", domain),)
                 if moving.autostart
                 else ()
             ),
-            command("virsh", "undefine", name, "--keep-nvram", "--keep-tpm"),
+            command("virsh", "undefine", domain, "--keep-nvram", "--keep-tpm"),
         ),
         forget=_delete_local_disks(moving, local, cluster.own),
     )

@@ -219,7 +219,9 @@ def read_migration_progress(name: str, node: str) -> tuple[int, int]:
 
     Raises SlipwayError if no transfer is running.
     """
-    argv = ["virsh", "--connect", _select_uri(node), "domjobinfo", "--rawstats", "--domain", name]
+    uri = _select_uri(node)
+    domain = hypervisor.identify_vm(name, uri)
+    argv = ["virsh", "--connect", uri, "domjobinfo", "--rawstats", "--domain", domain]
     output = run(argv, timeout=JOB_QUERY_SECONDS).stdout
     values = dict(re.findall(r"^data_(processed|remaining): ([0-9]+)$", output, re.MULTILINE))
     if len(values) < 2:

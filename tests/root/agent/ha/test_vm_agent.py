@@ -5,6 +5,7 @@ import os
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
+from uuid import UUID
 
 import pytest
 
@@ -34,6 +35,7 @@ case $1 in
 domjobinfo) [ -e {JOB} ] && echo 'Job type:    Unbounded' || echo 'Job type:    None' ;;
 domjobabort) rm {JOB} && echo aborted >>{SAID} ;;
 esac"""
+RUNNING_UUID = "6695eb01-f6a4-8304-79aa-97f2502e193f"
 PREPARE = '[ "$2 $3" = "prepare-migration node2" ] && echo "${4#--options=}"'
 
 
@@ -70,6 +72,17 @@ def test_a_copy_that_no_claim_names_is_refreshed_before_the_start(status, first)
     digest = hashlib.sha256((ROOT / "vm-web.xml").read_bytes()).hexdigest()
     stand_in("cibadmin", f'case "$*" in *guest-vm-web*{digest}*) exit {status} ;; esac; exit 1')
     assert ask("start")[1][0].startswith(first)
+
+
+@pytest.mark.parametrize(("uuid", "status"), [(UUID(int=1), 7), (RUNNING_UUID, 0)])
+def test_a_name_is_not_taken_for_the_id_of_another_vm(uuid, status):
+    """The only VM of libvirt's test driver runs with the ID 1."""
+    config = ROOT / "vm-1.xml"
+    config.write_text(f"<domain>\n  <name>1</name>\n  <uuid>{uuid}</uuid>\n</domain>\n")
+    stand_in("virsh", 'exec /usr/bin/virsh "$@"')
+    parameters = {"OCF_RESKEY_config": str(config), "OCF_RESKEY_hypervisor": "test:///default"}
+    environment = {"OCF_ROOT": "/usr/lib/ocf", **parameters}
+    assert run([AGENT, "VirtualDomain", "monitor"], check=False, env=environment).status == status
 
 
 def test_memory_is_restored_only_while_its_rollback_waits():
