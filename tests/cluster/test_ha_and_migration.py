@@ -14,6 +14,7 @@ from collections.abc import Iterator
 import pytest
 
 from image.tryout.wait import wait_until
+from tests.cluster.guests import start_bridge
 from tests.cluster.laboratory import Laboratory, record
 from tests.cluster.members import (
     ENABLE_SECONDS,
@@ -268,7 +269,10 @@ def test_a_vm_that_is_named_like_the_id_of_another_is_not_taken_for_it(members: 
             assert other not in node.run(["virsh", "list", "--name", "--autostart"]).stdout
 
     small = ("--no-kvm", "--memory", "64M", "--disk", "8M", "--boot", "disk")
-    run_and_check("vm", "create", name, *small, "--start-at-boot", runs_on=None)
+    start_bridge(first)
+    run_and_check("vm", "create", name, *small, "--node", "node1", "--start-at-boot", runs_on=None)
+    # These nodes cannot create tap devices.
+    run_and_check("vm", "nic", "remove", name, "net0", runs_on=None)
     run_and_check("vm", "start", name, runs_on=first)
     run_and_check("backup", "run", name, "--to", "/var/backups", runs_on=first)
     run_and_check("migrate", name, "node2", runs_on=second)

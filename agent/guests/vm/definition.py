@@ -106,9 +106,10 @@ def lock_vm(name: str, operation: str, *, skip: bool = False) -> Iterator[VmStat
     """
     with lock_owned_guest("vm", name, operation, _read_with_quorum, skip=skip) as vm:
         if not vm.resource and vm.running and name not in hypervisor.list_persistent_vms():
+            domain = hypervisor.identify_vm(name)
             raise SlipwayError(
                 f"the VM {name} is transient, so it has no definition to change",
-                hint=f"To define it, run: virsh dumpxml {name} | virsh define /dev/stdin",
+                hint=f"To define it, run: virsh dumpxml {domain} | virsh define /dev/stdin",
                 code=ErrorCode.CONFLICT,
             )
         yield vm
@@ -226,6 +227,8 @@ def plan_new_definition(definition: Vm) -> tuple[Command, ...]:
 
 def make_identity_check(name: str, uuid: str) -> Precondition:
     """Verify that the VM of this name has this UUID. libvirt may finish a call that has failed."""
+    if hypervisor.AMBIGUOUS_VM_NAME.fullmatch(name):
+        return require_output(*VIRSH, "domname", "--domain", uuid, says=name)
     return require_output(*VIRSH, "domuuid", "--domain", name, says=uuid.lower())
 
 

@@ -165,9 +165,9 @@ def _leave(own: str, end: float, vms: set[str], shared: RecordStore) -> None:
         for row in query.read_drain_plan(own).rows:
             if time.monotonic() >= end:
                 return
-            if row.fate == "moves" and row.kind == "machine":
-                vms.add(hypervisor.identify_vm(row.name))
             try:
+                if row.fate == "moves" and row.kind == "machine":
+                    vms.add(hypervisor.identify_vm(row.name))
                 _give(row, own, shared, shutdown.RESUME_DIR)
             except SlipwayError as error:
                 log.warning("%s %s is shut down: %s", row.kind, row.name, error)

@@ -77,20 +77,21 @@ def _choose_channel(what: MigratingGuest, node: str, own: str, dry_run: bool) ->
 
 def _run_migration(move: MigrationPlan, what: MigratingGuest, node: str, route: Route) -> None:
     name = parse_guest_key(what.key)[1]
+    domain = hypervisor.choose_vm_identifier(name, what.uuid)
     raise_if_cancelled()
     with ExitStack() as committed:
         if what.resource:
             # Pacemaker restarts a VM whose migration is aborted.
             committed.enter_context(uninterruptible())
-            _begin(move, name, node)
+            _begin(move, name, domain, node)
         elif not what.runs:
             # The plan's last step defers a cancellation.
             run_plan(move.begin, _report_and_run, undo=lambda: _is_absent_from(name, node))
             committed.enter_context(uninterruptible())
         else:
             try:
-                with _cancelled_after(compute_migration_timeout(what, route), name):
-                    _begin(move, name, node)
+                with _cancelled_after(compute_migration_timeout(what, route), name, domain):
+                    _begin(move, name, domain, node)
                 committed.enter_context(uninterruptible())
             except KeyboardInterrupt:
                 # The target also lists a VM that is still arriving, so it must have left here.
@@ -110,9 +111,9 @@ def _check_disks(what: MigratingGuest) -> None:
 
 
 @contextmanager
-def _cancelled_after(seconds: float, name: str) -> Iterator[None]:
+def _cancelled_after(seconds: float, name: str, domain: str) -> Iterator[None]:
     """Have libvirt abort the VM's migration after this time. The VM keeps running here."""
-    expired, domain = threading.Event(), hypervisor.identify_vm(name)
+    expired = threading.Event()
 
     def cancel() -> None:
         expired.set()
@@ -134,7 +135,7 @@ def _cancelled_after(seconds: float, name: str) -> Iterator[None]:
         timer.cancel()
 
 
-def _begin(move: MigrationPlan, name: str, node: str) -> None:
+def _begin(move: MigrationPlan, name: str, domain: str, node: str) -> None:
     has_begun = False
 
     def run_step(argv: Sequence[Argument], **options: object) -> ProcessResult:
@@ -144,14 +145,13 @@ def _begin(move: MigrationPlan, name: str, node: str) -> None:
 
     def may_undo() -> bool:
         # If the target is unreachable, the VM may have arrived there.
-        return (not has_begun or _abort_job(name)) and _is_active_on(name, node) is False
+        return (not has_begun or _abort_job(domain)) and _is_active_on(name, node) is False
 
     run_plan(move.begin, run_step, undo=may_undo)
 
 
-def _abort_job(name: str) -> bool:
+def _abort_job(domain: str) -> bool:
     """End a migration that has outlived virsh, and return whether it has ended."""
-    domain = hypervisor.identify_vm(name)
     if not _has_job(domain):
         return True
     run(["virsh", "domjobabort", domain], check=False)

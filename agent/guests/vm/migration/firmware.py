@@ -22,9 +22,10 @@ def send_firmware(name: str, node: str) -> None:
     vm = Vm(xml)
     for other in hypervisor.list_domain_definitions(there):
         if other.name == name or Vm(other.xml).uuid == vm.uuid:
+            domain = hypervisor.choose_vm_identifier(other.name, Vm(other.xml).uuid)
             raise SlipwayError(
                 f"{node} already has the VM {other.name}, with the name or UUID of {name}",
-                hint=f"if it is a leftover, run on {node}: virsh undefine --nvram {other.name}",
+                hint=f"if it is a leftover, run on {node}: virsh undefine --nvram {domain}",
             )
     files = state_files(vm)
     for part, content in read_unshared_firmware_files(vm).items():

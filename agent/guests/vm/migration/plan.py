@@ -333,7 +333,7 @@ def _check_target(moving: MigratingGuest, node: str, target: MigrationTarget) ->
     if name in target.guests:
         raise SlipwayError(
             f"{node} already has a VM named {name}",
-            hint=f"on {node}: virsh undefine {name}",
+            hint=f"on {node}: virsh undefine {choose_vm_identifier(name, 'UUID')}",
             code=ErrorCode.CONFLICT,
         )
     for disk in _local(moving):

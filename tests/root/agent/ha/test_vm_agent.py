@@ -85,6 +85,15 @@ def test_a_name_is_not_taken_for_the_id_of_another_vm(uuid, status):
     assert run([AGENT, "VirtualDomain", "monitor"], check=False, env=environment).status == status
 
 
+def test_such_a_vm_starts_with_the_uuid_of_its_refreshed_copy():
+    config, usual = ROOT / "vm-1.xml", ROOT / "resource.d/heartbeat/VirtualDomain"
+    usual.write_text("#!/bin/sh\nvirsh migrate-setspeed 1 1\n")
+    stand_in("cibadmin", "exit 105")
+    stand_in("slipway", f"echo '<uuid>{RUNNING_UUID}</uuid>' >{config}")
+    stand_in("virsh", f'echo "$*" >>{SAID}')
+    assert ask("start", config=str(config))[1] == [f"migrate-setspeed {RUNNING_UUID} 1"]
+
+
 def test_memory_is_restored_only_while_its_rollback_waits():
     request = RESUME_DIR / "vm-web"
     stand_in("virsh", f'echo "$*" >>{SAID}')
