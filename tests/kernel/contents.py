@@ -9,12 +9,18 @@ from pathlib import Path
 from agent.core.command_plan import run_plan
 from agent.core.process import run
 from agent.core.wait import wait_until
+from agent.node.storage import MOUNTS
+from agent.storage.ceph.model import FILE_SYSTEM
+from agent.storage.ceph.pools import DATA_POOL
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.model import estimate_image_data
 from agent.storage.volumes.network import RbdVolume
 from agent.storage.volumes.raw_files import RawFileSystem
+from tests.kernel import OTHER_HOST
+from tests.kernel.node import start_server
 
 MIB = 1 << 20
+OBJECT_BYTES = 4 * MIB
 
 
 def qemu_io(volume, *commands):
@@ -92,6 +98,13 @@ class Files:
         run_plan((*volume.plan_limit(self.SIZE), *volume.plan_close()))
 
 
+def count_objects(path):
+    """CephFS derives a file's blocks from its size, so only the data pool shows its holes."""
+    account = ("--id", FILE_SYSTEM, "--key", start_server("cephfs").strip())
+    listing = ["rados", "--conf=/dev/null", "-m", OTHER_HOST, *account, "--pool", DATA_POOL, "ls"]
+    return sum(x.startswith(f"{path.stat().st_ino:x}.") for x in run(listing).stdout.split())
+
+
 def measure_usage(volume):
     """Return a number of bytes that falls when the storage gets space back."""
     run(["sh", "-c", "sync; [ ! -e /sys/module/zfs ] || zpool sync"])
@@ -100,8 +113,10 @@ def measure_usage(volume):
         # Ceph maps only whole objects. What a client has discarded reads as zeros.
         return estimate_image_data(device.image)
     if volume.shared and isinstance(volume, FileVolume | RawFileSystem):
+        if (path := Path(volume.source.path)).is_relative_to(MOUNTS / "cephfs"):
+            return count_objects(path) * OBJECT_BYTES
         # SMB closes a file a second late, and does not update its size until then.
-        handles = ["grep", "--quiet", Path(volume.source.path).name, "/proc/fs/cifs/open_files"]
+        handles = ["grep", "--quiet", path.name, "/proc/fs/cifs/open_files"]
         wait_until(lambda: run(handles, check=False).status, 30, "the file to be closed")
-        return int(run(["stat", "--cached=never", "--format=%b", volume.source.path]).stdout) * 512
+        return int(run(["stat", "--cached=never", "--format=%b", path]).stdout) * 512
     return -volume.measure_space().free
