@@ -10,14 +10,12 @@ from agent.core.command_plan import run_plan
 from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.node.storage import MOUNTS
-from agent.storage.ceph.model import FILE_SYSTEM
 from agent.storage.ceph.pools import DATA_POOL
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.model import estimate_image_data
 from agent.storage.volumes.network import RbdVolume
 from agent.storage.volumes.raw_files import RawFileSystem
-from tests.kernel import OTHER_HOST
-from tests.kernel.node import start_server
+from tests.kernel.inside import ask
 
 MIB = 1 << 20
 OBJECT_BYTES = 4 * MIB
@@ -100,9 +98,7 @@ class Files:
 
 def count_objects(path):
     """CephFS derives a file's blocks from its size, so only the data pool shows its holes."""
-    account = ("--id", FILE_SYSTEM, "--key", start_server("cephfs").strip())
-    listing = ["rados", "--conf=/dev/null", "-m", OTHER_HOST, *account, "--pool", DATA_POOL, "ls"]
-    return sum(x.startswith(f"{path.stat().st_ino:x}.") for x in run(listing).stdout.split())
+    return sum(x.startswith(f"{path.stat().st_ino:x}.") for x in ask(objects=DATA_POOL))
 
 
 def measure_usage(volume):

@@ -60,11 +60,16 @@ class Machine:
 
     def receive_result(self, node):
         while "result" not in (message := json.loads(self.ports[node].readline())):
-            if (kind := message.get("server")) and kind not in self.secrets:
-                self.secrets[kind] = self.start_server(kind)
-            answer = self.secrets[kind] if kind else self.run("node2", message["call"])
-            print(json.dumps(answer), file=self.ports[node], flush=True)
+            print(json.dumps(self.answer(message)), file=self.ports[node], flush=True)
         return message["result"]
+
+    def answer(self, message):
+        if pool := message.get("objects"):
+            listing = ["rados", "--conf", WORK / "ceph/ceph.conf", "--pool", pool, "ls"]
+            return run(listing, timeout=SECONDS).stdout.split()
+        if (kind := message.get("server")) and kind not in self.secrets:
+            self.secrets[kind] = self.start_server(kind)
+        return self.secrets[kind] if kind else self.run("node2", message["call"])
 
     def start_server(self, kind):
         """Return the secret of its account."""
