@@ -68,7 +68,7 @@ def uplink(host):
 @pytest.fixture(scope="module")
 def installed(host, uplink):
     """The host with the packages, and every port that was open while apt ran."""
-    run(["cp", "--archive", "--link", OUT / "repository", host.folder / "repository"])
+    run(["cp", "--archive", "--reflink=auto", OUT / "repository", host.folder / "repository"])
     (place := host.root / REPOSITORY.lstrip("/")).mkdir()
     run(["mount", "--bind", host.folder / "repository", place])
     restart(host)
