@@ -23,7 +23,6 @@ from agent.core.foreground import run_in_foreground
 from agent.core.wait import poll_until
 from agent.guests.power import VIRSH
 from agent.guests.vm import model, operations
-from agent.node.hypervisor import SYSTEM_URI, identify_vm
 
 
 def add_parsers(actions: Subcommands) -> None:
@@ -182,5 +181,5 @@ def open_console(options: argparse.Namespace) -> int:
         )
     virsh = ("virsh", "--connect", console.uri) if is_remote else VIRSH
     force = ("--force",) if options.force else ()
-    domain = identify_vm(options.name, console.uri if is_remote else SYSTEM_URI)
+    domain = console.domain or options.name
     return run_in_foreground((*virsh, "console", "--domain", domain, *force))

@@ -25,17 +25,21 @@ from agent.guests.vm.definition import lock_vm, read_vm
 from agent.guests.vm.details import VmDetails
 from agent.guests.vm.model import VmQuery, VmRequest, locate_vm
 from agent.node.guest_lock import lock_guest
-from agent.node.hypervisor import SYSTEM_URI
+from agent.node.hypervisor import SYSTEM_URI, identify_vm
 
 ADMINISTRATOR = Role.ADMINISTRATOR
 TRIM_SECONDS = 600
 
 
 class VmConsole(LenientModel):
-    """The node of a running VM, and the URI at which other members reach that node's libvirt."""
+    """The node of a running VM, and the URI at which other members reach that node's libvirt.
+
+    `domain` identifies the VM to virsh. A node with an older release does not report it.
+    """
 
     node: str
     uri: str
+    domain: str = ""
 
 
 def _locate_power(request: VmRequest) -> str:
@@ -209,4 +213,4 @@ def find_vm_console(request: VmQuery) -> VmConsole:
     power.require_running(read_vm(request.name))
     node = local_node_name()
     uri = member_uri(node) if local_daemons.is_cluster_configured() else SYSTEM_URI
-    return VmConsole(node=node, uri=uri)
+    return VmConsole(node=node, uri=uri, domain=identify_vm(request.name))
