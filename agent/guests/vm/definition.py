@@ -106,7 +106,7 @@ def lock_vm(name: str, operation: str, *, skip: bool = False) -> Iterator[VmStat
     """
     with lock_owned_guest("vm", name, operation, _read_with_quorum, skip=skip) as vm:
         if not vm.resource and vm.running and name not in hypervisor.list_persistent_vms():
-            domain = hypervisor.identify_vm(name)
+            domain = hypervisor.choose_vm_identifier(name, vm.running.uuid)
             raise SlipwayError(
                 f"the VM {name} is transient, so it has no definition to change",
                 hint=f"To define it, run: virsh dumpxml {domain} | virsh define /dev/stdin",

@@ -25,7 +25,7 @@ from agent.guests.vm.definition import lock_vm, read_vm
 from agent.guests.vm.details import VmDetails
 from agent.guests.vm.model import VmQuery, VmRequest, locate_vm
 from agent.node.guest_lock import lock_guest
-from agent.node.hypervisor import SYSTEM_URI, identify_vm
+from agent.node.hypervisor import SYSTEM_URI, choose_vm_identifier
 
 ADMINISTRATOR = Role.ADMINISTRATOR
 TRIM_SECONDS = 600
@@ -210,7 +210,8 @@ def continue_vm(request: VmRequest) -> Plan:
 @operation("vm.console", role=ADMINISTRATOR, changes=False, locate=locate_vm)
 def find_vm_console(request: VmQuery) -> VmConsole:
     """Return where `virsh console` reaches a running VM."""
-    power.require_running(read_vm(request.name))
+    vm = read_vm(request.name)
+    power.require_running(vm)
     node = local_node_name()
     uri = member_uri(node) if local_daemons.is_cluster_configured() else SYSTEM_URI
-    return VmConsole(node=node, uri=uri, domain=identify_vm(request.name))
+    return VmConsole(node=node, uri=uri, domain=choose_vm_identifier(vm.name, vm.stored.uuid))
