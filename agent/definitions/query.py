@@ -116,6 +116,14 @@ def read_copy_digest(key: str) -> str | None:
         return None
 
 
+def read_copy_uuid(key: str) -> str:
+    """Return the UUID in a VM's copy; empty for a container, or without a readable copy."""
+    with suppress(FileNotFoundError, InvalidDefinitionError):
+        if parse_guest_key(key)[0] == "vm":
+            return Vm(definition_copy_path(key).read_text()).uuid
+    return ""
+
+
 def select_stored(claims: Mapping[str, OwnershipClaim]) -> frozenset[str]:
     """Return the guests whose claim holds a definition that this node can open."""
     cipher = DefinitionCipher()

@@ -34,7 +34,7 @@ from agent.ha.model import (
 )
 from agent.ha.node_dependencies import HINT as TIES_HINT
 from agent.ha.transaction import make_resource_exists_check, plan_cib_transaction
-from agent.node.hypervisor import identify_vm
+from agent.node.hypervisor import choose_vm_identifier
 
 GROUP_NAME_PATTERN = re.compile(r"[a-z][a-z0-9-]{0,40}")
 MAX_PRIORITY = 999
@@ -104,6 +104,7 @@ class HaCandidate:
         shared: Whether it is a container whose disks are all on shared storage.
         mappings: The nodes of each mapping that it uses.
         constraints: Those of its placement.
+        uuid: A VM's UUID.
     """
 
     key: str
@@ -116,6 +117,7 @@ class HaCandidate:
     shared: bool = False
     mappings: Mapping[str, frozenset[str]] = field(default_factory=dict)
     constraints: tuple[Element, ...] = ()
+    uuid: str = ""
 
 
 def plan_ha_add(
@@ -159,8 +161,7 @@ def plan_ha_add(
         {k: v for k, v in DEFAULT_CLUSTER_PROPERTIES.items() if k not in situation.properties},
     )
     kind, name = parse_guest_key(candidate.key)
-    domain = identify_vm(name) if kind == "vm" else name
-    undefine = command("virsh", "undefine", domain, "--keep-nvram", "--keep-tpm")
+    undefine = command(*_make_undefine_argv(name, candidate.uuid))
     # Pacemaker also undefines the VM when it starts the VM here.
     gone = require_absent(
         "test",
@@ -174,6 +175,10 @@ def plan_ha_add(
         *((undefine,) if kind == "vm" and candidate.defined else ()),
         *((_plan_undefine_container(candidate.key),) if candidate.shared else ()),
     )
+
+
+def _make_undefine_argv(name: str, uuid: str) -> tuple[str, ...]:
+    return "virsh", "undefine", choose_vm_identifier(name, uuid), "--keep-nvram", "--keep-tpm"
 
 
 def find_ha_resource(key: str, situation: HaClusterState) -> HaResource:
@@ -373,13 +378,14 @@ class HaRemovalPlan:
 
 
 def plan_ha_remove(
-    key: str, situation: HaClusterState, *, node: str | None, copied: bool
+    key: str, situation: HaClusterState, *, node: str | None, copied: bool, uuid: str = ""
 ) -> HaRemovalPlan:
     """Plan removing a guest from HA. It keeps running, as an ordinary guest of this node.
 
     Args:
         node: The node where the guest runs; None if it is stopped.
         copied: Whether this node has a copy of the definition.
+        uuid: The UUID in a VM's copy.
     """
     resource = find_ha_resource(key, situation).id
     if node is not None and node != situation.own:
@@ -403,7 +409,7 @@ def plan_ha_remove(
     delete = replace(resource_xml.plan_delete_resource(resource), final=True)
     return HaRemovalPlan(
         begin=(
-            *(plan_define_from_copy(key) if kind == "vm" else _restore_container(key)),
+            *(plan_define_from_copy(key, uuid) if kind == "vm" else _restore_container(key)),
             keep,
             delete,
         ),
@@ -415,10 +421,9 @@ def plan_ha_remove(
     )
 
 
-def plan_define_from_copy(key: str) -> tuple[Command, ...]:
+def plan_define_from_copy(key: str, uuid: str = "") -> tuple[Command, ...]:
     """Return the commands that define a VM in libvirt from its copy."""
-    domain = identify_vm(parse_guest_key(key)[1])
-    undo = ("virsh", "undefine", domain, "--keep-nvram", "--keep-tpm")
+    undo = _make_undefine_argv(parse_guest_key(key)[1], uuid)
     return (command("virsh", "define", definition_copy_path(key), undo=undo),)
 
 

@@ -165,7 +165,8 @@ def read_ha_candidate(name: str) -> HaCandidate:
     ties = describe_node_dependencies(
         read_vm_devices_and_settings(both), GuestOperation.FAILOVER, known_storages
     )
-    template = ["it is a template"] if read_metadata(Vm(texts[found])).template else []
+    vm = Vm(texts[found])
+    template = ["it is a template"] if read_metadata(vm).template else []
     return HaCandidate(
         key=found,
         claim=claim,
@@ -173,7 +174,8 @@ def read_ha_candidate(name: str) -> HaCandidate:
         copied=tuple(dict.fromkeys(disk.target for disk in disks)),
         ties=(*ties, *hypervisor.list_vm_snapshots_and_saved_state(plain), *template),
         datasets={str(disk): disk.dataset for disk in disks},
-        mappings=list_used_mappings(Vm(texts[found]).parts),
+        mappings=list_used_mappings(vm.parts),
+        uuid=vm.uuid,
     )
 
 

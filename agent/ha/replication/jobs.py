@@ -146,7 +146,7 @@ def read_guest_disks(name: str) -> GuestDisks:
     if kind == "vm":
         vm = Vm(text or definition_copy_path(key).read_text())
         what = plan.classify_vm_disks(key, claim, list_vm_disks(vm.xml, storages))
-        return plan.add_unreplicated_devices(what, vm.parts, storages)
+        return plan.add_unreplicated_devices(replace(what, uuid=vm.uuid), vm.parts, storages)
     # An HA-managed container's own file lacks the volumes that it got on another node.
     copy = definition_copy_path(key)
     if copy.exists() and (not text or key in parse_ha_resources(ha.read_cib())):

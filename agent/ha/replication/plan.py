@@ -18,7 +18,7 @@ from agent.definitions.lxc.model import SYNC_SNAPSHOT_PREFIX
 from agent.definitions.replication_records import ReplicationJob
 from agent.ha.model import HaPlacement
 from agent.ha.transfers.model import Route
-from agent.node.hypervisor import identify_vm
+from agent.node.hypervisor import choose_vm_identifier
 from agent.node.storage import StorageKind
 
 SSH_DIR = Path("/etc/slipway/replication")
@@ -55,6 +55,7 @@ class GuestDisks:
         others: Its local disks that are not on ZFS.
         refused: The parts that prevent a new job.
         omitted: The parts that a replica lacks.
+        uuid: A VM's UUID.
     """
 
     key: str
@@ -63,6 +64,7 @@ class GuestDisks:
     others: tuple[str, ...] = ()
     refused: tuple[str, ...] = ()
     omitted: tuple[str, ...] = ()
+    uuid: str = ""
 
 
 @dataclass(frozen=True)
@@ -261,9 +263,10 @@ def plan_snapshots(what: GuestDisks, name: str, *, pause: bool = False) -> tuple
     )
     if not pause:
         return commands
-    vm = ("--domain", identify_vm(parse_guest_key(what.key)[1]))
-    resume = ("virsh", "resume", *vm)
-    return (command("virsh", "suspend", *vm, undo=resume), *commands, command(*resume))
+    domain = choose_vm_identifier(parse_guest_key(what.key)[1], what.uuid)
+    resume = ("virsh", "resume", "--domain", domain)
+    suspend = command("virsh", "suspend", "--domain", domain, undo=resume)
+    return suspend, *commands, command(*resume)
 
 
 def plan_replication(what: GuestDisks, node: str, route: Route = Route()) -> tuple[Command, ...]:

@@ -14,7 +14,7 @@ from agent.definitions.keys import parse_guest_key
 from agent.ha.replication import plan, snapshots
 from agent.ha.replication.diverged_disks import list_snapshots
 from agent.ha.transfers.model import Route
-from agent.node.hypervisor import identify_vm
+from agent.node.hypervisor import list_active_vms
 
 
 @dataclass
@@ -51,7 +51,7 @@ def update_replica(what: plan.GuestDisks, node: str, route: Route = Route()) -> 
         snapshots.delete_conflicting_snapshots(node, dataset)
     unique = f"{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}-{secrets.token_hex(3)}"
     name = plan.make_snapshot_name(what, node, unique)
-    pause = len(plan.group_by_pool(what)) > 1 and _is_running(parse_guest_key(what.key)[1])
+    pause = len(plan.group_by_pool(what)) > 1 and _is_running_vm(what.key)
     run_plan(plan.plan_snapshots(what, name, pause=pause))
     sent = 0
     for dataset, each in zip(what.datasets, plan.plan_send(what, node, route), strict=True):
@@ -76,9 +76,9 @@ def _copy_quota(node: str, dataset: str) -> bool:
     return quota in ("-", "0") or run(asked.argv, check=False).status == 0
 
 
-def _is_running(name: str) -> bool:
-    argv = ["virsh", "domstate", "--domain", identify_vm(name)]
-    return run(argv, check=False).stdout.strip() == "running"
+def _is_running_vm(key: str) -> bool:
+    kind, name = parse_guest_key(key)
+    return kind == "vm" and list_active_vms().get(name, False)
 
 
 def _verify(node: str, dataset: str, name: str, output: str) -> None:

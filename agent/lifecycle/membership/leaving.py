@@ -151,9 +151,10 @@ def detach_guests(seen: GuestStateBeforeLeave, shared: RecordStore) -> None:
     This is safe to repeat. Raises SlipwayError.
     """
     for key in select_ha_guests_leaving(seen):
-        copied = key in seen.state.copies
+        node, copied = seen.places[key], key in seen.state.copies
+        uuid = definitions_query.read_copy_uuid(key)
         situation = ha.read_ha_cluster_state(seen.state.own)
-        removal = ha_plan.plan_ha_remove(key, situation, node=seen.places[key], copied=copied)
+        removal = ha_plan.plan_ha_remove(key, situation, node=node, copied=copied, uuid=uuid)
         refresh_copy_before_ha_removal(key)
         run_plan(removal.begin)
         run_plan(removal.finish, undo=False)

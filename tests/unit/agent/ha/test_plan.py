@@ -176,6 +176,14 @@ def test_a_guest_leaves_ha_and_goes_on(cib) -> None:
     assert "stop-orphan-resources" not in read_settings(cib(usual), "crm_config")
 
 
+def test_a_vm_that_is_named_like_an_id_is_undefined_by_its_uuid():
+    uuid = "8f1c3c52-52c1-4b0e-9d53-0d5c4f0c7a11"
+    _, added = plan_ha_add(replace(WEB, key="vm-7", uuid=uuid), None, HERE, failback=False)
+    there = replace(HERE, resources={"vm-7": UNDER_HA})
+    define, *_ = plan_ha_remove("vm-7", there, node=None, copied=True, uuid=uuid).begin
+    assert added.argv == define.undo == ("virsh", "undefine", uuid, "--keep-nvram", "--keep-tpm")
+
+
 def test_what_is_not_taken_out_of_ha() -> None:
     there = replace(HERE, resources={"vm-web": UNDER_HA})
     for situation, node, copied, words in (

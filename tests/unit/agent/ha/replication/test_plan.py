@@ -185,6 +185,12 @@ def test_a_vm_with_disks_in_two_pools_is_paused_for_its_snapshots():
     assert commands[0].undo == commands[-1].argv
 
 
+def test_a_vm_that_is_named_like_an_id_is_paused_by_its_uuid():
+    uuid = "8f1c3c52-52c1-4b0e-9d53-0d5c4f0c7a11"
+    suspend, _, resume = plan.plan_snapshots(replace(WEB, key="vm-7", uuid=uuid), "now", pause=True)
+    assert suspend.argv[-1] == resume.argv[-1] == uuid
+
+
 # What each realistic guest is refused for, and what else its replicas lack.
 EXPECTED = {
     "cloud-image": ("", "cloud-image-seed.iso"),
