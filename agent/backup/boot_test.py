@@ -92,7 +92,7 @@ def _delete_copies() -> None:
     named = (x for x in hypervisor.list_domain_definitions() if TEST_COPY_PATTERN.fullmatch(x.name))
     for vm in (Vm(each.xml) for each in named):
         if read_metadata(vm).description == DESCRIPTION:
-            run(["virsh", "destroy", "--domain", vm.name], check=False)
+            run(hypervisor.make_vm_argv("destroy", vm.name), check=False)
             delete_stopped_vm(VmRequest(name=vm.name))
     for name in filter(TEST_COPY_PATTERN.fullmatch, containers.list_containers()):
         text = containers.read_configuration(name)
@@ -149,7 +149,7 @@ def _prepare_boot(backup: Backup) -> tuple[int, Callable[[str, str, int], str]]:
 
 
 def _boot_vm(name: str, subject: str, timeout: int, *, had_agent: bool) -> str:
-    run(["virsh", "start", "--domain", name])
+    run(hypervisor.make_vm_argv("start", name))
     look = partial(_find_sign_of_life, name, subject, needs_agent=had_agent)
     if sign := poll_until(bool, look, timeout, POLL_SECONDS):
         return sign
@@ -195,7 +195,7 @@ def _find_sign_of_life(name: str, subject: str, *, needs_agent: bool) -> str:
     """Return what shows that the VM has booted, if anything. Raises SlipwayError if it stopped."""
     if not hypervisor.list_active_vms().get(name):
         raise SlipwayError(f"the {subject} has not come up: the VM has stopped or paused")
-    if run(["virsh", "qemu-agent-command", "--domain", name, PING], check=False).status == 0:
+    if run(hypervisor.make_vm_argv("qemu-agent-command", name, PING), check=False).status == 0:
         return "its guest agent answers"
     values = hypervisor.read_vm_statistics([name]).get(name, {})
     has_written = any(count for key, count in values.items() if key.endswith(".wr.bytes"))

@@ -13,7 +13,7 @@ from pathlib import Path
 from agent.core.command_plan import Command
 from agent.core.process import run
 from agent.core.progress import Meter, metering
-from agent.node.hypervisor import identify_vm
+from agent.node.hypervisor import make_vm_argv
 from agent.storage.volumes.meters import count_data_bytes, count_read_bytes
 
 
@@ -37,8 +37,8 @@ def meter_vm_backup(step: Command, guest: str, disks: Iterable[str], folder: Pat
 
     @cache
     def read_total() -> int:
-        domain = identify_vm(guest)
-        reports = "".join(run(["virsh", "domblkinfo", domain, disk]).stdout for disk in disks)
+        query = make_vm_argv("domblkinfo", guest)
+        reports = "".join(run([*query, "--device", disk]).stdout for disk in disks)
         return sum(map(int, re.findall(r"^Allocation:\s+(\d+)", reports, re.MULTILINE)))
 
     def read() -> tuple[int, int]:

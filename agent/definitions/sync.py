@@ -195,8 +195,7 @@ class SyncExecutor:
             if is_defined and name in query.list_ha_guests(self.folder):
                 log.warning("%s is HA-managed, so it is undefined in libvirt", plain)
                 archive_definition(query.LIBVIRT_DEFINITIONS_DIR / f"{plain}.xml", self.earlier)
-                domain = hypervisor.identify_vm(plain)
-                run(["virsh", "undefine", "--domain", domain, *hypervisor.UNDEFINE_OPTIONS])
+                run(hypervisor.make_vm_argv("undefine", plain, *hypervisor.UNDEFINE_OPTIONS))
 
     def _start(self, name: str) -> None:
         kind, plain = parse_guest_key(name)

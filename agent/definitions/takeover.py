@@ -13,6 +13,7 @@ from agent.definitions.guest_model import firmware
 from agent.definitions.guest_model.images import read_backing_chain
 from agent.definitions.guest_model.parts import DeviceKind
 from agent.definitions.guest_model.vm import Vm
+from agent.node.hypervisor import choose_vm_identifier
 
 
 def prepare_firmware_for_start(vm: Vm, own: str, owner: str, texts: Mapping[str, str]) -> None:
@@ -29,10 +30,11 @@ def prepare_firmware_for_start(vm: Vm, own: str, owner: str, texts: Mapping[str,
         )
     for disk in vm.parts_of(DeviceKind.DISK):
         for overlay in _newer_overlays(Path(disk.source.path if disk.source else "")):
+            domain = choose_vm_identifier(vm.name, vm.uuid)
             raise SlipwayError(
                 f"the VM {vm.name} would lose data: {overlay} is based on its {disk} and is newer",
                 hint=f"if the VM wrote to that file last, run `slipway ha remove {vm.name}` and "
-                f"make it the disk with `virsh edit {vm.name}`; otherwise move the file away",
+                f"make it the disk with `virsh edit {domain}`; otherwise move the file away",
             )
     if firmware.has_uefi_or_tpm_state(vm):
         state = FirmwareState(vm, own)

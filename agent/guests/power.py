@@ -22,16 +22,9 @@ from agent.guests.start_order import read_start_metadata
 from agent.ha.failed_starts import plan_retry
 from agent.ha.model import parse_ha_resources
 from agent.ha.query import read_cib, read_placement
-from agent.node import hypervisor
 from agent.node.guest_lock import lock_guest
 
-VIRSH = ("virsh", "--connect", "qemu:///system")
 HA_POLL_SECONDS = 1.0
-
-
-def make_vm_argv(verb: str, name: str, *options: str) -> tuple[str, ...]:
-    """Return the command line of a virsh command for a VM of this node. Raises TransientError."""
-    return *VIRSH, verb, "--domain", hypervisor.identify_vm(name), *options
 
 
 def choose_power_node(name: str, kind: GuestKind | None) -> str:

@@ -50,7 +50,7 @@ def plan_shutdown_request(one: str) -> Command:
     """Return the command that requests a guest's shutdown without waiting for it."""
     kind, name = parse_guest_key(one)
     if kind == "vm":
-        return Command(power.make_vm_argv("shutdown", name), may_fail=True)
+        return Command(hypervisor.make_vm_argv("shutdown", name), may_fail=True)
     return Command(("lxc-stop", "--name", name, "--nowait"), may_fail=True)
 
 

@@ -16,11 +16,11 @@ from agent.definitions.keys import definition_copy_path, format_guest_key
 from agent.definitions.lxc import query as containers
 from agent.guests.networking import DEFAULT_BRIDGE, provide_vlan
 from agent.guests.numbers.operations import list_used_numbers
-from agent.guests.power import VIRSH
 from agent.importing.domain import CPU_MODES
 from agent.importing.model import ForeignGuest, ForeignVm
 from agent.importing.request import ImportRequest
 from agent.node import config
+from agent.node.hypervisor import VIRSH
 
 
 def assign_identity(guest: ForeignGuest, *, is_copy: bool) -> None:

@@ -13,7 +13,6 @@ from agent.definitions.guest_model.volume_record import update_volume_record
 from agent.definitions.names import check_name_free
 from agent.guests.images.store import read_storage_folders
 from agent.guests.numbers.holding import reserving_number
-from agent.guests.power import VIRSH
 from agent.guests.settings.events import creating
 from agent.guests.vm.cloud_init import with_node_name_servers
 from agent.guests.vm.definition import plan_new_definition
@@ -27,6 +26,7 @@ from agent.importing.model import Drive
 from agent.importing.request import ImportRequest, ImportResult
 from agent.importing.sources import VmSource, derive_name, open_source
 from agent.node.guest_lock import lock_guests
+from agent.node.hypervisor import VIRSH
 from agent.node.ovs import query as ovs
 from agent.storage.volumes.model import Volume
 from agent.storage.volumes.query import DEFAULT_STORAGE, read_storages

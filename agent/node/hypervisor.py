@@ -18,6 +18,7 @@ RUNNING_VMS = Path("/run/libvirt/qemu")
 SAVED_VMS = Path("/var/lib/libvirt/qemu/save")
 POOL_DEFINITIONS = Path("/etc/libvirt/storage")
 SYSTEM_URI = "qemu:///system"
+VIRSH = ("virsh", "--connect", SYSTEM_URI)
 QEMU_USER = "libvirt-qemu"
 # While this file exists, slipway-resume.service starts the autostart guests, in their order.
 ORDERED_START = Path("/run/slipway/ordered-start")
@@ -177,6 +178,11 @@ def identify_vm(name: str, uri: str = SYSTEM_URI) -> str:
     xml = read_definition(name, uri) if AMBIGUOUS_VM_NAME.fullmatch(name) else None
     uuid = ElementTree.fromstring(xml).findtext("uuid", "") if xml else ""
     return choose_vm_identifier(name, uuid)
+
+
+def make_vm_argv(verb: str, name: str, *options: str) -> tuple[str, ...]:
+    """Return the command line of a virsh command for a VM of this node. Raises TransientError."""
+    return *VIRSH, verb, "--domain", identify_vm(name), *options
 
 
 def list_active_vms(uri: str = SYSTEM_URI) -> dict[str, bool]:

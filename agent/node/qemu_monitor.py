@@ -8,7 +8,7 @@ from typing import Any
 
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.node.hypervisor import identify_vm
+from agent.node.hypervisor import make_vm_argv
 
 TIMEOUT_SECONDS = 60
 
@@ -16,7 +16,7 @@ TIMEOUT_SECONDS = 60
 def monitor_argv(name: str, verb: str, arguments: Mapping[str, object]) -> tuple[str, ...]:
     """Return the command line of a QMP command; pass its result to `parse_reply`."""
     request = json.dumps({"execute": verb, "arguments": arguments})
-    return "virsh", "qemu-monitor-command", "--domain", identify_vm(name), request
+    return make_vm_argv("qemu-monitor-command", name, request)
 
 
 def parse_reply(result: object) -> Any:

@@ -1491,6 +1491,7 @@ NAMES = {
         "State": "GuestPowerState",
     },
     "agent.guests.power": {
+        "VIRSH": "agent.node.hypervisor.VIRSH",
         "plan": "agent.released.guest_lifecycle.plan_power_action",
         "plan_container_start": "agent.released.guest_lifecycle.plan_container_start",
         "plan_power_action": "agent.released.guest_lifecycle.plan_power_action",
@@ -1599,6 +1600,9 @@ NAMES = {
     },
     "agent.guests.vm.definition": {
         "check_name_unused": "agent.released.guest_lifecycle.check_vm_name",
+    },
+    "agent.guests.vm.disks.live": {
+        "virsh_argv": "agent.node.hypervisor.make_vm_argv",
     },
     "agent.guests.vm.migration.cpu_model": {
         "NODES_OWN": "HOST_CPU_MODES",

@@ -34,6 +34,7 @@ from agent.network.firewall import plan as firewall
 from agent.network.firewall.handlers import HANDLERS as FIREWALL
 from agent.network.firewall.model import FirewallConfig
 from agent.network.firewall.section import SECTION
+from agent.node.hypervisor import make_vm_argv
 
 Commands = tuple[Command, ...]
 
@@ -74,7 +75,7 @@ def plan_power_action(
         return tuple(load_driver("vm" if kind == "machine" else kind).plan_start(name))
     if kind == "container":
         return (lxc.plan_lxc_stop(name, force=force),)
-    return (command(*power.make_vm_argv("destroy" if force else "shutdown", name)),)
+    return (command(*make_vm_argv("destroy" if force else "shutdown", name)),)
 
 
 def plan_vm_start(name: str) -> Commands:

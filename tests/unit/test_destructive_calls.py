@@ -87,7 +87,8 @@ class Calls(ast.NodeVisitor):
         name = getattr(node.func, "id", getattr(node.func, "attr", ""))
         self.safe += name in SAFE
         if not self.safe:
-            self.look(node, node.args)
+            program = [ast.Constant("virsh")] if name == "make_vm_argv" else []
+            self.look(node, [*program, *node.args])
             if name == "rmtree":
                 self.found.append((node.lineno, "rmtree"))
         self.generic_visit(node)

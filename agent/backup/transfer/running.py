@@ -146,7 +146,7 @@ def _frozen(vm: Vm) -> Iterator[None]:
 
 def _call_agent(name: str, verb: str, *, report: bool) -> bool:
     try:
-        run(["virsh", f"domfs{verb}", "--domain", hypervisor.identify_vm(name)])
+        run(hypervisor.make_vm_argv(f"domfs{verb}", name))
     except SlipwayError as error:
         reason = error.output if isinstance(error, CommandFailed) else str(error)
         if report:

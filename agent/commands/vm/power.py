@@ -21,7 +21,6 @@ from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.foreground import run_in_foreground
 from agent.core.wait import poll_until
-from agent.guests.power import VIRSH
 from agent.guests.vm import model, operations
 
 
@@ -172,14 +171,14 @@ def send_keys(options: argparse.Namespace) -> int:
 def open_console(options: argparse.Namespace) -> int:
     """Connect the terminal to a VM's serial console."""
     console = call_operation(options, operations.find_vm_console, model.VmQuery(name=options.name))
-    is_remote = console.node != local_node_name()
-    if is_remote and os.geteuid() != 0:
+    own = local_node_name()
+    if console.node != own and os.geteuid() != 0:
         raise SlipwayError(
             f"the VM runs on {console.node}, and only root can connect to another member's console",
             hint=f"Run: sudo slipway vm console {options.name}",
             code=ErrorCode.FORBIDDEN,
         )
-    virsh = ("virsh", "--connect", console.uri) if is_remote else VIRSH
+    virsh = ("virsh", "--connect", console.choose_uri(own))
     force = ("--force",) if options.force else ()
     domain = console.domain or options.name
     return run_in_foreground((*virsh, "console", "--domain", domain, *force))

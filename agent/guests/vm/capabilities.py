@@ -15,8 +15,8 @@ from agent.definitions.guest_model.capabilities import Capabilities, parse_capab
 from agent.definitions.guest_model.document import get_text, parse, serialize
 from agent.definitions.guest_model.hardware import HOST_CPU_MODES
 from agent.definitions.guest_model.hardware_change import PORTABLE_CPU, HardwareChange, make_cpu
-from agent.guests.power import VIRSH
 from agent.guests.vm.migration import cpu_model
+from agent.node.hypervisor import VIRSH
 
 CLUSTER_CPU = "cluster"
 CPU_FEATURES = Path("/usr/share/libvirt/cpu_map/x86_features.xml")

@@ -11,6 +11,7 @@ synchronization then replaces the copy with that definition, so a change must re
 from __future__ import annotations
 
 import hashlib
+import html
 import zlib
 from base64 import b64encode
 from collections.abc import Callable, Iterator
@@ -35,9 +36,10 @@ from agent.definitions.limits import MAX_DEFINITION_BYTES
 from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
 from agent.definitions.sync import sync_definitions
 from agent.guests.driver import check_runs_nowhere_else, lock_owned_guest
-from agent.guests.power import VIRSH, find_resource
+from agent.guests.power import find_resource
 from agent.ha.query import require_quorate_cluster
 from agent.node import hypervisor
+from agent.node.hypervisor import VIRSH
 
 Edit = Callable[[Vm], Vm]
 
@@ -227,9 +229,8 @@ def plan_new_definition(definition: Vm) -> tuple[Command, ...]:
 
 def make_identity_check(name: str, uuid: str) -> Precondition:
     """Verify that the VM of this name has this UUID. libvirt may finish a call that has failed."""
-    if hypervisor.AMBIGUOUS_VM_NAME.fullmatch(name):
-        return require_output(*VIRSH, "domname", "--domain", uuid, says=name)
-    return require_output(*VIRSH, "domuuid", "--domain", name, says=uuid.lower())
+    query = (*VIRSH, "dumpxml", "--domain", uuid, "--xpath", "/domain/name")
+    return require_output(*query, says=f"<name>{html.escape(name, quote=False)}</name>")
 
 
 def plan_publish(*, required: bool = False) -> Command:

@@ -18,7 +18,6 @@ from agent.definitions.guest_model.nics import Nic, list_nics
 from agent.definitions.guest_model.vm import Vm
 from agent.guests.model import GuestPowerState
 from agent.guests.pending import PendingChange
-from agent.guests.power import make_vm_argv
 from agent.guests.vm.definition import VmState
 from agent.guests.vm.pending import list_disk_sources, list_pending_changes
 from agent.node import hypervisor
@@ -92,7 +91,7 @@ def _read_addresses(running: Vm) -> tuple[str, ...]:
     """The guest chooses the agent's answer, so only what looks like an address is returned."""
     if not has_connected_agent(running):
         return ()
-    argv = make_vm_argv("domifaddr", running.name, "--source", "agent")
+    argv = hypervisor.make_vm_argv("domifaddr", running.name, "--source", "agent")
     with suppress(CommandTimeout):
         table = run(argv, check=False, timeout=AGENT_SECONDS).stdout
         found = re.findall(r"\sipv[46]\s+([0-9a-f.:]{2,45})/\d+", table)

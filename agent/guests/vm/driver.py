@@ -13,7 +13,6 @@ from agent.definitions.keys import make_guest_key
 from agent.guests import shutdown
 from agent.guests.driver import Driver, Shutdown
 from agent.guests.model import GuestPowerState
-from agent.guests.power import make_vm_argv
 from agent.guests.vm import removal, renaming
 from agent.guests.vm.definition import lock_vm, read_vm
 from agent.guests.vm.host_devices import has_other_addresses, update_addresses
@@ -76,7 +75,7 @@ class _VmDriver(Driver):
 
 
 def _virsh(verb: str, name: str) -> Command:
-    return command(*make_vm_argv(verb, name))
+    return command(*hypervisor.make_vm_argv(verb, name))
 
 
 def _wait_for_shutdown(name: str, how: Shutdown) -> None:

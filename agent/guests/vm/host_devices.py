@@ -22,7 +22,6 @@ from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
 from agent.guests.devices import directories, pci, usb
 from agent.guests.model import GuestName
 from agent.guests.operations import VmXmlRequest
-from agent.guests.power import VIRSH
 from agent.guests.vm.usb import IN_USE
 from agent.node import hypervisor
 from agent.node.guest_lock import lock_guest
@@ -88,7 +87,7 @@ def has_other_addresses(name: str) -> bool:
 def update_addresses(name: str) -> None:
     """Give libvirt's definition of a VM this node's PCI addresses. Raises SlipwayError."""
     if stored := hypervisor.read_definition(name, stored=True):
-        run((*VIRSH, "define", "/dev/stdin"), input=with_local_addresses(Vm(stored)).xml)
+        run((*hypervisor.VIRSH, "define", "/dev/stdin"), input=with_local_addresses(Vm(stored)).xml)
 
 
 def reconcile_addresses() -> list[str]:

@@ -15,10 +15,10 @@ from agent.core.command_plan import Command
 from agent.core.errors import CommandTimeout, ErrorCode, SlipwayError
 from agent.core.process import ProcessResult, run
 from agent.definitions.guest_model.disks import has_connected_agent
-from agent.guests.power import VIRSH
 from agent.guests.vm.definition import VmState
 from agent.guests.vm.model import ProgramState
 from agent.guests.vm.power import require_running
+from agent.node.hypervisor import VIRSH
 
 # Clients of the REST API wait for 5 seconds.
 AGENT_SECONDS = 3

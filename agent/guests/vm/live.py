@@ -35,7 +35,6 @@ from agent.definitions.guest_model.metadata import (
 )
 from agent.definitions.guest_model.nics import list_interfaces, list_nics
 from agent.definitions.guest_model.vm import Vm
-from agent.guests.power import make_vm_argv
 from agent.guests.vm import usb
 from agent.node import hypervisor
 
@@ -97,7 +96,7 @@ def _list_plugged(running: Vm) -> dict[str, Element]:
 
 
 def _plan(name: str, words: tuple[str, ...], device: Element | None) -> Command:
-    step = Command(make_vm_argv(words[0], name, "--live", *words[1:]), guard=_try)
+    step = Command(hypervisor.make_vm_argv(words[0], name, "--live", *words[1:]), guard=_try)
     if device is None:
         return step
     return replace(step, argv=(*step.argv, "--file", "/dev/stdin"), input=serialize(device).strip())

@@ -41,6 +41,10 @@ class VmConsole(LenientModel):
     uri: str
     domain: str = ""
 
+    def choose_uri(self, node: str) -> str:
+        """Return the URI at which `node` reaches the VM."""
+        return SYSTEM_URI if node == self.node else self.uri
+
 
 def _locate_power(request: VmRequest) -> str:
     return choose_power_node(request.name, "vm")

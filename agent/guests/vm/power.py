@@ -10,13 +10,12 @@ from agent.definitions.guest_model.hardware import read_hardware
 from agent.definitions.guest_model.parts import DeviceKind
 from agent.guests import power
 from agent.guests.driver import Shutdown
-from agent.guests.power import VIRSH, make_vm_argv
 from agent.guests.vm.definition import VmState
 from agent.guests.vm.model import STOP_SECONDS
 from agent.guests.vm.pending import list_pending_changes
 from agent.ha.model import parse_ha_resources
 from agent.ha.query import read_cib, read_placement
-from agent.node.hypervisor import SAVED_VMS, identify_vm
+from agent.node.hypervisor import SAVED_VMS, make_vm_argv
 from agent.storage import space
 
 # Pacemaker's timeouts for these actions, and the time to schedule them.
@@ -45,7 +44,7 @@ def plan_hibernation(vm: VmState) -> Command:
         message = f"the VM {vm.name} cannot hibernate, because {reason}"
         raise SlipwayError(message, code=ErrorCode.CONFLICT)
     disk = space.Destination("the node's system disk", partial(space.measure_folder, SAVED_VMS))
-    save = command(*VIRSH, "managedsave", "--running", "--domain", identify_vm(vm.name))
+    save = command(*make_vm_argv("managedsave", vm.name, "--running"))
     return disk.guard(save, read_hardware(running).memory_bytes)
 
 

@@ -34,7 +34,6 @@ from agent.definitions.lxc.model import SYNC_SNAPSHOT_PREFIX
 from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
 from agent.definitions.replication_records import parse_replicated_disks
 from agent.guests.metadata import check_unprotected
-from agent.guests.power import VIRSH
 from agent.guests.registration import find_registration
 from agent.guests.vm.definition import VmState, plan_publish
 from agent.guests.vm.disks.orphans import note_volume
@@ -42,7 +41,7 @@ from agent.guests.vm.disks.ownership import is_managed, list_owned_sources, plan
 from agent.guests.vm.model import LeftoversRequest
 from agent.guests.vm.power import require_stopped
 from agent.node import hypervisor
-from agent.node.hypervisor import UNDEFINE_OPTIONS
+from agent.node.hypervisor import UNDEFINE_OPTIONS, VIRSH
 from agent.runtime.dispatch import router
 from agent.storage.sources import DeviceSource
 from agent.storage.volumes.query import read_storages

@@ -7,7 +7,6 @@ from dataclasses import replace
 
 from agent.core.command_plan import Command, command, plan_create_with_undo
 from agent.definitions.guest_model import firmware
-from agent.guests.power import VIRSH
 from agent.guests.vm.definition import (
     VmState,
     make_identity_check,
@@ -23,8 +22,8 @@ def plan_local_rename(vm: VmState, new: str) -> tuple[Command, ...]:
     """Plan to rename a VM once it has left HA. Raises SlipwayError."""
     require_stopped(vm)
     rename = plan_create_with_undo(
-        *(*VIRSH, "domrename", "--domain", vm.stored.uuid, "--new-name", new),
-        undo=(*VIRSH, "domrename", "--domain", vm.stored.uuid, "--new-name", vm.name),
+        *(*hypervisor.VIRSH, "domrename", "--domain", vm.stored.uuid, "--new-name", new),
+        undo=(*hypervisor.VIRSH, "domrename", "--domain", vm.stored.uuid, "--new-name", vm.name),
         mine=make_identity_check(new, vm.stored.uuid),
     )
     move, forget = _plan_move_variables(vm)

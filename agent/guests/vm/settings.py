@@ -28,7 +28,6 @@ from agent.definitions.guest_model.vm import Vm
 from agent.definitions.lxc.query import list_bridges
 from agent.guests.images.lookup import find_iso
 from agent.guests.networking import DEFAULT_BRIDGE, provide_vlan
-from agent.guests.power import make_vm_argv
 from agent.guests.vm import capabilities, cloud_init
 from agent.guests.vm.definition import Edit, VmState, plan_definition_change, read_vm
 from agent.guests.vm.drives import prepare_drives_edit
@@ -38,6 +37,7 @@ from agent.guests.vm.model import NicSettings, SetRequest
 from agent.guests.vm.pending import list_pending_changes
 from agent.ha.query import check_still_fails_over
 from agent.network.firewall.bridges import check_filterable
+from agent.node.hypervisor import make_vm_argv
 from agent.node.ovs import query as ovs
 
 

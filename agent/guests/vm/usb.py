@@ -19,7 +19,6 @@ from agent.definitions.guest_model.host_devices import list_generated, read_host
 from agent.definitions.guest_model.vm import Vm
 from agent.guests.devices import usb
 from agent.guests.devices.usb import UsbDevice
-from agent.guests.power import VIRSH
 from agent.node import hypervisor
 
 # Exists once a VM has needed this since the boot, so that other nodes never run the reconciler.
@@ -64,15 +63,19 @@ def plan_usb(vm: Vm, wanted: Sequence[Collection[Place]], taken: set[Place]) -> 
     slots: Mapping[str, Collection[Place]] = {
         f"{GENERATED_ALIAS}usb{number}": places for number, places in enumerate(wanted)
     }
-    live = ("--domain", hypervisor.identify_vm(vm.name), "--live", "--file", "/dev/stdin")
     for alias in [alias for alias, place in plugged.items() if place not in slots.get(alias, ())]:
         taken.discard(place := plugged.pop(alias))
         # Unlike detach-device-alias, this waits until the alias is free again.
-        yield Command((*VIRSH, "detach-device", *live), input=_format_device(alias, place))
+        yield _plan_device("detach-device", vm.name, alias, place)
     for alias, places in slots.items():
         if alias not in plugged and (free := next((x for x in places if x not in taken), None)):
             taken.add(free)
-            yield Command((*VIRSH, "attach-device", *live), input=_format_device(alias, free))
+            yield _plan_device("attach-device", vm.name, alias, free)
+
+
+def _plan_device(verb: str, name: str, alias: str, place: Place) -> Command:
+    argv = hypervisor.make_vm_argv(verb, name, "--live", "--file", "/dev/stdin")
+    return Command(argv, input=_format_device(alias, place))
 
 
 def _format_device(alias: str, place: Place) -> str:

@@ -26,11 +26,11 @@ from agent.guests.vm.clones import plan
 from agent.guests.vm.definition import VmState, lock_vm, plan_definition_change
 from agent.guests.vm.disks import checks
 from agent.guests.vm.disks.changes import apply_with_new_volumes
-from agent.guests.vm.disks.live import virsh_argv
 from agent.guests.vm.disks.orphans import noting_creation
 from agent.guests.vm.disks.ownership import check_exclusive, list_owned_sources
 from agent.guests.vm.model import NewName, StorageName, VmRequest, VolumeNaming, locate_vm
 from agent.node.guest_lock import lock_guests
+from agent.node.hypervisor import make_vm_argv
 from agent.storage.volumes.query import read_storages
 
 
@@ -128,7 +128,7 @@ def set_template(request: TemplateRequest) -> Plan:
         before: tuple[Command, ...] = ()
         if request.template:
             _check_can_be_template(vm)
-            before = (Command(virsh_argv("autostart", vm.name, "--disable")),)
+            before = (Command(make_vm_argv("autostart", vm.name, "--disable")),)
         elif read_metadata(vm.stored).template:
             check_exclusive(vm, map(read_storages().find_volume, list_owned_sources(vm)))
         steps = (*before, *plan_definition_change(vm, edit))

@@ -26,6 +26,7 @@ from agent.guests.vm.disks import checks, live
 from agent.guests.vm.disks.ownership import is_managed, name_disk, relax_format
 from agent.guests.vm.firmware import plan_restore_non_disk_data, read_firmware_state
 from agent.guests.vm.model import VolumeNaming
+from agent.node.hypervisor import choose_vm_identifier
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.model import UnsupportedError, Volume
 from agent.storage.volumes.query import DEFAULT_STORAGE, NodeStorages, inspect_existing
@@ -105,10 +106,11 @@ def plan_definition(
     old = copy_disks_from_running_vm(vm.stored, vm.running) if vm.running else vm.stored
     verdict = group_devices_by_action(old.parts, GuestOperation.CLONE)
     if verdict.refused:
+        domain = choose_vm_identifier(vm.name, old.uuid)
         raise SlipwayError(
             f"the VM {vm.name} cannot be cloned, because it has the "
             + "; ".join(map(str, verdict.refused)),
-            hint=f"Two VMs may not be able to share that. Remove it with: virsh edit {vm.name}",
+            hint=f"Two VMs may not be able to share that. Remove it with: virsh edit {domain}",
             code=ErrorCode.CONFLICT,
         )
     independent = {disk.target for disk in list_disks(old) if disk.is_independent}

@@ -16,6 +16,7 @@ from agent.definitions.guest_model.disks import Bus, Disk
 from agent.definitions.guest_model.vm import Vm
 from agent.guests.vm.definition import VmState
 from agent.node import hypervisor
+from agent.node.hypervisor import make_vm_argv
 from agent.node.qemu_monitor import find_block_node, monitor_argv, parse_reply
 from agent.storage.volumes.model import QUERY_SECONDS, Commands, Volume, estimate_image_data
 
@@ -23,14 +24,9 @@ from agent.storage.volumes.model import QUERY_SECONDS, Commands, Volume, estimat
 UNPLUG_SECONDS = 60.0
 
 
-def virsh_argv(verb: str, name: str, *options: str) -> tuple[str, ...]:
-    """Return the command line of a virsh command for a VM."""
-    return "virsh", verb, "--domain", hypervisor.identify_vm(name), *options
-
-
 def plan_plug(running: Vm, new: Vm, bus: Bus, target: str) -> Iterator[Command]:
     """Hot-plug a drive of the definition `new`. Undo unplugs it, if the guest releases it."""
-    attach = virsh_argv("attach-device", running.name, "--file", "/dev/stdin", "--live")
+    attach = make_vm_argv("attach-device", running.name, "--file", "/dev/stdin", "--live")
     if disks.needs_scsi_controller(running, bus):
         yield Command(attach, input=disks.SCSI_CONTROLLER)
     detach = _unplug_argv(running.name, target)
@@ -57,7 +53,7 @@ def plan_unplug(name: str, target: str) -> Command:
 
 
 def _unplug_argv(name: str, target: str) -> tuple[str, ...]:
-    return virsh_argv("detach-disk", name, "--target", target, "--live")
+    return make_vm_argv("detach-disk", name, "--target", target, "--live")
 
 
 def check_same_size(name: str, target: str, volume: Volume, size: int) -> None:
@@ -81,7 +77,7 @@ def plan_mirror(
     """
     options = ("--xml", "/dev/stdin", "--reuse-external", "--transient-job", "--synchronous-writes")
     copy = Command(
-        virsh_argv("blockcopy", name, "--path", target, *options, "--wait"),
+        make_vm_argv("blockcopy", name, "--path", target, *options, "--wait"),
         undo=plan_abort_mirror(name, target).argv,
         input=disks.format_copy_destination(volume.source),
         meter=Meter(f"Copying {target} of {name}", lambda: _read_progress(name, target)),
@@ -113,11 +109,11 @@ def plan_abort_mirror(name: str, target: str) -> Command:
 
 
 def _read_running(name: str) -> Vm:
-    return Vm(run(virsh_argv("dumpxml", name), timeout=QUERY_SECONDS).stdout)
+    return Vm(run(make_vm_argv("dumpxml", name), timeout=QUERY_SECONDS).stdout)
 
 
 def _job_argv(name: str, target: str, option: str) -> tuple[str, ...]:
-    return virsh_argv("blockjob", name, "--path", target, option)
+    return make_vm_argv("blockjob", name, "--path", target, option)
 
 
 def _read_progress(name: str, target: str) -> tuple[int, int]:
@@ -136,11 +132,11 @@ def plan_pause(vm: VmState, *, freeze: bool) -> tuple[Commands, Commands]:
     name = vm.name
     if not vm.running or not hypervisor.list_active_vms().get(name):
         return (), ()
-    resume, thaw = virsh_argv("resume", name), virsh_argv("domfsthaw", name)
-    before, after = [command(*virsh_argv("suspend", name), undo=resume)], [Command(resume)]
+    resume, thaw = make_vm_argv("resume", name), make_vm_argv("domfsthaw", name)
+    before, after = [command(*make_vm_argv("suspend", name), undo=resume)], [Command(resume)]
     if freeze and disks.has_connected_agent(vm.running):
         error = r"error: (.+)"
-        step = Command(virsh_argv("domfsfreeze", name), undo=thaw, may_fail=True, warnings=error)
+        step = Command(make_vm_argv("domfsfreeze", name), undo=thaw, may_fail=True, warnings=error)
         before.insert(0, step)
         after.append(Command(thaw, may_fail=True, warnings=error))
     return tuple(before), tuple(after)

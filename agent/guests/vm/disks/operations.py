@@ -26,7 +26,6 @@ from agent.guests.vm.disks.allocation import plan_allocation
 from agent.guests.vm.disks.attachment import choose_drive, plan_attach, plan_detach
 from agent.guests.vm.disks.changes import apply_with_new_volumes
 from agent.guests.vm.disks.ha import apply_disk_change
-from agent.guests.vm.disks.live import virsh_argv
 from agent.guests.vm.disks.move import move_disk
 from agent.guests.vm.disks.ownership import (
     check_exclusive,
@@ -37,6 +36,7 @@ from agent.guests.vm.disks.ownership import (
 )
 from agent.guests.vm.model import VmQuery, locate_vm
 from agent.node.guest_lock import lock_guests
+from agent.node.hypervisor import make_vm_argv
 from agent.storage.sources import DeviceSource
 from agent.storage.volumes.images import ImageVolume
 from agent.storage.volumes.model import QCOW2, RAW, Volume
@@ -131,7 +131,9 @@ def resize_disk(request: model.ResizeRequest) -> Plan:
         grow = volume.plan_grow(seen, size) if size > usable else volume.plan_open()
         if query.is_open(vm, disk):
             # QEMU enlarges an image itself. For a device, this tells the guest.
-            notify = virsh_argv("blockresize", vm.name, "--path", disk.target, "--size", f"{size}B")
+            notify = make_vm_argv(
+                "blockresize", vm.name, "--path", disk.target, "--size", f"{size}B"
+            )
             grow = (*(() if isinstance(volume, ImageVolume) else grow), Command(notify))
         return apply_plan(grow, dry_run=request.dry_run)
 

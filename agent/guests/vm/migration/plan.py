@@ -257,13 +257,8 @@ def plan_migration(
         return MigrationPlan((*snapshots, plan_ha_move(moving, moving.resource, node, cluster)))
     _check_target(moving, node, target)
     local, domain = _local(moving), choose_vm_identifier(name, moving.uuid)
-    how = (
-        *_migrate_arguments(moving, node, target.channel),
-        "--persistent",
-        domain,
-        member_uri(node),
-    )
-    migrate = replace(command("virsh", "migrate", *how), proofs=moving.unchanged)
+    how = (*_migrate_arguments(moving, node, target.channel), "--persistent")
+    migrate = Command(("virsh", "migrate", *how, domain, member_uri(node)), proofs=moving.unchanged)
     firmware = plan_call(partial(send_firmware, name, node), "guest", "send-firmware", name, node)
     return MigrationPlan(
         begin=(

@@ -167,8 +167,10 @@ def _plan_capture(vm: VmState, snapshot: Snapshot, disks: Sequence[Volume]) -> I
 def _plan_save_memory(vm: VmState, path: Path) -> Command:
     """This is a migration to a file, so it includes UEFI variables and TPM state."""
     return Command(
-        live.virsh_argv("snapshot-create", vm.name, "--xmlfile", "/dev/stdin", "--no-metadata"),
-        undo=live.virsh_argv("domjobabort", vm.name),
+        hypervisor.make_vm_argv(
+            "snapshot-create", vm.name, "--xmlfile", "/dev/stdin", "--no-metadata"
+        ),
+        undo=hypervisor.make_vm_argv("domjobabort", vm.name),
         input=format_memory_snapshot(vm.running or vm.stored, path),
         meter=Meter(f"Saving the memory of {vm.name}", lambda: (path.stat().st_size, 0)),
     )

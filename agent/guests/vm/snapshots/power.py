@@ -15,8 +15,8 @@ from agent.core.lock import file_lock
 from agent.core.wait import wait_until
 from agent.guests.vm.definition import VmState
 from agent.guests.vm.disks.checks import is_stopped_by_ha
-from agent.guests.vm.disks.live import virsh_argv
 from agent.ha.query import read_placement
+from agent.node.hypervisor import make_vm_argv
 
 # usr/lib/slipway/guest-agent restores the memory that a VM's file here names, but only while that
 # file is locked. It empties the file first, and writes RESUMED if it succeeds.
@@ -30,7 +30,7 @@ def plan_power_off(vm: VmState) -> Iterator[Command]:
     """Plan to stop a running VM at once. The rollback discards its state anyway."""
     if not vm.running:
         return
-    destroy = Command(virsh_argv("destroy", vm.name))
+    destroy = Command(make_vm_argv("destroy", vm.name))
     if not vm.resource:
         yield destroy
         return
@@ -48,7 +48,7 @@ def plan_start(vm: VmState) -> Command:
     """Plan to boot a stopped VM."""
     if vm.resource:
         return plan_target_role(vm.resource, started=True)
-    return Command(virsh_argv("start", vm.name))
+    return Command(make_vm_argv("start", vm.name))
 
 
 def plan_resume(vm: VmState, memory: Path) -> Command:

@@ -22,7 +22,6 @@ from agent.definitions.guest_model.volume_record import SavedFile, Snapshot, upd
 from agent.guests.vm.definition import VmState, plan_definition_change
 from agent.guests.vm.disks import checks
 from agent.guests.vm.disks.changes import plan_later_change
-from agent.guests.vm.disks.live import virsh_argv
 from agent.guests.vm.disks.ownership import check_exclusive, list_attached_disks
 from agent.guests.vm.firmware import replace_firmware_state
 from agent.guests.vm.snapshots import files, power
@@ -32,6 +31,7 @@ from agent.guests.vm.snapshots.needs import adapt_to_node
 from agent.ha.failed_starts import plan_retry
 from agent.ha.node_dependencies import read_vm_devices_and_settings
 from agent.ha.replication.jobs import run_final_replication
+from agent.node.hypervisor import make_vm_argv
 from agent.storage.volumes.model import Volume
 from agent.storage.volumes.query import NodeStorages, inspect_existing, read_storages
 
@@ -173,7 +173,7 @@ def _plan_revert(
     new = begin(vm.stored)
     yield from plan_definition_change(stopped, begin)
     # From here on, libvirt's hook refuses a start. Pacemaker starts no disabled resource.
-    query, otherwise = virsh_argv("domstate", vm.name), f"the VM {vm.name} has started"
+    query, otherwise = make_vm_argv("domstate", vm.name), f"the VM {vm.name} has started"
     off = () if vm.resource else (require_output(*query, says="shut off", otherwise=otherwise),)
     yield from (replace(step, final=True, proofs=(*off, *step.proofs)) for step in revert)
     if state:

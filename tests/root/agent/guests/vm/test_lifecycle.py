@@ -356,6 +356,13 @@ def test_a_vm_that_is_named_like_the_id_of_another_is_not_taken_for_it(vm):
     assert seen == {"other": ("running", False), "new": ("stopped", True)}
 
 
+def test_a_vm_is_not_taken_for_one_whose_name_is_a_part_of_its_own(vm):
+    define_with_virsh("17")
+    uuid = definition.read_vm("17").stored.uuid
+    assert not definition.make_identity_check("17", uuid).problem(run)
+    assert definition.make_identity_check("7", uuid).problem(run) == "found: <name>17</name>"
+
+
 def test_a_renamed_vm_keeps_its_uefi_variables_apart_from_its_successor(vm):
     uefi = "<loader readonly='yes' type='pflash'>/usr/share/OVMF/OVMF_CODE_4M.fd</loader>"
     define_with_virsh("old", boot=uefi)
