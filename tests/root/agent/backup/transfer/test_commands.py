@@ -119,13 +119,13 @@ def test_the_freeze_covers_the_instant_and_its_failure_is_reported(tmp_path, mes
     run(["virsh", "start", "web"])
     monkeypatch.setattr(running, "has_connected_agent", lambda _vm: True)
     log = tmp_path / "calls"
-    stand_in("virsh", f'printf "%s\\n" "$@" >>{log}; exec /usr/bin/virsh "$@"')
+    verb = '[ "$1" != --connect ] || shift 2; echo "$1"'
+    stand_in("virsh", f'({verb}) >>{log}; exec /usr/bin/virsh "$@"')
     try:
         back_up("web")
     finally:
         (PROGRAMS / "virsh").unlink()
-    verbs = ["domfsfreeze", "backup-begin", "domfsthaw"]
-    assert [word for word in log.read_text().split() if word in verbs] == verbs
+    assert "domfsfreeze\nbackup-begin\ndomfsthaw\n" in log.read_text()
     (warning,) = (each for each in messages if "frozen" in each)
     assert "only crash-consistent" in warning and "agent is not configured" in warning
     assert len(list_times()) == 1
