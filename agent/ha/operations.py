@@ -176,7 +176,8 @@ def remove_ha_guest(request: HaGuestRequest) -> Plan:
         key, _ = query.find_guest_claim(request.guest)
         listing = query.read_ha_overview(situation.own)
         node = next((one.node for one in listing.guests if one.name == request.guest), None)
-        copied, uuid = key in definitions.read_copy_digests(), definitions.read_copy_uuid(key)
+        copied = definitions.read_copy_digest(key) is not None
+        uuid = definitions.read_copy_uuid(key)
         removal = plan.plan_ha_remove(key, situation, node=node, copied=copied, uuid=uuid)
         if not request.dry_run:
             handover.refresh_copy_before_ha_removal(key)

@@ -60,7 +60,7 @@ def cluster(monkeypatch):
         (query, "find_guest_claim", lambda name: (f"vm-{name}", CLAIM)),
         (failed_starts, "read_crm_mon", lambda: XML("<status/>")),
         (query, "locate_if_responding", lambda _: ""),
-        (operations.definitions, "read_copy_digests", lambda: {"vm-web": ""}),
+        (operations.definitions, "read_copy_digest", {"vm-web": ""}.get),
         (operations, "lock_ha_configuration", lambda *_, **__: nullcontext()),
         (operations, "apply_plan", lambda steps, **_: commands.extend(map(str, steps)) or Plan()),
         (operations, "sync_definitions", lambda: None),
