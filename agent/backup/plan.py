@@ -35,7 +35,7 @@ from agent.core.preconditions import require_absent, require_output
 from agent.definitions.guest_model.restore import list_boot_files
 from agent.definitions.guest_model.vm import Vm
 from agent.guests.vm.firmware import plan_restore_non_disk_data
-from agent.node.hypervisor import QEMU_USER, choose_vm_identifier
+from agent.node.hypervisor import KEEP_FIRMWARE, QEMU_USER, choose_vm_identifier
 from agent.storage.space import UNKNOWN_SIZE, Destination
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.meters import meter_reading
@@ -247,7 +247,7 @@ def plan_define_vm(name: str, restored: RestoredVm, disk: str) -> Iterator[Comma
     defined = plan_create_with_undo(
         *("virsh", "define", "/dev/stdin"),
         # The firmware state is undone separately, because older state may have existed.
-        undo=("virsh", "undefine", domain, "--keep-nvram", "--keep-tpm"),
+        undo=("virsh", "undefine", domain, *KEEP_FIRMWARE),
         mine=require_output("virsh", "domblklist", domain, says=disk) if disk else None,
     )
     yield from plan_restore_non_disk_data(vm, restored.state, restored.copies)

@@ -34,7 +34,7 @@ from agent.ha.model import (
 )
 from agent.ha.node_dependencies import HINT as TIES_HINT
 from agent.ha.transaction import make_resource_exists_check, plan_cib_transaction
-from agent.node.hypervisor import choose_vm_identifier
+from agent.node.hypervisor import KEEP_FIRMWARE, choose_vm_identifier
 
 GROUP_NAME_PATTERN = re.compile(r"[a-z][a-z0-9-]{0,40}")
 MAX_PRIORITY = 999
@@ -178,7 +178,7 @@ def plan_ha_add(
 
 
 def _make_undefine_argv(name: str, uuid: str) -> tuple[str, ...]:
-    return "virsh", "undefine", choose_vm_identifier(name, uuid), "--keep-nvram", "--keep-tpm"
+    return "virsh", "undefine", choose_vm_identifier(name, uuid), *KEEP_FIRMWARE
 
 
 def find_ha_resource(key: str, situation: HaClusterState) -> HaResource:

@@ -26,10 +26,12 @@ SAVED_MEMORY = "its memory is saved"
 # virsh takes such a name for the ID or the UUID of another VM. `start` and `domid` accept no ID.
 AMBIGUOUS_VM_NAME = re.compile(r"\s*\+?[0-9]+|[0-9a-fA-F\s-]{36}")
 NO_VM = "00000000-0000-0000-0000-000000000000"
-# With these, `virsh undefine` accepts every VM, and keeps its UEFI variables and TPM state.
+# With these, `virsh undefine` keeps a VM's UEFI variables and TPM state.
+KEEP_FIRMWARE = ("--keep-nvram", "--keep-tpm")
+# With these, it also accepts every VM.
 UNDEFINE_OPTIONS = (
     *("--managed-save", "--snapshots-metadata", "--checkpoints-metadata"),
-    *("--keep-nvram", "--keep-tpm"),
+    *KEEP_FIRMWARE,
 )
 
 

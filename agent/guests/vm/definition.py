@@ -39,7 +39,7 @@ from agent.guests.driver import check_runs_nowhere_else, lock_owned_guest
 from agent.guests.power import find_resource
 from agent.ha.query import require_quorate_cluster
 from agent.node import hypervisor
-from agent.node.hypervisor import VIRSH
+from agent.node.hypervisor import KEEP_FIRMWARE, VIRSH
 
 Edit = Callable[[Vm], Vm]
 
@@ -219,7 +219,7 @@ def plan_new_definition(definition: Vm) -> tuple[Command, ...]:
     _check_size(definition)
     step = Command(
         (*VIRSH, "define", "/dev/stdin"),
-        undo=(*VIRSH, "undefine", definition.uuid, "--keep-nvram", "--keep-tpm"),
+        undo=(*VIRSH, "undefine", definition.uuid, *KEEP_FIRMWARE),
         input=definition.without_secrets().xml,
         mine=make_identity_check(definition.name, definition.uuid),
         call=lambda: _define(definition),

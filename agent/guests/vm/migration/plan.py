@@ -30,7 +30,7 @@ from agent.ha.placement.enforcement import update_constraints
 from agent.ha.plan import MIGRATION_URI, build_migrate_options
 from agent.ha.transfers.model import Route
 from agent.network.guest_networks.needs import NetworkNeed, NodeNetworks, check_network_needs
-from agent.node.hypervisor import Volume, choose_vm_identifier
+from agent.node.hypervisor import KEEP_FIRMWARE, Volume, choose_vm_identifier
 
 # This equals Pacemaker's timeout for migrate_to.
 MIGRATION_TIMEOUT_SECONDS = 3600
@@ -274,7 +274,7 @@ def plan_migration(
                 if moving.autostart
                 else ()
             ),
-            command("virsh", "undefine", domain, "--keep-nvram", "--keep-tpm"),
+            command("virsh", "undefine", domain, *KEEP_FIRMWARE),
         ),
         forget=_delete_local_disks(moving, local, cluster.own),
     )
