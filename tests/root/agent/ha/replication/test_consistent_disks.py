@@ -19,7 +19,7 @@ from agent.definitions.replication_records import parse_replica_nodes
 from agent.guests.containers.zfs import ZfsVolumes
 from agent.ha import plan as ha_plan
 from agent.ha import query as ha
-from agent.ha.replication import jobs, plan
+from agent.ha.replication import jobs, plan, transfer
 from agent.ha.replication.align import find_common_snapshot
 from agent.ha.replication.diverged_disks import DatasetState
 from agent.ha.transfers.model import Route
@@ -36,12 +36,13 @@ OLD_GUARD = DATA / "released/programs/replication-target-0.2.0"
 SYNCOID = "/usr/sbin/syncoid"
 
 
-def add_second_disk():
-    Path("/etc/libvirt/qemu/web.xml").write_text(MACHINE.replace("</devices>", LOG))
+def add_second_disk(pool="tank"):
+    disk = LOG.replace("tank", pool)
+    Path("/etc/libvirt/qemu/web.xml").write_text(MACHINE.replace("</devices>", disk))
     told = Path("/var/lib/pacemaker/cib/cib.xml")
-    told.write_text(told.read_text().replace("tank/web", "tank/web,tank/log"))
-    (HERE / "log").mkdir()
-    write("first")
+    told.write_text(told.read_text().replace("tank/web", f"tank/web,{pool}/log"))
+    (folder := HERE.with_name(pool) / "log").mkdir(parents=True)
+    (folder / "data").write_text("first")
 
 
 @pytest.fixture
@@ -98,6 +99,26 @@ def test_both_disks_are_from_one_instant_also_after_a_failure_between_them(job, 
     (PROGRAMS / "syncoid").unlink()
     replicate()
     assert read_replica() == ["second", "second"]
+
+
+def test_disks_in_two_pools_get_no_snapshot_unless_libvirt_says_whether_the_vm_runs(job):
+    add_second_disk("fast")
+    with pytest.raises(SlipwayError, match=r"libvirt \(qemu:///system\) failed"):
+        replicate()
+    assert not list(HERE.parent.glob("*/*/@*"))
+
+
+@pytest.mark.parametrize("runs", [True, False])
+def test_disks_in_two_pools_get_their_snapshots_while_the_vm_is_paused(job, monkeypatch, runs):
+    add_second_disk("fast")
+    monkeypatch.setattr(transfer, "list_active_vms", lambda: {"web": runs})
+    calls = Path("/var/tmp/virsh")
+    calls.touch()
+    stand_in("virsh", f'echo "$1" $(find {HERE.parent} -name "@*" | wc -l) >>{calls}')
+    replicate()
+    # A VM that its user has paused is not resumed.
+    assert calls.read_text().splitlines() == ["suspend 0", "resume 2"] * runs
+    assert (THERE.with_name("fast") / "log/data").read_text() == "first"
 
 
 def seen(*names, written=0):
