@@ -41,6 +41,8 @@ PROVEN = {
     "agent/guests/container/copying.py": "the marker of a copy, which is Slipway's own",
     "agent/ha/plan.py": "every member has the definition",
     "agent/ha/transaction.py": "temporary files with the name of this run",
+    "agent/guests/vm/definition.py": "the undo of a new VM, once its name and UUID are verified",
+    "agent/guests/vm/migration/allocation.py": "the undo of a volume that this run has created",
     "agent/guests/vm/migration/plan.py": "the guest has arrived, and no other needs the disks",
     "agent/ha/replication/align.py": "an interrupted transfer, which no guest can use",
     "agent/ha/replication/plan.py": "units with Slipway's name",
@@ -76,6 +78,16 @@ PROVEN = {
 }
 
 
+def drop_connection(items):
+    """Return a command line of virsh without its URI, so that the verb is the second word."""
+    match items:
+        case [ast.Starred(ast.Name("VIRSH") | ast.Attribute(attr="VIRSH")), *rest]:
+            return [ast.Constant("virsh"), *rest]
+        case [ast.Constant("virsh") as program, ast.Constant("--connect"), _, *rest]:
+            return [program, *rest]
+    return items
+
+
 class Calls(ast.NodeVisitor):
     """Finds commands that destroy, outside of what proves them."""
 
@@ -102,7 +114,7 @@ class Calls(ast.NodeVisitor):
     visit_Tuple = visit_List
 
     def look(self, node, items):
-        words = [each.value for each in items[:3] if isinstance(each, ast.Constant)]
+        words = [x.value for x in drop_connection(items)[:3] if isinstance(x, ast.Constant)]
         text = " ".join(map(str, words))
         if match := DESTROYING.match(text):
             self.found.append((node.lineno, match[0]))

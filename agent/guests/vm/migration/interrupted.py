@@ -121,5 +121,8 @@ def _is_defined(note: Note, uri: str) -> bool:
 def _undefine(note: Note, uri: str) -> None:
     log.info("undefining %s in %s after an interrupted migration", note.key, uri)
     stopped = require_output("virsh", "--connect", uri, "domstate", note.identity, says="shut off")
-    argv = ("virsh", "--connect", uri, "undefine", note.identity, *hypervisor.KEEP_FIRMWARE)
-    run_plan([destructive_command(*argv, proofs=[stopped])])
+    undefine = destructive_command(
+        *("virsh", "--connect", uri, "undefine", note.identity, *hypervisor.KEEP_FIRMWARE),
+        proofs=[stopped],
+    )
+    run_plan([undefine])
