@@ -107,8 +107,8 @@ def settle_departures(key: str) -> None:
             except TransientError as error:
                 raise TransientError(
                     f"an interrupted migration may have left the VM on {note.node} too: {error}",
-                    hint=f"Try again when {note.node} is online, or has been removed. If the VM is "
-                    "paused there, resume it.",
+                    hint=f"Try again when the migration has ended, and {note.node} is online or "
+                    "has been removed. If the VM is paused there and does not run here, resume it.",
                 ) from error
             note.forget()
 
