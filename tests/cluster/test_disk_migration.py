@@ -10,6 +10,7 @@ import pytest
 from tests.accidents import node as random_commands
 from tests.accidents.chance import SEED, seconds
 from tests.accidents.tools import Accident, Ended
+from tests.cluster.ceph_steps import wait
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory
 from tests.cluster.members import running, start_hosts, wait_for_owner
@@ -41,6 +42,9 @@ class Moves(random_commands.Node):
         """After an accident a person tries the same again, and then clears away what is left."""
         words = ("migrate", "web", self.there.name)
         done = self.slipway(*words) or self.slipway(*words)
+        # An accident in the progress meter's query leaves virsh migrating. Until it has finished,
+        # the target lists the arriving VM too.
+        wait(self.here, "! pgrep --full '^[^ ]*virsh migrate'")
         if running(self.there):
             self.here, self.there, self.moved = self.there, self.here, self.moved + 1
         if not done:
