@@ -41,8 +41,6 @@ PROVEN = {
     "agent/guests/container/copying.py": "the marker of a copy, which is Slipway's own",
     "agent/ha/plan.py": "every member has the definition",
     "agent/ha/transaction.py": "temporary files with the name of this run",
-    "agent/guests/vm/definition.py": "the undo of a new VM, once its name and UUID are verified",
-    "agent/guests/vm/migration/allocation.py": "the undo of a volume that this run has created",
     "agent/guests/vm/migration/plan.py": "the guest has arrived, and no other needs the disks",
     "agent/ha/replication/align.py": "an interrupted transfer, which no guest can use",
     "agent/ha/replication/plan.py": "units with Slipway's name",
@@ -76,6 +74,11 @@ PROVEN = {
     "installer/execute/storage/preflight.py": "a pool on files that were made for it",
     "installer/execute/storage/zfs.py": "the executor proves all disks before each action",
 }
+# Steps that run a function, with an undo that `Command.mine` or `Command.makes` proves.
+PROVEN_UNDOS = [
+    ("agent/guests/vm/definition.py", "virsh undefine"),
+    ("agent/guests/vm/migration/allocation.py", "virsh vol-delete"),
+]
 
 
 def drop_connection(items):
@@ -131,5 +134,6 @@ def places():
 
 def test_nobody_else_destroys_anything():
     found = list(places())
-    assert [each for each in found if each[0] not in PROVEN] == []
-    assert set(PROVEN) == {path for path, _, _ in found}, "a line of PROVEN is not needed any more"
+    others = [each for each in found if each[0] not in PROVEN]
+    assert [(path, what) for path, _, what in others] == PROVEN_UNDOS, others
+    assert set(PROVEN) <= {path for path, _, _ in found}, "a line of PROVEN is not needed any more"
