@@ -73,8 +73,9 @@ def require_quorate_cluster(own: str) -> tuple[ClusterState, PacemakerView]:
     """Read this node's view of the cluster. Raises SlipwayError without quorum."""
     state, view = status.read_cluster(own)
     if view is None or not view.quorate:
+        unknown = "Pacemaker does not answer on this node, so the quorum is unknown"
         raise SlipwayError(
-            "this node is in no cluster with quorum",
+            "this node is in no cluster with quorum" if view else unknown,
             hint="slipway cluster status",
             code=ErrorCode.NO_QUORUM,
         )
