@@ -11,6 +11,7 @@ import ast
 import re
 
 from tests.places import TOP
+from tests.unit.virsh_calls import drop_connection
 
 # The words that such a command begins with.
 DESTROYING = re.compile(
@@ -79,16 +80,6 @@ PROVEN_UNDOS = [
     ("agent/guests/vm/definition.py", "virsh undefine"),
     ("agent/guests/vm/migration/allocation.py", "virsh vol-delete"),
 ]
-
-
-def drop_connection(items):
-    """Return a command line of virsh without its URI, so that the verb is the second word."""
-    match items:
-        case [ast.Starred(ast.Name("VIRSH") | ast.Attribute(attr="VIRSH")), *rest]:
-            return [ast.Constant("virsh"), *rest]
-        case [ast.Constant("virsh") as program, ast.Constant("--connect"), _, *rest]:
-            return [program, *rest]
-    return items
 
 
 class Calls(ast.NodeVisitor):

@@ -10,6 +10,7 @@ import re
 import pytest
 
 from tests.places import TOP
+from tests.unit.virsh_calls import drop_connection
 
 # These commands take no VM, or no ID.
 UNAMBIGUOUS = re.compile(
@@ -17,7 +18,6 @@ UNAMBIGUOUS = re.compile(
     r"|define|restore|domxml-to-native|start|domid)'"
 )
 IDENTIFIED = re.compile(r"domain|uuid|.+\.(uuid|identity)|(identify_vm|choose_vm_identifier)\(.+")
-PROGRAM = re.compile(r"'virsh'|\*(virsh|(hypervisor\.)?VIRSH)")
 HINT = re.compile(r"virsh (?!pool-|vol-)[a-z-]+ (--\S+ )*\{[\w.]*name\}")
 
 
@@ -26,10 +26,9 @@ def list_unidentified(source):
     lines = [number for number, line in enumerate(source.splitlines(), 1) if HINT.search(line)]
     for node in ast.walk(ast.parse(source)):
         items = node.args if isinstance(node, ast.Call) else getattr(node, "elts", ())
-        program, *words = map(ast.unparse, items) if items else [""]
-        words = words[2:] if words[:1] == ["'--connect'"] else words
+        program, *words = map(ast.unparse, drop_connection(items)) if items else [""]
         is_safe = any(UNAMBIGUOUS.fullmatch(word) or IDENTIFIED.fullmatch(word) for word in words)
-        if PROGRAM.fullmatch(program) and len(words) > 1 and not is_safe:
+        if program == "'virsh'" and len(words) > 1 and not is_safe:
             lines.append(node.lineno)
     return lines
 
