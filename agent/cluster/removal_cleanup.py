@@ -68,7 +68,7 @@ def rotate_shared_keys(shared: RecordStore) -> None:
     """Rotate the secrets that a removed node shared with the members, while the cluster runs.
 
     Corosync's key is rotated later if a member is offline. Raises CommandFailed if the records
-    cannot be changed.
+    cannot be changed, and OSError.
     """
     registry.COROSYNC_KEY_PENDING.write(shared, True)
     registry.KEY_ROTATION.update(shared, lambda count: (count or 0) + 1)

@@ -90,7 +90,7 @@ def members(lab, tmp_path_factory):
         node.boot()
     lab.form(made, kit := lab.kit(lab.nodes, ha=True))
     start_hosts(made)
-    # Closing the kit replaces Corosync's key, which can drop a busy member for ten seconds.
+    # Closing the kit replaces Corosync's key, and holds the lock of the membership.
     wait_until_kit_is_closed(made, kit)
     wait_online(made[0], {node.name for node in made})
     first = made[0]

@@ -61,7 +61,8 @@ def test_corosync_conf_is_what_pcs_would_write(lab, pair, kit):
         [f"node{number}", *(f"addr={address}" for address in lab.switch.addresses(number))]
         for number in (1, 2, 3)
     ]
-    options = "totem token_coefficient=125 quorum auto_tie_breaker=1 wait_for_all=1".split()
+    options = "totem miss_count_const=1 token_coefficient=125".split()
+    options += "quorum auto_tie_breaker=1 wait_for_all=1".split()
     setup = ["pcs", "cluster", "setup", "lab", *sum(nodes, []), *options, "--no-cluster-uuid"]
     pair[0].run([*setup, "--corosync_conf", "/root/by-pcs.conf"])
     uuid = f"    cluster_uuid: {ClusterKit.decode(kit).id}\n"

@@ -17,7 +17,8 @@ FEATURES = {
     "Netboot and BMCs": "netboot* bmc sushy_tools",
     "System disks and rescue": "layouts disk_replace encryption multipath rescue",
     "Forming a cluster": "*forming failures flood ipv6 kit_additions refused_joins",
-    "Membership and quorum": "cluster leaving outages partition qdevice readdress removal",
+    "Membership and quorum": "cluster key_change leaving outages partition qdevice readdress "
+    "removal",
     "Shared configuration": "cluster_histories configuration definitions resident sections",
     "Networks and firewall": "*network* features firewall ovs",
     "Storages": "*storage* full_pool lun_lock volume_contract",

@@ -37,7 +37,7 @@ def render_corosync_conf(kit: ClusterKit) -> tuple[str, CorosyncConf]:
         nodes=tuple(nodes),
         quorum_options=pcs.QUORUM_OPTIONS,
     )
-    text = render(f"agent{corosync_conf.PATH}", conf=conf, coefficient=pcs.TOKEN_COEFFICIENT)
+    text = render(f"agent{corosync_conf.PATH}", conf=conf, totem_options=pcs.TOTEM_OPTIONS)
     return text, conf
 
 

@@ -1,10 +1,12 @@
-"""Read corosync.conf through pcs, whether or not the cluster is running."""
+"""Read and write corosync.conf through pcs, whether or not the cluster is running."""
 
 from __future__ import annotations
 
 import hashlib
+import re
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -136,6 +138,21 @@ def write_corosync_conf(text: str, parsed: CorosyncConf) -> None:
     write_atomically(PATH, text)
 
 
+def add_totem_option(name: str, value: str) -> bool:
+    """Add an option to this node's file, unless it is set, and return whether the file changed.
+
+    Raises SlipwayError, OSError.
+    """
+    content = PATH.read_bytes() or _wait_for_content(PATH)
+    if re.search(rf"^\s*{name}\s*:".encode(), content, re.MULTILINE):
+        return False
+    with _copy_privately(content) as copy:
+        update = ["pcs", "cluster", "config", "update", "totem", f"{name}={value}"]
+        run([*update, "--corosync_conf", copy], timeout=SECONDS)
+        write_atomically(PATH, copy.read_text())
+    return True
+
+
 def _wait_for_content(path: Path) -> bytes:
     """pcsd truncates the file before it locks and writes it, and pcs would find no members."""
     age = abs(time.time() - path.stat().st_mtime)
@@ -148,12 +165,18 @@ def _locate_cache(content: bytes, kept: Path) -> Path:
     return kept / f"{hashlib.sha256(content).hexdigest()}.json"
 
 
-def _ask_pcs(content: bytes) -> str:
-    """Have pcs parse a private copy of corosync.conf, which cannot change in the meantime."""
-    argv = ["pcs", "cluster", "config", "show", "--output-format=json", "--corosync_conf"]
+@contextmanager
+def _copy_privately(content: bytes) -> Iterator[Path]:
+    """Yield a copy of corosync.conf for pcs, which nothing else reads or changes meanwhile."""
     with TemporaryDirectory() as folder:
         copy = Path(folder) / PATH.name
         copy.write_bytes(content)
+        yield copy
+
+
+def _ask_pcs(content: bytes) -> str:
+    argv = ["pcs", "cluster", "config", "show", "--output-format=json", "--corosync_conf"]
+    with _copy_privately(content) as copy:
         return run([*argv, copy], timeout=SECONDS).stdout
 
 

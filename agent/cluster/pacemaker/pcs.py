@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from agent.cluster.pacemaker import cib
-from agent.cluster.pacemaker.corosync_conf import READER, CorosyncConf
+from agent.cluster.pacemaker.corosync_conf import READER, CorosyncConf, add_totem_option
 from agent.cluster.pacemaker.guard import write_cib_with_quorum_check
 from agent.core import ports
 from agent.core.errors import SlipwayError
@@ -42,6 +42,10 @@ TOKEN_CHARACTERS = 64
 # The token time grows by this with every node beyond two (milliseconds); corosync's default of
 # 650 makes 32 nodes wait 50 s to detect a failed node. See corosync.conf(5), token_coefficient.
 TOKEN_COEFFICIENT = 125
+# A member that loads a new key late misses a message. By default it asks for that message at the
+# fifth token, but the others drop the old key at the second, and it would leave the cluster.
+KEY_CHANGE_OPTION = ("miss_count_const", "1")
+TOTEM_OPTIONS = dict([KEY_CHANGE_OPTION], token_coefficient=str(TOKEN_COEFFICIENT))
 QUORUM_OPTIONS = {"auto_tie_breaker": "1", "wait_for_all": "1"}
 
 
@@ -101,7 +105,7 @@ class Pcsd:
             request_seconds=REQUEST_SECONDS,
             cluster_name=cluster,
             nodes=[{"name": name, "addrs": list(addresses)}],
-            totem_options={"token_coefficient": str(TOKEN_COEFFICIENT)},
+            totem_options=TOTEM_OPTIONS,
             quorum_options=QUORUM_OPTIONS,
             enable=True,
         )
@@ -240,7 +244,10 @@ def check_members_answer(nodes: Sequence[str]) -> None:
 
 
 def renew_corosync_key() -> None:
-    """Rotate Corosync's key on all members while it runs. Raises CommandFailed."""
+    """Rotate Corosync's key on all members while it runs. Raises SlipwayError, OSError."""
+    # Clusters that were created before 0.4.0 lack the option. Corosync loads it with the key.
+    if add_totem_option(*KEY_CHANGE_OPTION):
+        distribute_corosync_conf()
     run(["pcs", "cluster", "authkey", "corosync"], timeout=TASK_SECONDS)
 
 

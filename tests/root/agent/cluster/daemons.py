@@ -17,6 +17,7 @@ from agent.core.process import sh
 from agent.node.systemd import Unit
 from tests.places import DATA
 from tests.unit.agent.cluster.shared import Memory
+from tests.unit.agent.own_node import install
 
 VOTES = "         0          1            Qdevice\n"
 
@@ -117,3 +118,10 @@ class Daemons:
 
     def enabled(self, _name: str) -> bool:
         return self.sbd_enabled
+
+
+def install_pcs_of_member() -> None:
+    """Install the stand-in for pcs, and the corosync.conf that a change of the key reads."""
+    install("pcs")
+    parsed = corosync_conf.CorosyncConf(cluster_name="lab", nodes=())
+    corosync_conf.write_corosync_conf("totem {\n    miss_count_const: 1\n}\n", parsed)

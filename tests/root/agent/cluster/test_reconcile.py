@@ -22,6 +22,7 @@ from agent.cluster.trust.records import PendingEnrolment, TrustRecords, consume_
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import SlipwayError, TransientError
 from agent.node import clock
+from tests.root.agent.cluster.daemons import install_pcs_of_member
 from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.own_node import install, own_folders
@@ -292,7 +293,7 @@ def test_one_member_lets_in_who_was_off(
     monkeypatch.setattr(crm_mon, "read_pacemaker", lambda: view)
     (tmp_path / "own").mkdir()
     with own_folders(tmp_path / "own"):
-        install("pcs")
+        install_pcs_of_member()
         member.refresh()
     assert ("rotation-corosync" in member.shared.texts()) is (leader != "node1")
 

@@ -16,9 +16,10 @@ from agent.cluster.pacemaker.sbd import SbdState
 from agent.cluster.trust.records import TrustRecords
 from agent.core.errors import CommandFailed, SlipwayError
 from tests.places import DATA
+from tests.root.agent.cluster.daemons import install_pcs_of_member
 from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.cluster.shared import Memory
-from tests.unit.agent.own_node import install, own_folders, stand_in
+from tests.unit.agent.own_node import own_folders, stand_in
 
 NOTHING = TrustRecords({})
 RECORDED = DATA / "cluster"
@@ -73,7 +74,7 @@ def test_it_is_revoked_while_another_member_is_off_which_catches_up_later(
     monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
     (tmp_path / "node").mkdir()
     with own_folders(tmp_path / "node"), pcsd.serving(server):
-        install("pcs")
+        install_pcs_of_member()
         off = Path("/etc/slipway/member-is-off")
         off.parent.mkdir(exist_ok=True)
         off.touch()
@@ -125,7 +126,7 @@ def test_nothing_that_a_removed_member_knew_opens_anything(
     monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
     (tmp_path / "node").mkdir()
     with own_folders(tmp_path / "node"), pcsd.serving(server):
-        install("pcs")
+        install_pcs_of_member()
         remove_node.remove_member(node, state)
         # pcs skips a member whose pcsd starts too slowly, so the configuration is sent again.
         assert {"authkey", "sync"} <= {path.name for path in corosync_conf.PATH.parent.iterdir()}

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.cluster.pacemaker import pcs
+from agent.cluster.pacemaker import corosync_conf, pcs
 from agent.cluster.pacemaker.pcs import Pcsd, PcsError
 from agent.core import ports
 from tests.unit.agent.cluster import pcsd
@@ -51,7 +51,7 @@ def test_a_cluster_grows_and_shrinks(tmp_path: Path) -> None:
     assert server.tasks["cluster.setup"] == {
         "cluster_name": "lab",
         "nodes": [{"name": "node1", "addrs": ["192.0.2.1", "198.51.100.1"]}],
-        "totem_options": {"token_coefficient": str(pcs.TOKEN_COEFFICIENT)},
+        "totem_options": {"miss_count_const": "1", "token_coefficient": "125"},
         # Nobody can set these while the cluster runs.
         "quorum_options": {"auto_tie_breaker": "1", "wait_for_all": "1"},
         "enable": True,
@@ -112,6 +112,8 @@ def test_what_only_the_command_can_do(tmp_path: Path) -> None:
         pcs.unstandby_node("node1")
         pcs.destroy_local_cluster()
         pcs.distribute_corosync_conf()
+        # An administrator's own value stays.
+        corosync_conf.PATH.write_text("totem {\n\tmiss_count_const: 2\n}\n")
         pcs.renew_corosync_key()
         assert Path("/var/tmp/ran").read_text().splitlines() == [
             "host auth node1 addr=192.0.2.1 --token abcd",
@@ -121,3 +123,16 @@ def test_what_only_the_command_can_do(tmp_path: Path) -> None:
             "cluster sync corosync",
             "cluster authkey corosync",
         ]
+
+
+def test_an_older_cluster_gets_the_option_before_the_key(tmp_path: Path) -> None:
+    with own_folders(tmp_path):
+        update = '[ $2 != config ] || sed -i "1a ${5%=*}: ${5#*=}" "$7"'
+        stand_in(
+            "pcs", f'echo $2 $(grep -c "const: 1" {corosync_conf.PATH}) >>/var/tmp/ran; {update}'
+        )
+        corosync_conf.PATH.write_text("totem {\n# miss_count_const: 5\n}\n")
+        pcs.renew_corosync_key()
+        pcs.renew_corosync_key()
+        ran = Path("/var/tmp/ran").read_text().splitlines()
+        assert ran == ["config 0", "sync 1", "authkey 1", "authkey 1"]
