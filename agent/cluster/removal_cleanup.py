@@ -22,7 +22,7 @@ from agent.cluster.trust.records import (
     delete_token_records,
     revoke_certificates,
 )
-from agent.core.errors import CommandFailed
+from agent.core.errors import SlipwayError
 from agent.core.process import run
 
 # The records whose key is a node's name, and which are deleted with that node.
@@ -67,8 +67,8 @@ def revoke_node_credentials(node: str, shared: RecordStore) -> None:
 def rotate_shared_keys(shared: RecordStore) -> None:
     """Rotate the secrets that a removed node shared with the members, while the cluster runs.
 
-    Corosync's key is rotated later if a member is offline. Raises CommandFailed if the records
-    cannot be changed, and OSError.
+    If Corosync's key cannot be rotated now, the controller does it later. Raises CommandFailed if
+    the records cannot be changed.
     """
     registry.COROSYNC_KEY_PENDING.write(shared, True)
     registry.KEY_ROTATION.update(shared, lambda count: (count or 0) + 1)
@@ -76,8 +76,8 @@ def rotate_shared_keys(shared: RecordStore) -> None:
         # The removal skips a member whose pcsd does not start in time. It needs the new list.
         pcs.distribute_corosync_conf()
         pcs.renew_corosync_key()
-    except CommandFailed as error:
-        log.warning("Corosync's key is renewed when all members are online: %s", error.output)
+    except (SlipwayError, OSError) as error:
+        log.warning("Corosync's key is renewed later, when all members are online: %s", error)
     else:
         registry.COROSYNC_KEY_PENDING.delete(shared)
 
@@ -110,7 +110,7 @@ def catch_up_with_removals(shared: RecordStore, own: str, online: Iterable[str])
 def readmit_offline_members(shared: RecordStore) -> None:
     """Readmit members that were offline during a removal, and rotate Corosync's key.
 
-    Raises CommandFailed while a member is still offline.
+    Raises CommandFailed while a member is still offline; otherwise SlipwayError or OSError.
     """
     pcs.distribute_corosync_conf()
     pcs.renew_corosync_key()

@@ -28,6 +28,7 @@ START = """for each in /etc /var/lib /var/log; do mount --bind "$0" $each/corosy
 mount -t tmpfs tmpfs /run
 exec corosync -f"""
 LATE_SECONDS = 0.05
+RELOAD = "Config reload requested"
 
 
 @dataclass
@@ -37,12 +38,13 @@ class Daemon:
     namespace: str
     folder: Path
 
-    def run(self, *argv, check=True):
-        return run(["ip", "netns", "exec", self.namespace, *argv], check=check, timeout=60).stdout
+    def count_in_log(self, words):
+        return (self.folder / "corosync.log").read_text().count(words)
 
     def read_ring(self):
         """Return the ID of the membership, if it has all three nodes."""
-        status = self.run("corosync-quorumtool", "-s", check=False)
+        argv = ["ip", "netns", "exec", self.namespace, "corosync-quorumtool", "-s"]
+        status = run(argv, check=False, timeout=60).stdout
         return re.search(r"Ring ID:.*", status)[0] if re.search(r"Nodes: +3", status) else None
 
 
@@ -66,26 +68,42 @@ def daemons(tmp_path):
         yield made
 
 
-def change_key(first, slow, last):
+def reload(daemons, initiator, meanwhile=lambda: None):
+    """Afterwards, every member has read its files, and the initiator all earlier messages."""
+    wanted = initiator.count_in_log(RELOAD) + 1
+    argv = ["ip", "netns", "exec", initiator.namespace, "corosync-cfgtool", "-R"]
+    with subprocess.Popen(argv, stdout=subprocess.DEVNULL):
+        meanwhile()
+
+    def has_begun():
+        return all(each.count_in_log(RELOAD) == wanted for each in daemons) or None
+
+    wait_until(has_begun, 30, "the reload on all members", where=initiator.namespace, interval=0.05)
+    assert all(each.read_ring() for each in daemons)
+
+
+def change_key(daemons, initiator, slow):
     """The slow member reads its new key from a pipe."""
     key, pipe = os.urandom(256), slow.folder / "authkey"
-    for each in (first, last):
+    for each in daemons:
         (each.folder / "authkey").write_bytes(key)
     pipe.unlink()
     os.mkfifo(pipe)
-    last.run("corosync-cfgtool", "-R")
-    with pipe.open("wb") as stream:
-        time.sleep(LATE_SECONDS)
-        pipe.unlink()
-        pipe.write_bytes(key)
-        stream.write(key)
-    # This returns when the member has received all earlier messages, or has left.
-    slow.run("corosync-cfgtool", "-R")
+
+    def write_late():
+        with pipe.open("wb") as stream:
+            time.sleep(LATE_SECONDS)
+            pipe.unlink()
+            pipe.write_bytes(key)
+            stream.write(key)
+
+    reload(daemons, initiator, write_late)
 
 
-def test_a_member_that_loads_the_key_late_stays(daemons):
+@pytest.mark.parametrize("initiator", [0, 1, 2], ids=["predecessor", "itself", "successor"])
+def test_a_member_that_loads_the_key_late_stays(daemons, initiator):
     """As in an older cluster, the option arrives with the key. Not every change loses a message."""
-    first, slow, _ = daemons
+    slow = daemons[1]
     ring, text = slow.read_ring(), (slow.folder / "corosync.conf").read_text()
 
     def configure(text):
@@ -94,13 +112,12 @@ def test_a_member_that_loads_the_key_late_stays(daemons):
 
     def has_lost_messages():
         configure(text.replace(OPTION, ""))
-        first.run("corosync-cfgtool", "-R")
-        slow.run("corosync-cfgtool", "-R")
+        reload(daemons, slow)
         configure(text)
-        change_key(*daemons)
+        change_key(daemons, daemons[initiator], slow)
+        reload(daemons, slow)
         assert slow.read_ring() == ring
-        logs = "".join((each.folder / "corosync.log").read_text() for each in daemons)
-        return logs.count("Retransmit List") >= 10 or None
+        return sum(each.count_in_log("Retransmit List") for each in daemons) >= 10 or None
 
     wait_until(has_lost_messages, 300, "ten lost messages", where=slow.namespace, interval=0.1)
 

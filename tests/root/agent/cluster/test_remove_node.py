@@ -19,7 +19,7 @@ from tests.places import DATA
 from tests.root.agent.cluster.daemons import install_pcs_of_member
 from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.cluster.shared import Memory
-from tests.unit.agent.own_node import own_folders, stand_in
+from tests.unit.agent.own_node import install, own_folders, stand_in
 
 NOTHING = TrustRecords({})
 RECORDED = DATA / "cluster"
@@ -139,6 +139,20 @@ def test_nothing_that_a_removed_member_knew_opens_anything(
     left = {name for name in shared.texts() if name.startswith(("signer", "copies", "ssh"))}
     assert left == {f"signer-{other}", f"copies-{other}", f"ssh-{other}"}
     assert known.rotation() == 5 and "add-lock" not in shared.texts()
+
+
+def test_a_key_that_cannot_be_changed_now_does_not_stop_the_removal(state, tmp_path, monkeypatch):
+    shared = Memory()
+    server = pcsd.Pcsd(tmp_path / "pcsd", **{each.name: each.addresses for each in state.members})
+    server.tokens["node2"] = "old"
+    monkeypatch.setattr(remove_node, "Cib", lambda: shared)
+    monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
+    (tmp_path / "node").mkdir()
+    # This node has no corosync.conf to read.
+    with own_folders(tmp_path / "node"), pcsd.serving(server):
+        install("pcs")
+        remove_node.remove_member("node2", state)
+    assert "node2" not in server.tokens and "rotation-corosync" in shared.texts()
 
 
 def test_one_that_was_removed_by_half_is_removed_whole(
