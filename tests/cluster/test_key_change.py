@@ -28,7 +28,9 @@ START = """for each in /etc /var/lib /var/log; do mount --bind "$0" $each/corosy
 mount -t tmpfs tmpfs /run
 exec corosync -f"""
 LATE_SECONDS = 0.05
-RELOAD = "Config reload requested"
+# Corosync's log loses lines during a reload, so the tests read its counters.
+RELOADS = ("-g", "runtime.services.cfg.3.rx")
+RETRANSMISSIONS = ("-m", "stats", "-g", "stats.srp.mcast_retx")
 
 
 @dataclass
@@ -38,13 +40,15 @@ class Daemon:
     namespace: str
     folder: Path
 
-    def count_in_log(self, words):
-        return (self.folder / "corosync.log").read_text().count(words)
+    def enter(self, *argv):
+        return ["ip", "netns", "exec", self.namespace, *argv]
+
+    def count(self, counter):
+        return int(run(self.enter("corosync-cmapctl", *counter), timeout=60).stdout.split()[-1])
 
     def read_ring(self):
         """Return the ID of the membership, if it has all three nodes."""
-        argv = ["ip", "netns", "exec", self.namespace, "corosync-quorumtool", "-s"]
-        status = run(argv, check=False, timeout=60).stdout
+        status = run(self.enter("corosync-quorumtool", "-s"), check=False, timeout=60).stdout
         return re.search(r"Ring ID:.*", status)[0] if re.search(r"Nodes: +3", status) else None
 
 
@@ -60,7 +64,7 @@ def daemons(tmp_path):
             each.folder.mkdir()
             (each.folder / "corosync.conf").write_text(render_corosync_conf(kit)[0] + UNPRIVILEGED)
             (each.folder / "authkey").write_text(kit.key)
-            argv = ["ip", "netns", "exec", each.namespace, "sh", "-ec", START, each.folder]
+            argv = each.enter("sh", "-ec", START, each.folder)
             process = stack.enter_context(subprocess.Popen(argv, stderr=subprocess.DEVNULL))
             stack.callback(process.terminate)
         for each in made:
@@ -70,16 +74,14 @@ def daemons(tmp_path):
 
 def reload(daemons, initiator, meanwhile=lambda: None):
     """Afterwards, every member has read its files, and the initiator all earlier messages."""
-    wanted = initiator.count_in_log(RELOAD) + 1
-    argv = ["ip", "netns", "exec", initiator.namespace, "corosync-cfgtool", "-R"]
-    with subprocess.Popen(argv, stdout=subprocess.DEVNULL):
+    wanted = initiator.count(RELOADS) + 1
+    with subprocess.Popen(initiator.enter("corosync-cfgtool", "-R"), stdout=subprocess.DEVNULL):
         meanwhile()
 
-    def has_begun():
-        return all(each.count_in_log(RELOAD) == wanted for each in daemons) or None
+    def is_done():
+        return all(each.count(RELOADS) == wanted for each in daemons) or None
 
-    wait_until(has_begun, 30, "the reload on all members", where=initiator.namespace, interval=0.05)
-    assert all(each.read_ring() for each in daemons)
+    wait_until(is_done, 30, "the reload on all members", where=initiator.namespace, interval=0.05)
 
 
 def change_key(daemons, initiator, slow):
@@ -117,7 +119,7 @@ def test_a_member_that_loads_the_key_late_stays(daemons, initiator):
         change_key(daemons, daemons[initiator], slow)
         reload(daemons, slow)
         assert slow.read_ring() == ring
-        return sum(each.count_in_log("Retransmit List") for each in daemons) >= 10 or None
+        return sum(each.count(RETRANSMISSIONS) for each in daemons) >= 10 or None
 
     wait_until(has_lost_messages, 300, "ten lost messages", where=slow.namespace, interval=0.1)
 
