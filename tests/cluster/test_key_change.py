@@ -102,7 +102,8 @@ def change_key(daemons, initiator, slow):
     reload(daemons, initiator, write_late)
 
 
-@pytest.mark.parametrize("initiator", [0, 1, 2], ids=["predecessor", "itself", "successor"])
+# If its predecessor initiates, the slow member has the token before any peer uses the new key.
+@pytest.mark.parametrize("initiator", [1, 2], ids=["itself", "successor"])
 def test_a_member_that_loads_the_key_late_stays(daemons, initiator):
     """As in an older cluster, the option arrives with the key. Not every change loses a message."""
     slow = daemons[1]
