@@ -10,6 +10,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.cluster.pacemaker.cib import Cib, read_section
+from agent.core.errors import TransientError
 from agent.core.process import run
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.document import InvalidDefinitionError
@@ -247,6 +248,17 @@ def read_definitions_state(refused: Path, folder: Path = COPIES) -> DefinitionsS
         void=frozenset(read_claim_records(texts).keys() - claimed.keys()),
         records=texts,
     )
+
+
+def require_definitions_state(refused: Path) -> DefinitionsState:
+    """Read the complete state. Raises CommandFailed, and TransientError without quorum."""
+    state = read_definitions_state(refused)
+    if state is None:
+        raise TransientError(
+            "this node is in no cluster with quorum, or its Pacemaker does not answer",
+            hint="slipway cluster status",
+        )
+    return state
 
 
 def list_autostart_guests(

@@ -215,9 +215,7 @@ def sync_definitions() -> None:
     executor = SyncExecutor(local_node_name(), Cib())
     tried: set[SyncAction] = set()
     for _ in range(MAX_ROUNDS):
-        state = query.read_definitions_state(REFUSED_START_DIR)
-        if state is None:
-            raise TransientError("this node is in no cluster with quorum")
+        state = query.require_definitions_state(REFUSED_START_DIR)
         if state.own in state.old_members and declare_upgraded(state.own, executor.shared):
             continue
         state = _update_copies(state, executor.shared)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 
 from agent.cluster.pacemaker.cib import Cib
-from agent.core.errors import SlipwayError, TransientError
+from agent.core.errors import SlipwayError
 from agent.definitions import firmware_sharing
 from agent.definitions import query as definitions_query
 from agent.definitions import running
@@ -68,9 +68,4 @@ def save_and_publish_vm_state(key: str) -> None:
 
 
 def _read_state() -> DefinitionsState:
-    state = definitions_query.read_definitions_state(REFUSED_START_DIR)
-    if state is None:
-        raise TransientError(
-            "this node is in no cluster with quorum", hint="slipway cluster status"
-        )
-    return state
+    return definitions_query.require_definitions_state(REFUSED_START_DIR)

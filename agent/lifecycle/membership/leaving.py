@@ -11,7 +11,7 @@ from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
 from agent.core.command_plan import run_plan
-from agent.core.errors import OperatorRequiredError, TransientError
+from agent.core.errors import OperatorRequiredError
 from agent.core.obstacle import ProblemWithRemedy
 from agent.definitions import plan
 from agent.definitions import query as definitions_query
@@ -133,11 +133,7 @@ def read_guest_state_before_leave() -> GuestStateBeforeLeave:
 
     Raises TransientError without quorum, and CommandFailed.
     """
-    state = definitions_query.read_definitions_state(REFUSED_START_DIR)
-    if state is None:
-        raise TransientError(
-            "this node is in no cluster with quorum", hint="slipway cluster status"
-        )
+    state = definitions_query.require_definitions_state(REFUSED_START_DIR)
     found = parse_ha_resources(ha.read_cib())
     seen = zip(found, build_ha_status(found, ha.read_crm_mon()), strict=True)
     return GuestStateBeforeLeave(
