@@ -162,7 +162,7 @@ def _catch_up(shared: RecordStore, own: str) -> None:
             if removed := {node.name for node in view.nodes} - _list_configured_nodes():
                 kit_closing.purge_nodes(sorted(removed))
     except CommandFailed as error:
-        log.info("a member is still offline, and has the old keys: %s", error.output)
+        log.info("Corosync's key is not renewed yet, which needs every member: %s", error.output)
 
 
 def _list_configured_nodes() -> set[str]:

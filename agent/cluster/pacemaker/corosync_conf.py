@@ -107,7 +107,7 @@ def read_corosync_conf(path: Path = PATH, kept: Path = KEPT) -> CorosyncConf | N
     and SlipwayError if the file is empty or that output is invalid.
     """
     try:
-        content = path.read_bytes() or _wait_for_content(path)
+        content = _read_content(path)
     except FileNotFoundError:
         return None
     cached = _locate_cache(content, kept)
@@ -143,7 +143,7 @@ def add_totem_option(name: str, value: str) -> bool:
 
     Raises SlipwayError, OSError.
     """
-    content = PATH.read_bytes() or _wait_for_content(PATH)
+    content = _read_content(PATH)
     if re.search(rf"^\s*{name}\s*:".encode(), content, re.MULTILINE):
         return False
     with _copy_privately(content) as copy:
@@ -153,8 +153,10 @@ def add_totem_option(name: str, value: str) -> bool:
     return True
 
 
-def _wait_for_content(path: Path) -> bytes:
-    """pcsd truncates the file before it locks and writes it, and pcs would find no members."""
+def _read_content(path: Path) -> bytes:
+    if content := path.read_bytes():
+        return content
+    # pcsd truncates the file before it locks and writes it, and pcs would find no members.
     age = abs(time.time() - path.stat().st_mtime)
     if content := poll_until(bool, path.read_bytes, REWRITE_SECONDS - age, eager=True):
         return content

@@ -32,6 +32,22 @@ def state() -> status.ClusterState:
     return status.build_cluster_state(made, view, SbdState(True, True, 10, 30), None, "node1")
 
 
+@pytest.fixture
+def shared(monkeypatch):
+    records = Memory()
+    monkeypatch.setattr(remove_node, "Cib", lambda: records)
+    return records
+
+
+@pytest.fixture
+def server(state, shared, tmp_path, monkeypatch):
+    members = pcsd.Pcsd(tmp_path / "pcsd", **{each.name: each.addresses for each in state.members})
+    monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
+    (tmp_path / "node").mkdir()
+    with pcsd.serving(members):
+        yield members
+
+
 @pytest.mark.parametrize("node", ["node2", "node3"])
 def test_online_or_not(state: status.ClusterState, node: str) -> None:
     remove_node.check_removal(node, state, NOTHING)
@@ -65,15 +81,10 @@ def test_one_that_was_removed_by_half(state: status.ClusterState) -> None:
 
 
 def test_it_is_revoked_while_another_member_is_off_which_catches_up_later(
-    state: status.ClusterState, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    shared = Memory()
+    state, shared, server, tmp_path
+):
     shared.replace("issued-ab", "node2:2000000000")
-    server = pcsd.Pcsd(tmp_path / "pcsd", **{each.name: each.addresses for each in state.members})
-    monkeypatch.setattr(remove_node, "Cib", lambda: shared)
-    monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
-    (tmp_path / "node").mkdir()
-    with own_folders(tmp_path / "node"), pcsd.serving(server):
+    with own_folders(tmp_path / "node"):
         install_pcs_of_member()
         off = Path("/etc/slipway/member-is-off")
         off.parent.mkdir(exist_ok=True)
@@ -91,12 +102,8 @@ def test_it_is_revoked_while_another_member_is_off_which_catches_up_later(
     assert "rotation-corosync" not in shared.texts()
 
 
-def test_it_is_revoked_even_if_pcs_cannot_remove_it(
-    state: status.ClusterState, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    shared = Memory()
+def test_it_is_revoked_even_if_pcs_cannot_remove_it(state, shared, tmp_path, monkeypatch):
     shared.replace("issued-ab", "node2:2000000000")
-    monkeypatch.setattr(remove_node, "Cib", lambda: shared)
     monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "nobody"))
     with pytest.raises(SlipwayError, match="pcsd does not answer"):
         remove_node.remove_member("node2", state)
@@ -104,11 +111,8 @@ def test_it_is_revoked_even_if_pcs_cannot_remove_it(
 
 
 @pytest.mark.parametrize("node", ["node2", "node3"])
-def test_nothing_that_a_removed_member_knew_opens_anything(
-    state: status.Cluster, node: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_nothing_that_a_removed_member_knew_opens_anything(state, shared, server, node, tmp_path):
     other = "node3" if node == "node2" else "node2"
-    shared = Memory()
     texts = {
         "issued-ab": f"{node}:2000000000",
         "issued-cd": f"{other}:2000000000",
@@ -121,11 +125,7 @@ def test_nothing_that_a_removed_member_knew_opens_anything(
     }
     for name, text in texts.items():
         shared.replace(name, text)
-    server = pcsd.Pcsd(tmp_path / "pcsd", **{each.name: each.addresses for each in state.members})
-    monkeypatch.setattr(remove_node, "Cib", lambda: shared)
-    monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
-    (tmp_path / "node").mkdir()
-    with own_folders(tmp_path / "node"), pcsd.serving(server):
+    with own_folders(tmp_path / "node"):
         install_pcs_of_member()
         remove_node.remove_member(node, state)
         # pcs skips a member whose pcsd starts too slowly, so the configuration is sent again.
@@ -141,47 +141,33 @@ def test_nothing_that_a_removed_member_knew_opens_anything(
     assert known.rotation() == 5 and "add-lock" not in shared.texts()
 
 
-def test_a_key_that_cannot_be_changed_now_does_not_stop_the_removal(state, tmp_path, monkeypatch):
-    shared = Memory()
-    server = pcsd.Pcsd(tmp_path / "pcsd", **{each.name: each.addresses for each in state.members})
+def test_a_key_that_cannot_be_changed_now_does_not_stop_the_removal(
+    state, shared, server, tmp_path
+):
     server.tokens["node2"] = "old"
-    monkeypatch.setattr(remove_node, "Cib", lambda: shared)
-    monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
-    (tmp_path / "node").mkdir()
     # This node has no corosync.conf to read.
-    with own_folders(tmp_path / "node"), pcsd.serving(server):
+    with own_folders(tmp_path / "node"):
         install("pcs")
         remove_node.remove_member("node2", state)
     assert "node2" not in server.tokens and "rotation-corosync" in shared.texts()
 
 
-def test_one_that_was_removed_by_half_is_removed_whole(
-    state: status.Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    shared = Memory()
+def test_one_that_was_removed_by_half_is_removed_whole(state, shared, server, monkeypatch):
     shared.replace("issued-ab", "node9:2000000000")
-    server = pcsd.Pcsd(tmp_path / "pcsd", node1=("10.77.0.1",))
     server.tokens["node9"] = "old"
-    monkeypatch.setattr(remove_node, "Cib", lambda: shared)
-    monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
     monkeypatch.setattr(removal_cleanup.pcs, "distribute_corosync_conf", lambda: None)
     monkeypatch.setattr(removal_cleanup.pcs, "renew_corosync_key", lambda: None)
-    with pcsd.serving(server):
-        remove_node.remove_member("node9", state)
-    assert set(server.tokens) == {"node1"}
+    remove_node.remove_member("node9", state)
+    assert set(server.tokens) == {"node1", "node2", "node3"}
     assert TrustRecords(shared.texts()).certificates() == ()
 
 
 def test_a_node_that_is_certainly_off_is_removed_whatever_pacemaker_says_to_that(
-    state: status.Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    server = pcsd.Pcsd(tmp_path / "pcsd", **{each.name: each.addresses for each in state.members})
-    monkeypatch.setattr(remove_node, "Cib", Memory)
-    monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
+    state, server, tmp_path, monkeypatch
+):
     monkeypatch.setattr(removal_cleanup.pcs, "distribute_corosync_conf", lambda: None)
     monkeypatch.setattr(removal_cleanup.pcs, "renew_corosync_key", lambda: None)
-    (tmp_path / "node").mkdir()
-    with own_folders(tmp_path / "node"), pcsd.serving(server):
+    with own_folders(tmp_path / "node"):
         stand_in("pcs", 'echo "$@" >/var/tmp/ran; false')
         remove_node.remove_member("node3", state, off=True)
         assert Path("/var/tmp/ran").read_text() == "stonith confirm node3 --force\n"
