@@ -74,7 +74,10 @@ class Space:
 
 @dataclass(frozen=True)
 class Destination:
-    """A storage that is written to. `measure` returns None if its space is allocated in advance."""
+    """A storage that is written to.
+
+    `measure` returns None if its space is allocated in advance, or unknown.
+    """
 
     name: str
     measure: Callable[[], Space | None]
@@ -165,9 +168,14 @@ def _format(size: int) -> str:
     return f"{max(size, 0) >> 10} KiB" if size < 1 << 20 else format_bytes(size)
 
 
-def measure_folder(folder: Path) -> Space:
-    """Measure a file system, or the thin pool below it if that has less to spare."""
+def measure_folder(folder: Path) -> Space | None:
+    """Measure a file system, or the thin pool below it if that has less to spare.
+
+    Return None if it reports no size, as CephFS does until a manager has sent statistics.
+    """
     total, _, free = shutil.disk_usage(folder)
+    if not total:
+        return None
     point, source, kind, options = mounts.find_mount(folder)
     found = [Space(total, free, compresses=kind == "zfs" or "compress" in options)]
     if source.startswith(thin.MAPPER) and (pool := thin.read_mounted_pool_usage().get(point)):

@@ -32,11 +32,10 @@ def reserve_space(path: Path, have: int, size: int | None, reserve: int = RESERV
     missing = (size or have) - have
     status = os.statvfs(path.parent)
     free = status.f_bavail * status.f_frsize
-    if missing:
-        # The thin pool below a file system may have less space than the file system reports.
-        space = measure_folder(path.parent)
+    # The thin pool below a file system may have less space than the file system reports.
+    if missing and (space := measure_folder(path.parent)):
         free, reserve = min(free, space.free), reserve and max(reserve, space.reserve)
-    if missing + reserve > free:
+    if status.f_blocks and missing + reserve > free:
         raise _no_room(path, missing, free)
     if missing:
         words = ["--keep-size", "--offset", str(have), "--length", str(missing)]

@@ -61,7 +61,7 @@ class BtrfsFileSystem(SiblingSnapshots):
         paths = (line.partition(f"{self.path.name}/")[2] for line in lines.splitlines())
         return tuple(f"/{path}" for path in paths if path)
 
-    def measure_space(self) -> Space:
+    def measure_space(self) -> Space | None:
         return measure_folder(self.path.parent)
 
     def plan_allocate(self, size: int) -> Commands:

@@ -48,7 +48,7 @@ class FileVolume(ImageVolume):
         # Inodes are reused, and NFS reports no creation time.
         return not identity.endswith(" 0.")
 
-    def measure_space(self) -> Space:
+    def measure_space(self) -> Space | None:
         return measure_folder(self.folder)
 
     def plan_allocate(self, size: int) -> Commands:

@@ -100,7 +100,7 @@ class RawFileSystem(Ext4Image):
         files = (self.folder / IMAGES_DIR).glob(f"{PREFIX}{pattern}.*.raw")
         return parse_snapshots(x.stem for x in sorted(files, key=lambda x: x.stat().st_mtime_ns))
 
-    def measure_space(self) -> Space:
+    def measure_space(self) -> Space | None:
         return measure_folder(self.folder)
 
     def plan_allocate(self, size: int) -> Commands:

@@ -6,6 +6,7 @@ import pytest
 
 from agent.core.command_plan import command, run_plan
 from agent.core.process import run
+from agent.guests.templates.free_space import reserve_space
 from agent.storage.space import Destination, Space, StorageFullError, estimate_data
 
 MIB = 1 << 20
@@ -21,6 +22,18 @@ def test_a_writer_is_stopped_at_the_reserve(tmp_path):
         with pytest.raises(StorageFullError, match="stopped at the reserve"):
             run_plan([Destination.at(tmp_path).guard(write)])
         assert 0 < shutil.disk_usage(tmp_path).free <= 20 * MIB
+    finally:
+        run(["umount", tmp_path])
+
+
+def test_a_file_system_that_reports_no_size_is_not_full(tmp_path):
+    run(["mount", "-t", "tmpfs", "-o", "size=0", "unmeasured", tmp_path])
+    try:
+        assert shutil.disk_usage(tmp_path) == (0, 0, 0)
+        write = command("fallocate", "--length=1M", tmp_path / "new")
+        run_plan([Destination.at(tmp_path).guard(write, MIB)])
+        reserve_space(tmp_path / "new", MIB, 2 * MIB)
+        assert (tmp_path / "new").stat().st_blocks * 512 == 2 * MIB
     finally:
         run(["umount", tmp_path])
 
