@@ -36,6 +36,7 @@ from tests.lab.installer import Installer
 from tests.lab.nodes import home_specs, with_guests
 from tests.lab.rotation import part_of_this_commit
 from tests.lab.tiny_guest import make_initrd
+from tests.results.stale import EVERY_TEST
 from tests.unlock_servers import Tpm
 
 # Tests that run side by side have a folder each.
@@ -107,9 +108,13 @@ def tpm():
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """A plain run installs the node in one firmware, the matrix in the other; see rotation."""
+    """A plain run installs the node in one firmware, the matrix in the other; see rotation.
+
+    For `--stale`, both are long, so that the results file has the same tests at every commit.
+    """
     if "installed" in metafunc.fixturenames:
-        chosen = part_of_this_commit().other_firmware
+        is_stale = metafunc.config.option.markexpr in EVERY_TEST
+        chosen = None if is_stale else part_of_this_commit().other_firmware
         firmware = [
             pytest.param(name, marks=() if name == chosen else pytest.mark.matrix)
             for name in FIRMWARE

@@ -96,6 +96,13 @@ def test_a_module_that_cannot_be_imported_loses_no_result(project):
     assert read_results(project) == known
 
 
+def test_both_firmwares_are_listed_whichever_this_commit_installs(project):
+    imports = "import sys; from tests.results.stale import Path, collect_batches"
+    collect = "collect_batches(Path(sys.argv[1]), [Path('tests/lab/test_secrets.py')])"
+    run([sys.executable, "-c", f"{imports}; {collect}", project], cwd=TOP)
+    assert {test.partition("[")[2] for test in read_results(project)} == {"bios]", "uefi]"}
+
+
 def test_the_table_counts_no_skipped_test_as_passed():
     tests = {x: f"tests/kernel/test_drbd.py::{x}" for x in ("passed", "skipped", "failed")}
     page = render_page(PAGE.read_text(), {y: Result(y, x) for x, y in tests.items()})
