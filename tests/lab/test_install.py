@@ -156,6 +156,8 @@ def test_root_logs_in_at_the_console(node: RunningNode) -> None:
 def test_a_new_start_of_the_agent_changes_nothing(node: RunningNode) -> None:
     before = status(node)
     node.ssh.run(["systemctl", "restart", "slipway-agent"], limit=AGENT_MILESTONES[1].limit)
+    # Left unread on the console, this run's lines would pass for those of the next boot.
+    wait_until_ready(node.machine)
     after = status(node)
     assert after["ready"] is True
     assert acted(after) == acted(before)
