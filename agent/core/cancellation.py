@@ -100,9 +100,18 @@ def _handle_signal(number: int, _frame: object) -> None:
         raise_if_cancelled()
 
 
+def choose_interrupt_signal() -> signal.Signals:
+    """Return the signal that asks this process's programs to end.
+
+    A script's background job ignores SIGINT, and its programs inherit that.
+    """
+    is_ignored = signal.getsignal(signal.SIGINT) is signal.SIG_IGN
+    return signal.SIGTERM if is_ignored else signal.SIGINT
+
+
 def stop_programs(running: Collection[int]) -> None:
     """Interrupt these processes, kill them after a grace period, and wait until they have ended."""
-    for number in (signal.SIGINT, signal.SIGKILL):
+    for number in (choose_interrupt_signal(), signal.SIGKILL):
         for pid in filter(_is_running, running):
             with suppress(ProcessLookupError):
                 os.kill(pid, number)

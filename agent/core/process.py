@@ -10,7 +10,6 @@ import fcntl
 import logging
 import os
 import shlex
-import signal
 import subprocess
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -24,6 +23,7 @@ from threading import Event, Timer
 from typing import IO, Any, cast
 
 from agent.core import recent_queries
+from agent.core.cancellation import choose_interrupt_signal
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError, ToolMissing
 from agent.core.spawning import Spawning
 from agent.core.urls import mask_secrets
@@ -234,7 +234,7 @@ def start_program(
             try:
                 yield Program(words, process, errors)
             finally:
-                process.send_signal(signal.SIGINT)
+                process.send_signal(choose_interrupt_signal())
                 with suppress(subprocess.TimeoutExpired):
                     process.communicate(timeout=STOP_SECONDS)
                 process.kill()

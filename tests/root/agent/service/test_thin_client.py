@@ -41,6 +41,8 @@ thin_client.run_in_service("{socket}")
 print("in its own process")
 """
 WAIT = "print(os.getpid(), flush=True); time.sleep(600)"
+# A test run in the background, or under nohup, ignores signals that these tests send.
+PYTHON = ("env", "--default-signal", sys.executable)
 PIPES = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE}
 
 
@@ -51,7 +53,7 @@ class Service:
     def argv(self, code, prelude="", patience=60):
         values = {"socket": self.socket, "prelude": prelude, "patience": patience}
         client = CLIENT.format(folder=Path(thin_client.__file__).parent, **values)
-        return [sys.executable, "-IS", "-c", client, code]
+        return [*PYTHON, "-IS", "-c", client, code]
 
     def run(self, code, prelude="", patience=60, wrapper=(), **options):
         argv = [*wrapper, *self.argv(code, prelude, patience)]
@@ -73,7 +75,7 @@ class Service:
 def serve(version="same"):
     with TemporaryDirectory() as folder:
         os.chmod(folder, 0o755)
-        argv = [sys.executable, "-c", SERVICE, f"{folder}/socket", version]
+        argv = [*PYTHON, "-c", SERVICE, f"{folder}/socket", version]
         with subprocess.Popen(argv, cwd=TOP, stdout=subprocess.PIPE) as process:
             try:
                 assert process.stdout.readline()

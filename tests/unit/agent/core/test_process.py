@@ -9,9 +9,10 @@ import signal
 import pytest
 
 from agent.core import recent_queries
+from agent.core.cancellation import list_descendants, stop_programs
 from agent.core.errors import CommandFailed, CommandTimeout, ToolMissing
 from agent.core.lock import file_lock
-from agent.core.process import run
+from agent.core.process import run, start_program
 from agent.core.wait import poll_until
 
 
@@ -120,3 +121,28 @@ def test_output_is_kept_when_the_program_ends_just_after_a_quiet_period(monkeypa
     # The caller's thread is held up between its wait for output and its check for the exit.
     monkeypatch.setattr("subprocess.Popen.poll", lambda program: program.wait())
     assert run(["sh", "-c", "sleep 0.1; echo late"]).stdout == "late\n"
+
+
+@pytest.fixture(
+    params=[(signal.default_int_handler, signal.SIGINT), (signal.SIG_IGN, signal.SIGTERM)],
+    ids=["foreground", "background job"],
+)
+def interruption(request):
+    """The signal that must end this process's programs."""
+    handler, expected = request.param
+    before = signal.signal(signal.SIGINT, handler)
+    yield expected
+    signal.signal(signal.SIGINT, before)
+
+
+def test_a_program_is_interrupted_at_the_end_of_its_block(interruption):
+    with start_program(["sleep", "600"]) as program:
+        assert not program.has_exited
+    assert program._process.returncode == -interruption
+
+
+def test_stopped_programs_are_interrupted_and_not_killed(interruption):
+    earlier = set(list_descendants(os.getpid()))
+    with start_program(["sleep", "600"]) as program:
+        stop_programs(set(list_descendants(os.getpid())) - earlier)
+        assert program.wait().status == -interruption
