@@ -101,6 +101,11 @@ class SerialConsole:
                         what, limit, where=self._name, hint=self._last_lines()
                     )
 
+    def skip_output(self) -> None:
+        """Let the next search begin after everything that has arrived so far."""
+        with self._changed:
+            self._position = (len(self._lines), len(CONTROL_SEQUENCE.sub("", self._unfinished)))
+
     def send(self, text: str) -> None:
         """Type the text; a line ends with "\\n"."""
         self._connection.sendall(text.encode())

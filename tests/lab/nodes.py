@@ -10,6 +10,7 @@ from image.tryout.install import InstalledNode
 from image.tryout.layouts import HOME_CLUSTER_LAYOUT
 from image.tryout.machine import QemuVm
 from image.tryout.spec import UserNetwork, VmSpec
+from image.tryout.ssh import SshLogin
 
 # The first address for guests of a node that has a fixed one.
 GUESTS_START = "10.0.2.100"
@@ -47,6 +48,13 @@ def power_off(node: InstalledNode, machine: QemuVm) -> None:
     """Let the node shut down. The login may end before the command answers."""
     node.ssh.run(["systemctl", "--no-block", "poweroff"], check=False)
     machine.wait_for_power_off(POWER_OFF_LIMIT)
+
+
+def request_reboot(machine: QemuVm, ssh: SshLogin) -> None:
+    """Begin a reboot. Unread lines on the console would pass for those of the next boot."""
+    machine.serial.skip_output()
+    # The login may end before the command answers.
+    ssh.run(["systemctl", "--no-block", "reboot"], check=False)
 
 
 def home_specs() -> tuple[VmSpec, ...]:

@@ -30,7 +30,7 @@ from image.tryout.spec import DirectKernel, DiskSpec, FirmwareName, NicSpec, Tap
 from image.tryout.ssh import SshKeyPair, SshLogin
 from tests.lab.memory import MemoryWatch, balloon, monitor_socket
 from tests.lab.netboot import NetbootServer, netboot_server, site
-from tests.lab.nodes import DISKS_READY
+from tests.lab.nodes import DISKS_READY, request_reboot
 from tests.lab.segment_hosts import bytes_to, dhcp_server
 from tests.serve.browser import Browser, browsing
 
@@ -96,8 +96,7 @@ class Rack:
         self.install(files, attempt)
 
     def reboot(self) -> None:
-        """Let the node restart. The login may end before the command answers."""
-        self.ssh.run(["systemctl", "--no-block", "reboot"], check=False)
+        request_reboot(self.machine, self.ssh)
         self.machine.wait_for_reset(REBOOT_TIMEOUT)
 
     def identity(self) -> str:

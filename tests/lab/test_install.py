@@ -13,6 +13,7 @@ from agent.node import stack
 from image.tryout.answers import ADDRESS, DNS, FQDN, GATEWAY, PASSWORD
 from image.tryout.install import AGENT_MILESTONES, LOGIN_TIMEOUT, WEB_PORT, wait_until_ready
 from tests.lab.conftest import RunningNode
+from tests.lab.nodes import request_reboot
 from tests.lab.planned_network import find_unplanned
 from tests.places import TOP
 
@@ -156,8 +157,6 @@ def test_root_logs_in_at_the_console(node: RunningNode) -> None:
 def test_a_new_start_of_the_agent_changes_nothing(node: RunningNode) -> None:
     before = status(node)
     node.ssh.run(["systemctl", "restart", "slipway-agent"], limit=AGENT_MILESTONES[1].limit)
-    # Left unread on the console, this run's lines would pass for those of the next boot.
-    wait_until_ready(node.machine)
     after = status(node)
     assert after["ready"] is True
     assert acted(after) == acted(before)
@@ -168,7 +167,7 @@ def test_a_new_start_of_the_agent_changes_nothing(node: RunningNode) -> None:
 def test_a_reboot_changes_nothing(node: RunningNode) -> None:
     before = status(node)
     boot = node.ssh.output("cat", "/proc/sys/kernel/random/boot_id")
-    node.ssh.run(["systemctl", "reboot"], check=False)
+    request_reboot(node.machine, node.ssh)
     node.machine.wait_for_reset(180)
     wait_until_ready(node.machine)
     node.ssh.wait_until_up(LOGIN_TIMEOUT)

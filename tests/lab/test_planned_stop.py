@@ -20,6 +20,7 @@ from image.tryout.install import AGENT_MILESTONES, LOGIN_TIMEOUT, wait_for_miles
 from tests.lab import storage_servers as servers
 from tests.lab import writers
 from tests.lab.conftest import empty_folder
+from tests.lab.nodes import request_reboot
 from tests.lab.stack import install_again
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -64,10 +65,7 @@ def wait_running(members: Members, *names: str) -> None:
 
 def restart(member: EmulatedMember) -> None:
     limit = JOIN_TIMEOUT * member.machine.spec.slowness
-    # Skip the unread output, which has the firmware's lines if another module has booted the node.
-    member.ssh.run(["sh", "-c", "echo planned reboot >/dev/ttyS0"])
-    member.machine.serial.wait_for("planned reboot", limit, "the marker")
-    member.ssh.run(["reboot"], check=False)
+    request_reboot(member.machine, member.ssh)
     # The firmware comes without this line when the watchdog has reset it.
     member.machine.serial.wait_for("reboot: Restarting system", limit, "its end", unless="BdsDxe")
 

@@ -51,6 +51,14 @@ def test_a_character_may_come_in_pieces(console: Console) -> None:
     console.serial.wait_for("é", LIMIT, "its end")
 
 
+def test_skipped_output_is_not_found(console: Console) -> None:
+    console.says("first\nready 1\nready 2")
+    console.serial.wait_for("first", LIMIT, "the first line")
+    console.serial.skip_output()
+    console.says("\nready 3\n")
+    assert console.serial.wait_for(r"ready (\d)", LIMIT, "the next").match[1] == "3"
+
+
 def test_waiting_goes_forward_only(console: Console) -> None:
     console.says("login: \nlogin: ")
     console.serial.wait_for("login:", LIMIT, "the first")
