@@ -15,7 +15,7 @@ from tests.places import INTEGRATION_FOLDERS
 
 SCENARIOS = ("console", "container", "firewall", "storage", "vm")
 pytest.register_assert_rewrite(*(f"tests.lab.{name}_scenarios" for name in SCENARIOS))
-pytest.register_assert_rewrite("tests.cluster")
+pytest.register_assert_rewrite("tests.cluster", "tests.lab.container_life")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

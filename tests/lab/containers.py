@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from agent.core.process import ProcessResult
+from agent.monitoring.usage.files import FOLDER as USAGE_HISTORIES
 from image.tryout.wait import wait_until
 from tests.lab.login import Login
 
@@ -62,14 +63,13 @@ class Containers:
         return address
 
     def disks(self) -> set[str]:
-        """Everything on the node that belongs to containers."""
+        """Everything on the node that belongs to containers, but the histories, which expire."""
         found = self.ssh.output("lvs", "--noheadings", "-o", "lv_name").split()
         found += self.ssh.run(
             ["zfs", "list", "-H", "-o", "name", "-t", "all"], check=False
         ).stdout.split()
-        found += self.ssh.output(
-            "find", "/var/lib", "-maxdepth", "5", "-name", "container-*"
-        ).split()
+        wanted = ("-name", "container-*", "-not", "-path", f"{USAGE_HISTORIES}/*")
+        found += self.ssh.output("find", "/var/lib", "-maxdepth", "5", *wanted).split()
         found += self.ssh.output("find", "/var/lib/lxc", "-mindepth", "1", "-maxdepth", "1").split()
         own = {each.rpartition("/")[2] for each in found if "container" in each or "/lxc/" in each}
         return own
