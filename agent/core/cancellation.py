@@ -100,21 +100,26 @@ def _handle_signal(number: int, _frame: object) -> None:
         raise_if_cancelled()
 
 
-def choose_interrupt_signal() -> signal.Signals:
-    """Return the signal that asks this process's programs to end.
+def choose_interrupt_signal(pid: int) -> signal.Signals:
+    """Return the signal that asks one of this process's programs to end.
 
-    A script's background job ignores SIGINT, and its programs inherit that.
+    A script's background job ignores SIGINT, and its programs inherit that. One that handles SIGINT
+    anyway must still get it: virsh aborts its job then, but leaves it running after SIGTERM.
     """
-    is_ignored = signal.getsignal(signal.SIGINT) is signal.SIG_IGN
-    return signal.SIGTERM if is_ignored else signal.SIGINT
+    if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
+        with suppress(OSError):
+            ignored = Path(f"/proc/{pid}/status").read_bytes().partition(b"\nSigIgn:")[2].split()[0]
+            if int(ignored, 16) & (1 << (signal.SIGINT - 1)):
+                return signal.SIGTERM
+    return signal.SIGINT
 
 
 def stop_programs(running: Collection[int]) -> None:
     """Interrupt these processes, kill them after a grace period, and wait until they have ended."""
-    for number in (choose_interrupt_signal(), signal.SIGKILL):
+    for kill in (False, True):
         for pid in filter(_is_running, running):
             with suppress(ProcessLookupError):
-                os.kill(pid, number)
+                os.kill(pid, signal.SIGKILL if kill else choose_interrupt_signal(pid))
         poll_until(bool, lambda: not any(map(_is_running, running)), GRACE_SECONDS)
 
 

@@ -234,7 +234,7 @@ def start_program(
             try:
                 yield Program(words, process, errors)
             finally:
-                process.send_signal(choose_interrupt_signal())
+                process.send_signal(choose_interrupt_signal(process.pid))
                 with suppress(subprocess.TimeoutExpired):
                     process.communicate(timeout=STOP_SECONDS)
                 process.kill()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import os
 import signal
+import sys
 
 import pytest
 
@@ -146,3 +147,13 @@ def test_stopped_programs_are_interrupted_and_not_killed(interruption):
     with start_program(["sleep", "600"]) as program:
         stop_programs(set(list_descendants(os.getpid())) - earlier)
         assert program.wait().status == -interruption
+
+
+@pytest.mark.usefixtures("interruption")
+def test_a_program_that_handles_sigint_always_gets_it():
+    earlier = set(list_descendants(os.getpid()))
+    code = "import os, signal; signal.signal(2, lambda *_: os._exit(7)); os.write(1, b'.'); input()"
+    with start_program([sys.executable, "-c", code]) as program:
+        assert program.read(1)
+        stop_programs(set(list_descendants(os.getpid())) - earlier)
+        assert program.wait().status == 7
