@@ -19,11 +19,11 @@ from agent.node.hypervisor import SYSTEM_URI
 # Any current Linux: it has drivers for all virtio devices.
 DEFAULT_OS = "linux2022"
 TIMEOUT_SECONDS = 300
-# virt-install takes a second. Its answer holds until a reboot, or a change of one of these.
+# The two tools take seconds. Their answer holds until a reboot, or a change of one of these.
 CACHE_DIR = Path("/run/slipway/recommended-vms")
 CACHE_INPUTS = tuple(map(Path, ("/var/lib/dpkg/status", "/usr/share/osinfo", "/etc/osinfo")))
 _PLACEHOLDER_NAME = "slipway-recommended-vm"
-# virt-install would create a storage pool for a path. Nothing opens this placeholder.
+# virt-xml would create a storage pool for a path. Nothing opens this placeholder.
 _PLACEHOLDER_DISK = "source.protocol=nbd,source.host.transport=unix,source.host.socket=/nonexistent"
 
 
@@ -55,18 +55,27 @@ def generate_definition(name: str, os: str, kind: str, bridge: str) -> Vm:
     try:
         recommended = Vm(path.read_text())
     except FileNotFoundError:
-        recommended = _ask_virt_install(os, kind, bridge)
+        recommended = _add_placeholder_disk(_ask_virt_install(os, kind, bridge))
         with suppress(OSError):
             write_atomically(path, recommended.xml)
     mac = f"52:54:00:{secrets.token_bytes(3).hex(':')}"
     return with_identity(recommended, name, str(uuid4()), mac, bridge)
 
 
+def _add_placeholder_disk(vm: Vm) -> Vm:
+    """virt-install would compare a disk with every volume of every pool.
+
+    On a share whose server is down, libvirt would then block all queries of pools.
+    """
+    argv = ("virt-xml", "--connect", SYSTEM_URI, "--add-device", "--disk", _PLACEHOLDER_DISK)
+    return Vm(run(argv, input=vm.xml, timeout=TIMEOUT_SECONDS).stdout)
+
+
 def _ask_virt_install(os: str, kind: str, bridge: str) -> Vm:
     argv = (
         *("virt-install", "--connect", SYSTEM_URI, "--print-xml", "--dry-run", "--quiet"),
         *("--import", "--name", _PLACEHOLDER_NAME, "--osinfo", f"name={os}", "--virt-type", kind),
-        *("--memory", "1024", "--vcpus", "1", "--graphics", "vnc", "--disk", _PLACEHOLDER_DISK),
+        *("--memory", "1024", "--vcpus", "1", "--graphics", "vnc", "--disk", "none"),
         *("--network", f"bridge={bridge}"),
         *("--channel", "unix,target.type=virtio,target.name=org.qemu.guest_agent.0"),
     )

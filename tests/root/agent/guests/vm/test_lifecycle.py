@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import re
 import shutil
 import subprocess
 from hashlib import sha256
@@ -17,11 +18,12 @@ from agent.__main__ import main
 from agent.access.rights import read_rights
 from agent.core.caller import Caller, Role
 from agent.core.errors import SlipwayError
-from agent.core.process import run
+from agent.core.process import export_variable, run
 from agent.definitions import sync
 from agent.definitions.guest_model import firmware
 from agent.definitions.guest_model.document import serialize
 from agent.definitions.guest_model.metadata import GuestMetadata, read_metadata, with_metadata
+from agent.definitions.guest_model.new_vm import get_recommended_bus
 from agent.definitions.guest_model.vm import Vm, get_seed_path
 from agent.definitions.keys import definition_copy_path
 from agent.definitions.plan import UndefineVm
@@ -137,6 +139,23 @@ def test_an_iso_in_a_private_directory_is_refused(vm, tmp_path):
     said = vm("create", "office", *SMALL, "--iso", make_iso(tmp_path / "private.iso"), status=1)
     assert "slipway image upload" in said
     assert not list_files() and not hypervisor.list_vms()
+
+
+@pytest.mark.usefixtures("node")
+@pytest.mark.parametrize(("system", "bus"), [("debian13", "virtio"), ("fedora9", "ide")])
+def test_the_recommendation_reads_no_volume(tmp_path, monkeypatch, system, bus):
+    """Volumes can be on a dead share. fedora9 has a virtio driver for NICs, but not disks."""
+    monkeypatch.setattr(osinfo, "CACHE_DIR", tmp_path)
+    log = tmp_path / "calls"
+    with (
+        export_variable("LIBVIRT_LOG_FILTERS", "1:libvirt."),
+        export_variable("LIBVIRT_LOG_OUTPUTS", f"1:file:{log}"),
+    ):
+        recommended = osinfo.generate_definition("web", system, "qemu", "vmbr0")
+    assert get_recommended_bus(recommended) == bus
+    calls = set(re.findall(r"debug : (vir\w+):", log.read_text()))
+    assert "virConnectGetCapabilities" in calls
+    assert not calls & {"virStoragePoolListAllVolumes", "virStoragePoolRefresh"}
 
 
 def test_windows_is_detected_and_gets_uefi_and_a_tpm(vm, isos):
