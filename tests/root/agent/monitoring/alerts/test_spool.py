@@ -13,6 +13,7 @@ from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.monitoring.alerts import mail, spool
 from agent.monitoring.alerts.delivery import configure_mailer
+from tests.places import TOP
 from tests.serve.process import free_ports
 from tests.unit.agent.monitoring.alerts.servers import ACCOUNT, letter, submission
 
@@ -51,6 +52,20 @@ def test_mail_of_other_programs_has_the_sender(dma, tmp_path):
         assert spool.send_and_wait(letter("a test"), server.settings())
     assert server.subjects() == ["from smartd", "a test"]
     assert ACCOUNT in server.got[0][1]["From"]
+
+
+def test_the_retry_unit_starts_only_with_queued_mail_and_dma(dma, tmp_path):
+    unit = TOP / "config-templates/package/usr/lib/systemd/system/slipway-mail.service"
+    conditions = [x for x in unit.read_text().splitlines() if x.startswith("Condition")]
+
+    def starts(preparation=":"):
+        script = f'{preparation} && exec systemd-analyze condition "$@"'
+        return dma(["sh", "-c", script, "sh", *conditions], check=False).status == 0
+
+    assert not starts()
+    (tmp_path / "spool/Q1").touch()
+    assert starts()
+    assert not starts(f"mount --bind /dev/null {shutil.which('dma')}")
 
 
 def test_waiting_mail_is_reported_and_follows_a_corrected_smarthost(dma, tmp_path, monkeypatch):
