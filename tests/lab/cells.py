@@ -23,6 +23,8 @@ FIRMWARE: tuple[FirmwareName, ...] = ("bios", "uefi")
 NEW = DiskSpec("new", serial="LAB-new")
 NEW_DEVICE = "/dev/disk/by-id/virtio-LAB-new"
 EFI_VARIABLES = "/sys/firmware/efi/efivars"
+# OVMF would boot its shell before a disk that has no boot entry.
+WITHOUT_EFI_SHELL = ("-fw_cfg", "name=opt/org.tianocore/EFIShellSupport,string=no")
 # Seconds: ZFS, md or btrfs copies to a new disk.
 COPY_LIMIT = 1800
 
@@ -156,8 +158,8 @@ def a_new_disk_takes_over(cell: Cell) -> None:
             assert ("the firmware took no boot entry" in said) is uefi
             assert_healthy(node)
             power_off(node, machine)
-        alone = replace(node, spec=replace(node.spec, disks=node.spec.disks[-1:]))
-        start_degraded(start, alone, "the new one alone")
+        alone = replace(node.spec, disks=node.spec.disks[-1:], extra=WITHOUT_EFI_SHELL)
+        start_degraded(start, replace(node, spec=alone), "the new one alone")
 
 
 def assert_healthy(node: InstalledNode) -> None:
