@@ -160,6 +160,9 @@ def replace_member(group: DiskArray, member: ArrayMember, partition: str) -> Non
 
 
 def _replace_in_array(array: str, member: ArrayMember, partition: str) -> None:
+    if member.good:
+        # The kernel refuses --with while the array's sync thread runs.
+        progress.wait_for_md_sync(array)
     run(["mdadm", "--manage", array, "--add", partition])
     if member.good:
         # The old disk stays in service until the new one is in sync.

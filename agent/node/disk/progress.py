@@ -12,11 +12,14 @@ from typing import Any
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.progress import report_output, report_progress
+from agent.node.disk.arrays import md_attribute
 
 POLL_SECONDS = 2.0
 DONE_PERCENT = 100.0
 # md counts in these sectors, whatever the disk's own sector size.
 MD_SECTOR_BYTES = 512
+# The values of an array's sync_action while its sync thread runs.
+MD_SYNC_ACTIONS = ("resync", "check", "repair", "recover", "reshape")
 
 
 def report_percentages(percent: Callable[[], float]) -> None:
@@ -58,12 +61,29 @@ def read_md_progress(array: str, partition: str, block: Path = Path("/sys/block"
         return DONE_PERCENT
     if "faulty" in state:
         raise SlipwayError("the new disk failed", where=partition, hint="see: dmesg")
+    return _report_md_sync(folder, f"Rebuilding {array}")
+
+
+def wait_for_md_sync(array: str, block: Path = Path("/sys/block")) -> None:
+    """Wait until the array runs no resync or check, and report that one's progress."""
+    folder = block / Path(array).name / "md"
+    announced = ""
+    while (action := md_attribute(folder, "sync_action")) in MD_SYNC_ACTIONS:
+        if action != announced:
+            announced = action
+            report_output(f"slipway disk: waiting for md's {action} of {array} to end")
+        _report_md_sync(folder, f"Waiting for {array}")
+        time.sleep(POLL_SECONDS)
+
+
+def _report_md_sync(folder: Path, label: str) -> float:
+    """Report the progress of the array's sync thread, and return it in percent."""
     words = (folder / "sync_completed").read_text().split()
     # "none" or "delayed" before it begins, else "SECTORS / SECTORS".
     if len(words) != 3:
         return 0.0
     done, total = int(words[0]), int(words[2])
-    report_progress(f"Rebuilding {array}", done * MD_SECTOR_BYTES, total * MD_SECTOR_BYTES)
+    report_progress(label, done * MD_SECTOR_BYTES, total * MD_SECTOR_BYTES)
     return _part(done, total)
 
 

@@ -128,6 +128,7 @@ OLD = ArrayMember("22", "/dev/sdb3", "/dev/sdb", good=True)
             DiskArray("md", "/dev/md127", ()),
             OLD,
             [
+                "wait for /dev/md127",
                 "mdadm --manage /dev/md127 --add /dev/sdc3",
                 "mdadm --manage /dev/md127 --replace /dev/sdb3 --with /dev/sdc3",
                 "mdadm --wait /dev/md127",
@@ -161,5 +162,6 @@ def test_a_member_is_replaced(
 
     monkeypatch.setattr(execute, "run", run)
     monkeypatch.setattr(progress, "report_percentages", lambda percent: None)
+    monkeypatch.setattr(progress, "wait_for_md_sync", lambda x: done.append(f"wait for {x}"))
     replace_member(group, member, "/dev/sdc3")
     assert done == commands
