@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from agent.core.wait import wait_until
 from agent.node.disk import progress
 from agent.node.disk.arrays import md_attribute, read_md_array
 from agent.node.disk.execute import replace_member
@@ -12,6 +13,8 @@ from tests.kernel.node import sh
 
 pytestmark = [*KERNEL, pytest.mark.matrix]
 ARRAY, FOLDER = "/dev/md7", Path("/sys/block/md7/md")
+# The sync thread waits at this sector until the replacement reports progress.
+PAUSE_AT = "8192"
 
 
 @pytest.fixture
@@ -25,15 +28,16 @@ def disks(tmp_path):
 @pytest.mark.parametrize("action", ["resync", "check"])
 def test_a_working_disk_is_replaced_while_the_array_is_busy(action, disks, monkeypatch):
     old, partner, new = disks
-    shape = "--metadata=1.2 --bitmap=internal --level=1 --raid-devices=2"
+    # A clean bitmap would let the resync skip the whole array.
+    shape = "--metadata=1.2 --bitmap=none --level=1 --raid-devices=2"
     sh(f"mdadm --create {ARRAY} --run {shape} --assume-clean {old} {partner}")
     sh(f"echo kept | dd of={ARRAY} conv=fsync")
-    # The array stays busy until the replacement reports progress.
-    (FOLDER / "sync_max").write_text("8192")
+    (FOLDER / "sync_max").write_text(PAUSE_AT)
     if action == "resync":
         sh(f"cd {FOLDER}; echo frozen >sync_action; echo 0 >resync_start; echo idle >sync_action")
     else:
         (FOLDER / "sync_action").write_text(action)
+    wait_until(lambda: f"{PAUSE_AT} /" in md_attribute(FOLDER, "sync_completed"), 60, action)
     assert md_attribute(FOLDER, "sync_action") == action
     monkeypatch.setattr(progress, "report_progress", lambda *_: sh(f"echo max >{FOLDER}/sync_max"))
     parents = {disk: disk for disk in disks}
