@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Annotated
 
 from pydantic import Field
@@ -15,8 +17,10 @@ from agent.core.progress import report_output
 from agent.core.request_fields import Option
 from agent.definitions.disk_dependencies import check_unused_by_guests
 from agent.lifecycle.disk_replacement.preparation import generate_esp_uuid, prepare_replacement_plan
+from agent.node import config
 from agent.node.disk import query as disk_query
-from agent.node.disk.execute import execute
+from agent.node.disk.arrays import list_arrays
+from agent.node.disk.execute import execute, save_esp_uuids
 from agent.node.disk.model import WriteTable
 from agent.storage.ceph.replacement import CephReplacement, plan_ceph_replacement
 from agent.storage.drbd.replacement import MirrorReplacement, plan_mirror_replacement
@@ -81,13 +85,30 @@ def run_replacement(request: ReplacementRequest) -> None:
         request.old, new, wipe=request.wipe, esp_uuid=request.esp_uuid
     )
     # No step can be undone, and a half-replaced member would need manual repair.
-    with uninterruptible():
+    with uninterruptible(), _keep_bootable_on_failure(request.old):
         for action in actions:
             report_output(f"slipway disk: {action}")
             if isinstance(action, WriteTable):
                 check_unused_by_guests(action.disk)
             _check_same(new, request.diskseq)
             execute(action)
+
+
+@contextmanager
+def _keep_bootable_on_failure(old: str) -> Iterator[None]:
+    """If the old disk is still a member after a failure, list its ESP for kernel updates again.
+
+    The plan drops that ESP before the copy, because a rebuild can complete after a reboot.
+    """
+    disk, before = disk_query.disk_path(old), config.load().boot.esps
+    try:
+        yield
+    except SlipwayError:
+        if any(member.disk == disk for group in list_arrays() for member in group.members):
+            esp, now = disk_query.read_disk(disk).esp, config.load().boot.esps
+            if esp in before and esp not in now:
+                save_esp_uuids((*now, esp))
+        raise
 
 
 def _plan_replicated(request: DisksRequest, new: str) -> CephReplacement | MirrorReplacement | None:

@@ -11,10 +11,11 @@ from agent.definitions.disk_dependencies import check_unused_by_guests
 from agent.node import config
 from agent.node.boot.esp import find_esp
 from agent.node.disk import query as disk_query
-from agent.node.disk.arrays import list_arrays
+from agent.node.disk.arrays import list_arrays, read_btrfs_activities
 from agent.node.disk.block_stack import canonical_name
 from agent.node.disk.model import Action, Disk, DiskArray
 from agent.node.disk.plan import (
+    check_btrfs_is_idle,
     check_new_disk,
     encrypt_replacement,
     find_member,
@@ -46,6 +47,8 @@ def prepare_replacement_plan(
     slots = disk_query.read_partition_table(peer.path)
     check_new_disk(new_disk, peer, slots, wipe=wipe)
     check_unused_by_guests(new_disk.path)
+    if group.kind == "btrfs":
+        check_btrfs_is_idle(group.name, member, read_btrfs_activities(group.name))
     esps = config.load().boot.esps
     old_esp = disk_query.read_disk(member.disk).esp if member.disk else _lost(esps)
     actions = plan_replace(place, new_disk, slots, esps, old_esp, esp_uuid or generate_esp_uuid())

@@ -13,6 +13,7 @@ from agent.core.errors import ToolMissing
 from agent.core.process import run
 from agent.node.disk.model import ArrayMember, DiskArray
 
+BTRFS_SYSFS = Path("/sys/fs/btrfs")
 # "devid    2 size 0 used 0 path <missing disk> MISSING"
 BTRFS_DEVICE = re.compile(r"^\s*devid\s+(\d+) size \d+ used \d+ path (.*)$", re.MULTILINE)
 # Most redundant first: the original profile ranks above those written while degraded.
@@ -147,20 +148,30 @@ def md_attribute(folder: Path, name: str) -> str:
         return ""
 
 
-def list_btrfs_filesystems(
-    parents: ParentDisks, sys: Path = Path("/sys/fs/btrfs")
-) -> Iterator[DiskArray]:
+def list_btrfs_filesystems(parents: ParentDisks, sys: Path = BTRFS_SYSFS) -> Iterator[DiskArray]:
     """Yield each mounted btrfs file system once."""
     columns = ["--json", "--list", "--types", "btrfs", "--output", "TARGET,UUID"]
     mounts = json.loads(run(["findmnt", *columns], check=False).stdout or "{}")
     places: dict[str, str] = {}
     for mount in mounts.get("filesystems", ()):
         # findmnt reports no UUID if the device that was given to mount is missing.
-        uuid = mount["uuid"] or _btrfs_show(mount["target"]).rpartition("uuid: ")[2].split()[0]
+        uuid = mount["uuid"] or _read_btrfs_uuid(mount["target"])
         places.setdefault(uuid, mount["target"])
     for uuid, place in places.items():
         profile = btrfs_profile({p.name for p in (sys / uuid / "allocation/data").glob("*/")})
         yield DiskArray("btrfs", place, btrfs_members(_btrfs_show(place), parents), profile)
+
+
+def read_btrfs_activities(place: str) -> frozenset[str]:
+    """Return what runs on a file system: "scrub", and an exclusive operation such as "balance"."""
+    exclusive = (BTRFS_SYSFS / _read_btrfs_uuid(place) / "exclusive_operation").read_text().strip()
+    status = run(["btrfs", "scrub", "status", place], check=False).stdout
+    scrub = ["scrub"] if re.search(r"^Status:\s+running", status, re.MULTILINE) else []
+    return frozenset([exclusive, *scrub]) - {"none"}
+
+
+def _read_btrfs_uuid(place: str) -> str:
+    return _btrfs_show(place).rpartition("uuid: ")[2].split()[0]
 
 
 def _btrfs_show(place: str) -> str:

@@ -148,10 +148,9 @@ def replace_member(group: DiskArray, member: ArrayMember, partition: str) -> Non
     """Replace the member with the partition, and wait until the rebuild is complete."""
     match group.kind:
         case "zfs":
-            run(["zpool", "replace", group.name, member.key, find_by_id_path(partition)])
-            progress.report_percentages(lambda: progress.read_zfs_progress(group.name))
-            # The resilver may not have started when its progress was first read.
-            run(["zpool", "wait", "-t", "replace", group.name])
+            path = find_by_id_path(partition)
+            run(["zpool", "replace", group.name, member.key, path])
+            progress.report_percentages(lambda: progress.read_zfs_replacement(group, member, path))
         case "md":
             _replace_in_array(group.name, member, partition)
         case "btrfs":

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import replace
 
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.node.boot.partition import ESP_TYPE, partition_device
 from agent.node.disk.model import (
     EXPENDABLE_ROLES,
@@ -133,6 +133,19 @@ def check_new_disk(new: Disk, peer: Disk, slots: Sequence[PartitionEntry], *, wi
             f"the disk has {new.sectors} sectors, {needed} are needed",
             where=new.path,
             hint=f"It must hold the partitions that {peer.path} has.",
+        )
+
+
+def check_btrfs_is_idle(place: str, member: ArrayMember, activities: Set[str]) -> None:
+    """Raise SlipwayError if btrfs would refuse the copy. A scrub does not read a missing disk."""
+    if activity := min(activities if member.disk else activities - {"scrub"}, default=""):
+        command = activity.removesuffix(" paused")
+        cancel = f"Cancel it with `btrfs {command} cancel {place}`, or let it finish."
+        raise SlipwayError(
+            f"btrfs cannot replace a disk during another operation: {activity}",
+            where=place,
+            hint=cancel if command in ("scrub", "balance") else "Repeat the command afterwards.",
+            code=ErrorCode.CONFLICT,
         )
 
 

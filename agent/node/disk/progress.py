@@ -12,7 +12,8 @@ from typing import Any
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.progress import report_output, report_progress
-from agent.node.disk.arrays import md_attribute
+from agent.node.disk.arrays import md_attribute, zfs_disks
+from agent.node.disk.model import ArrayMember, DiskArray
 
 POLL_SECONDS = 2.0
 DONE_PERCENT = 100.0
@@ -20,6 +21,7 @@ DONE_PERCENT = 100.0
 MD_SECTOR_BYTES = 512
 # The values of an array's sync_action while its sync thread runs.
 MD_SYNC_ACTIONS = ("resync", "check", "repair", "recover", "reshape")
+ZFS_WRITABLE_STATES = ("ONLINE", "DEGRADED")
 
 
 def report_percentages(percent: Callable[[], float]) -> None:
@@ -35,14 +37,37 @@ def report_percentages(percent: Callable[[], float]) -> None:
         time.sleep(POLL_SECONDS)
 
 
+def read_zfs_replacement(before: DiskArray, old: ArrayMember, path: str) -> float:
+    """Read the progress of a member's replacement by the disk at `path`, in percent.
+
+    Raises SlipwayError if that disk has failed, because `zpool wait` would then never return.
+    """
+    disks = zfs_disks(_read_zfs_pool(before.name))
+    states = {str(vdev["guid"]): vdev["state"] for _, vdev in disks}
+    added = states.keys() - {member.key for member in before.members}
+    if not any(states[key] in ZFS_WRITABLE_STATES for key in added):
+        hint = f"Remove it from the pool with: zpool detach {before.name} {path}" if added else None
+        raise SlipwayError("the new disk failed or was detached", where=path, hint=hint)
+    if old.key not in states:
+        return DONE_PERCENT
+    percent = read_zfs_progress(before.name)
+    # Without a running resilver, it either has not started or is about to detach the old disk.
+    return percent if percent < DONE_PERCENT else 0.0
+
+
 def read_zfs_progress(pool: str) -> float:
     """Read the progress of a pool's resilver, in percent."""
-    answer = json.loads(run(["zpool", "status", "-j", "--json-int", pool]).stdout)
-    percent = zfs_percent(answer["pools"][pool])
+    status = _read_zfs_pool(pool)
+    percent = zfs_percent(status)
     if percent < DONE_PERCENT:
-        scan = answer["pools"][pool]["scan_stats"]
+        scan = status["scan_stats"]
         report_progress(f"Rebuilding {pool}", scan.get("issued", 0), scan.get("to_examine", 0))
     return percent
+
+
+def _read_zfs_pool(name: str) -> dict[str, Any]:
+    answer = json.loads(run(["zpool", "status", "-j", "--json-int", name]).stdout)
+    return dict(answer["pools"][name])
 
 
 def zfs_percent(pool: dict[str, Any]) -> float:

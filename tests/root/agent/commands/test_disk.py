@@ -4,19 +4,27 @@ from __future__ import annotations
 
 import hashlib
 import os
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from agent.__main__ import main
 from agent.core import cli_terminal
+from agent.core.errors import SlipwayError
 from agent.core.process import run
+from agent.core.wait import wait_until
 from agent.lifecycle.disk_replacement import operations as disk
 from agent.node import config, hypervisor
+from agent.node.disk import query
+from agent.node.disk.arrays import read_btrfs_activities
+from agent.node.disk.execute import save_esp_uuids
+from agent.node.disk.model import ReplaceMember
 from agent.node.hypervisor import DomainDefinition
 from tests.accidents.disks import DISK_BYTES, TABLE, mirror
 from tests.unit.agent.own_node import own_folders
 
+MOUNT = Path("/var/lib/libvirt/mirror")
 SETTINGS = """fqdn = "node1.example.org"
 [storage]
 kind = "directory"
@@ -34,9 +42,8 @@ def disks(tmp_path_factory, monkeypatch):
     with own_folders(tmp_path_factory.mktemp("node")):
         config.PATH.parent.mkdir(exist_ok=True)
         config.PATH.write_text(SETTINGS)
-        folder = Path("/var/lib/libvirt/mirror")
-        folder.mkdir()
-        with mirror(folder) as disks:
+        MOUNT.mkdir()
+        with mirror(MOUNT) as disks:
             yield disks
 
 
@@ -109,3 +116,44 @@ def test_a_disk_that_changes_while_the_user_confirms_is_not_erased(disks, monkey
     assert questions[0].endswith(f"\nErase all data on {new}?")
     assert f"{new}: another disk has this name now" in capsys.readouterr().err
     assert content(other) == before
+
+
+def test_nothing_is_written_during_a_scrub(disks, capsys):
+    old, _, new = disks
+    before = content(new)
+    (MOUNT / "data").write_bytes(os.urandom(16 << 20))
+    run(["btrfs", "filesystem", "sync", MOUNT])
+    run(["btrfs", "scrub", "limit", "--all", "--limit", "64k", MOUNT])
+    run(["sh", "-c", f"btrfs scrub start {MOUNT} >/dev/null 2>&1"])
+    try:
+        wait_until(lambda: bool(read_btrfs_activities(str(MOUNT))), 30, "the scrub", 0.02)
+        assert main(("disk", "replace", old, new)) == 1
+    finally:
+        run(["btrfs", "scrub", "cancel", MOUNT])
+    assert f"btrfs scrub cancel {MOUNT}" in capsys.readouterr().err
+    assert content(new) == before
+    wait_until(lambda: not read_btrfs_activities(str(MOUNT)), 30, "the scrub's end", 0.02)
+
+
+@pytest.mark.parametrize(
+    ("is_copied", "esps"), [(False, ("CCCC-0003", "AAAA-0001")), (True, ("CCCC-0003",))]
+)
+def test_after_a_failure_the_old_disk_gets_kernels_while_it_is_a_member(
+    disks, monkeypatch, is_copied, esps
+):
+    old, _, new = disks
+    save_esp_uuids(("AAAA-0001",))
+    read_disk, execute = query.read_disk, disk.execute
+
+    def fail_in_the_copy(action):
+        if isinstance(action, ReplaceMember):
+            save_esp_uuids(("CCCC-0003",))
+            if is_copied:
+                execute(action)
+            raise SlipwayError("failed")
+        execute(action)
+
+    monkeypatch.setattr(query, "read_disk", lambda x: replace(read_disk(x), esp="AAAA-0001"))
+    monkeypatch.setattr(disk, "execute", fail_in_the_copy)
+    assert main(("disk", "replace", old, new)) == 1
+    assert config.load().boot.esps == esps

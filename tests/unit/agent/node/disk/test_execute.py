@@ -117,7 +117,7 @@ OLD = ArrayMember("22", "/dev/sdb3", "/dev/sdb", good=True)
         (
             DiskArray("zfs", "rpool", ()),
             GONE,
-            ["zpool replace rpool 22 /dev/sdc3", "zpool wait -t replace rpool"],
+            ["zpool replace rpool 22 /dev/sdc3"],
         ),
         (
             DiskArray("md", "/dev/md127", ()),

@@ -20,6 +20,7 @@ from agent.node.disk.model import (
     WriteTable,
 )
 from agent.node.disk.plan import (
+    check_btrfs_is_idle,
     check_new_disk,
     find_member,
     plan_replace,
@@ -157,3 +158,10 @@ def test_a_missing_cache_disk_is_left_to_zpool_and_blocks_no_replacement() -> No
     assert find_member("/dev/sdb", "/dev/sdc", [pool]) == (pool, B)
     with pytest.raises(SlipwayError, match="zpool remove tank 31; zpool add tank cache /dev/sdc"):
         find_member("missing", "/dev/sdc", [pool])
+
+
+def test_only_an_exclusive_operation_delays_the_replacement_of_a_missing_btrfs_disk() -> None:
+    check_btrfs_is_idle("/", GONE, {"scrub"})
+    with pytest.raises(SlipwayError, match="balance paused") as caught:
+        check_btrfs_is_idle("/", GONE, {"scrub", "balance paused"})
+    assert "`btrfs balance cancel /`" in str(caught.value.hint)

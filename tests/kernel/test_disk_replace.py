@@ -1,0 +1,83 @@
+"""Replacing a working member of a real mirror that is busy, or whose new disk fails."""
+
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+from agent.core.errors import SlipwayError
+from agent.core.wait import wait_until
+from agent.node.disk import progress
+from agent.node.disk.arrays import list_zfs_pools, md_attribute, read_md_array
+from agent.node.disk.execute import replace_member
+from tests.kernel import KERNEL
+from tests.kernel.node import sh
+
+pytestmark = [*KERNEL, pytest.mark.matrix]
+ARRAY, FOLDER = "/dev/md7", Path("/sys/block/md7/md")
+# The sync thread waits at this sector until the replacement reports progress.
+PAUSE_AT = "8192"
+POOL = "mirrored"
+SUSPEND_RESILVER = Path("/sys/module/zfs/parameters/zfs_scan_suspend_progress")
+
+
+@pytest.fixture
+def disks(tmp_path):
+    script = "truncate --size 256M {0}; losetup --find --show {0}"
+    loops = [sh(script.format(tmp_path / name)) for name in ("old", "partner", "new")]
+    yield loops
+    sh(f"mdadm --stop {ARRAY} || :; zpool destroy {POOL} || :")
+    sh(f"losetup --detach {' '.join(loops)}")
+
+
+@pytest.fixture
+def pool(disks):
+    sh(f"modprobe zfs; zpool create {POOL} mirror {disks[0]} {disks[1]}")
+    sh(f"head --bytes 4M /dev/urandom >/{POOL}/data; zpool sync {POOL}")
+    yield read_pool()
+    SUSPEND_RESILVER.write_text("0")
+
+
+def read_pool():
+    return next(each for each in list_zfs_pools({}) if each.name == POOL)
+
+
+@pytest.mark.parametrize("action", ["resync", "check"])
+def test_md_finishes_its_own_work_first(action, disks, monkeypatch):
+    old, partner, new = disks
+    # A clean bitmap would let the resync skip the whole array.
+    shape = "--metadata=1.2 --bitmap=none --level=1 --raid-devices=2 --size=32M"
+    sh(f"mdadm --create {ARRAY} --run {shape} --assume-clean {old} {partner}")
+    sh(f"echo kept | dd of={ARRAY} conv=fsync")
+    (FOLDER / "sync_max").write_text(PAUSE_AT)
+    if action == "resync":
+        sh(f"cd {FOLDER}; echo frozen >sync_action; echo 0 >resync_start; echo idle >sync_action")
+    else:
+        (FOLDER / "sync_action").write_text(action)
+    wait_until(lambda: f"{PAUSE_AT} /" in md_attribute(FOLDER, "sync_completed"), 60, action)
+    assert md_attribute(FOLDER, "sync_action") == action
+    monkeypatch.setattr(progress, "report_progress", lambda *_: sh(f"echo max >{FOLDER}/sync_max"))
+    parents = {disk: disk for disk in disks}
+    array = read_md_array(FOLDER, parents)
+    replace_member(array, next(x for x in array.members if x.path == old), new)
+    members = read_md_array(FOLDER, parents).members
+    assert {(x.path, x.good) for x in members} == {(partner, True), (new, True)}
+    assert sh(f"mdadm --manage {ARRAY} --fail {partner} >&2; head --bytes 4 {ARRAY}") == "kept"
+
+
+def test_zfs_has_released_the_old_disk_at_the_end(pool, disks):
+    replace_member(pool, pool.members[0], disks[2])
+    assert {(x.path, x.good) for x in read_pool().members} == {(x, True) for x in disks[1:]}
+    assert sh(f"mkswap --quiet {disks[0]}; echo released") == "released"
+
+
+@pytest.mark.parametrize("accident", ["offline -f", "detach"])
+def test_zfs_reports_a_new_disk_that_is_lost(accident, pool, disks, monkeypatch):
+    SUSPEND_RESILVER.write_text("1")
+    lose_once = cache(lambda: sh(f"zpool {accident} {POOL} {disks[2]}"))
+    monkeypatch.setattr(progress, "report_output", lambda _: lose_once())
+    with pytest.raises(SlipwayError, match="the new disk failed") as caught:
+        replace_member(pool, pool.members[0], disks[2])
+    if caught.value.hint:
+        sh(caught.value.hint.partition(": ")[2])
+    assert read_pool() == pool
