@@ -34,6 +34,7 @@ boot = {{ esps = [], kernel_parameters = [] }}
 COMMON = ("local", "zfs", "nfs")
 FOR_CONTAINERS = (*COMMON, "directory", "btrfs", "lvm", "smb", "rbd", "cephfs", "drbd")
 FOR_VMS = (*FOR_CONTAINERS, "shared-lvm", "zfs-iscsi")
+OVS = "/usr/share/openvswitch/scripts/ovs-ctl"
 SECRET = Path("/run/secret")
 BLANK = (f"/dev/disk/by-id/nvme-QEMU_NVMe_Ctrl_blank{number}" for number in range(DISKS))
 

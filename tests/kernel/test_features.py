@@ -8,7 +8,8 @@ from agent.definitions.lxc.model import container_dir
 from tests.firewall_model import check_random_rules
 from tests.firewall_wire import check_stateful_rules
 from tests.kernel import KERNEL
-from tests.kernel.node import add_storage, sh, slipway
+from tests.kernel.node import OVS, add_storage, sh, slipway
+from tests.unit.agent.own_node import define
 
 pytestmark = KERNEL
 
@@ -33,3 +34,31 @@ def test_an_image_grows_while_its_container_runs():
     assert found.f_blocks * found.f_frsize > 150 << 20
     slipway("container stop growing --force")
     slipway("container delete growing")
+
+
+@pytest.fixture
+def ovs_bridges():
+    add_storage("local")
+    sh(f"{OVS} start --system-id=random </dev/null >/dev/console 2>&1")
+    sh("ovs-vsctl add-br ovs1 -- add-br ovs2")
+    yield
+    sh("virsh destroy limited || :; virsh undefine limited")
+    sh(f"ovs-vsctl del-br ovs1 -- del-br ovs2; {OVS} stop")
+
+
+@pytest.mark.matrix
+def test_a_running_vm_keeps_its_rate_limit_on_open_vswitch(ovs_bridges):
+    define("limited")
+    slipway("vm nic add limited --bridge ovs1 --vlan 30 --rate 50")
+    slipway("vm start limited")
+    port = sh("virsh domiflist limited | grep -o 'vnet[0-9]*'")
+    for options, bridge, tag in (
+        ("--vlan 31", "ovs1", "31"),
+        ("--bridge ovs1 --vlan 32", "ovs1", "32"),
+        ("--bridge ovs2", "ovs2", "32"),
+        ("--vlan 33", "ovs2", "33"),
+    ):
+        slipway(f"vm nic set limited net0 {options}")
+        assert sh(f"ovs-vsctl port-to-br {port} -- get Port {port} tag").split() == [bridge, tag]
+        assert sh(f"ovs-vsctl get Interface {port} ingress_policing_rate") == "50000", options
+        assert sh(f"ovs-vsctl get Port {port} qos") != "[]", options

@@ -23,7 +23,7 @@ from agent.network.node.query import read_stored
 from agent.node import config
 from agent.node.ovs.query import PROFILES
 from tests.kernel import KERNEL
-from tests.kernel.node import SETTINGS, sh, slipway, start_node
+from tests.kernel.node import OVS, SETTINGS, sh, slipway, start_node
 
 pytestmark = [*KERNEL, pytest.mark.matrix]
 SWITCH = """ip netns add switch
@@ -40,7 +40,6 @@ done
 mkdir -p /run/dbus /run/NetworkManager/conf.d
 printf '[keyfile]\\nunmanaged-devices=eth0,peer0,vmbr0\\n' >/run/NetworkManager/conf.d/tests.conf
 """
-OVS = "/usr/share/openvswitch/scripts/ovs-ctl"
 
 
 def network(*lines, status=0):

@@ -185,6 +185,12 @@ def with_ovs_ports(vm: Vm, ovs_bridges: Collection[str]) -> Vm:
     return Vm(serialize(root)) if unmarked else vm
 
 
+def is_on_bridge(vm: Vm, name: str, bridge: str) -> bool:
+    """Return whether the VM has this NIC, and its definition names this bridge."""
+    interface = list_interfaces(vm.root).get(name)
+    return interface is not None and get_attribute(interface, "source", "bridge") == bridge
+
+
 def read_tag(interface: Element) -> int:
     """Return the first VLAN tag of a NIC's element, or 0."""
     return int(get_attribute(interface, "vlan/tag", "id", "0"))

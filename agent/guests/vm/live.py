@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from copy import deepcopy
 from dataclasses import replace
 from functools import partial
+from uuid import NAMESPACE_OID, uuid5
 from xml.etree.ElementTree import Element
 
 from agent.core.command_plan import Command, plan_described_call
@@ -159,7 +160,21 @@ def _change_nics(running: Vm, old: Vm, new: Vm) -> Iterator[_Step]:
             if nic.connected != before[name].connected:
                 # The link's state applies even if the VM rejects another part of the change.
                 yield ("update-device",), _with_link(plugged[nic.mac], up=nic.connected)
-            yield ("update-device",), _without_placement(wanted[name])
+            yield from _update_nic(plugged[nic.mac], _without_placement(wanted[name]))
+
+
+def _update_nic(running: Element, wanted: Element) -> Iterator[_Step]:
+    """libvirt recreates an Open vSwitch port without its rate limit if its ID or bridge changes."""
+    if get_attribute(wanted, "virtualport", "type") == "openvswitch":
+        own = str(uuid5(NAMESPACE_OID, get_attribute(wanted, "mac", "address")))
+        port_id = get_attribute(running, "virtualport/parameters", "interfaceid", own)
+        ensure_child(wanted, "virtualport/parameters").set("interfaceid", port_id)
+        moves = len({get_attribute(each, "source", "bridge") for each in (running, wanted)}) > 1
+        if moves and wanted.find("bandwidth") is not None:
+            unlimited = deepcopy(wanted)
+            remove_children(unlimited, ".", "bandwidth")
+            yield ("update-device",), unlimited
+    yield ("update-device",), wanted
 
 
 def _with_link(device: Element, *, up: bool) -> Element:

@@ -18,6 +18,7 @@ from agent.definitions.guest_model.hardware_change import HardwareChange, with_h
 from agent.definitions.guest_model.nics import (
     choose_nic_name,
     find_nic,
+    is_on_bridge,
     list_interfaces,
     list_nics,
     read_tag,
@@ -139,7 +140,11 @@ def prepare_nic_edit(vm: Vm, name: str, settings: NicSettings) -> Edit:
     ovs_bridges = ovs.list_bridges()
 
     def edit(definition: Vm) -> Vm:
-        definition = with_ovs_ports(with_nic(definition, name, settings), ovs_bridges)
+        change = settings
+        if settings.bridge in ovs_bridges and is_on_bridge(definition, name, settings.bridge):
+            # Setting the bridge would discard the port's ID and profile.
+            change = settings.model_copy(update={"bridge": None})
+        definition = with_ovs_ports(with_nic(definition, name, change), ovs_bridges)
         return cloud_init.with_addresses(definition, name, settings)
 
     return edit

@@ -16,6 +16,8 @@ from agent.core.wait import wait_until
 from agent.definitions.guest_model.nics import NicChange, with_nic, with_ovs_ports
 from agent.definitions.guest_model.vm import Vm
 from agent.guests import networking
+from agent.guests.vm.model import NicSettings
+from agent.guests.vm.settings import prepare_nic_edit
 from agent.monitoring.health.nics import read_uplinks
 from agent.node import nics
 from agent.node.ovs import model, operations, query
@@ -215,6 +217,19 @@ def test_only_a_vms_nics_on_open_vswitch_get_a_virtual_port():
         vm = with_ovs_ports(with_nic(vm, name, NicChange(bridge=bridge)), {"vmbr1"})
     interfaces = with_ovs_ports(vm, {"vmbr1"}).copy_root().iter("interface")
     assert [len(each.findall("virtualport")) for each in interfaces] == [0, 1]
+
+
+@pytest.mark.parametrize(("bridge", "is_kept"), [(None, True), ("vmbr1", True), ("vmbr2", False)])
+def test_a_vms_port_keeps_its_profile_on_the_same_bridge(bridge, is_kept):
+    apply(SETTINGS)
+    vm = Vm(
+        """<domain><name>web</name><devices><interface type='bridge'><source bridge='vmbr1'/>
+        <virtualport type='openvswitch'><parameters profileid='own'/></virtualport>
+        </interface></devices></domain>"""
+    )
+    edited = prepare_nic_edit(vm, "net0", NicSettings(bridge=bridge, vlan=31))(vm)
+    (port,) = edited.copy_root().iter("virtualport")
+    assert (port.find("parameters[@profileid='own']") is not None) is is_kept
 
 
 def test_nics_are_attributed_to_their_bridge_or_bond(tmp_path):
