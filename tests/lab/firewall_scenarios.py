@@ -20,9 +20,8 @@ def test_the_firewall_of_a_guest(host: Host, other: list[str]) -> None:
     host.run("ip", "address", "del", "10.22.0.1/24", "dev", "vmbr0")
 
 
-# As docs/network.md has it, with another rule.
-NODE_RULES = """table inet own
-delete table inet own
+# Like Debian's own file, it begins by flushing everything.
+NODE_RULES = """flush ruleset
 table inet own {
     chain input {
         type filter hook input priority 0;
@@ -39,21 +38,27 @@ def test_the_firewall_of_the_node(host: Host, other: list[str]) -> None:
     host.guests.create("outside", "size=0.25")
     set_address(host, "outside", "10.24.0.2")
     assert reaches(host, "10.24.0.2")
-    before = set(host.run("nft", "list", "tables").splitlines())
+    # Nothing would create this table of libvirt again.
+    host.run("nft", "add table ip libvirt_probe; add table ip outdated")
+    spared = {x for x in list_tables(host) if x.startswith(("slipway_", "libvirt_", "lxc"))}
     host.run("cp", "/etc/nftables.conf", "/root/nftables.conf")
     host.ssh.run(["tee", "/etc/nftables.conf"], input=NODE_RULES)
     host.run("systemctl", "enable", "--now", "nftables")
+    host.run("systemctl", "restart", "nftables")
     host.run("systemctl", "reload", "nftables")
     try:
         assert not reaches(host, "10.24.0.2")
         assert host.run("nft", "list", "table", "inet", "own").count("drop") == 1
-        now = set(host.run("nft", "list", "tables").splitlines())
-        assert now == before | {"table inet own"}
+        assert list_tables(host) & {*spared, "outdated"} == spared
     finally:
         host.run("cp", "/root/nftables.conf", "/etc/nftables.conf")
         host.run("systemctl", "disable", "nftables")
-        host.run("nft", "delete", "table", "inet", "own")
+        host.run("nft", "destroy table inet own; destroy table ip libvirt_probe")
         host.run("ip", "address", "del", "10.24.0.1/24", "dev", "vmbr0")
+
+
+def list_tables(host: Host) -> set[str]:
+    return {line.split()[-1] for line in host.run("nft", "list", "tables").splitlines()}
 
 
 def set_address(host: Host, guest: str, address: str) -> None:

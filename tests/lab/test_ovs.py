@@ -98,6 +98,11 @@ def test_a_container_reaches_only_its_vlan(node: InstalledHost) -> None:
     containers.slipway("nic", "set", "db", "net0", "--vlan", "31")
     assert not reaches(node, "192.0.2.20")
     assert "rate 50Mbit" in node.run("tc", "qdisc", "show")
+    (port,) = (x for x in node.run("ovs-vsctl", "list-ports", "vmbr0").split() if "veth" in x)
+    assert node.run("ovs-vsctl", "get", "Port", port, "tag") == "31"
+    assert node.run("ovs-vsctl", "get", "Interface", port, "ingress_policing_rate") == "50000"
+    containers.slipway("nic", "set", "db", "net0", "--vlan", "30")
+    node.until(lambda: reaches(node, "192.0.2.20") or None, LIMIT, "an answer", where="db")
 
 
 def test_a_later_change_survives_a_power_cut(node: InstalledHost) -> None:
