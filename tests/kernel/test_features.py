@@ -62,3 +62,8 @@ def test_a_running_vm_keeps_its_rate_limit_on_open_vswitch(ovs_bridges):
         assert sh(f"ovs-vsctl port-to-br {port} -- get Port {port} tag").split() == [bridge, tag]
         assert sh(f"ovs-vsctl get Interface {port} ingress_policing_rate") == "50000", options
         assert sh(f"ovs-vsctl get Port {port} qos") != "[]", options
+    slipway("vm nic set limited net0 --bridge vmbr0 --vlan 0")
+    assert "rate 50Mbit" in sh(f"tc class show dev {port}")
+    assert "rate 50Mbit" in sh(f"tc filter show dev {port} ingress")
+    slipway("vm nic set limited net0 --bridge ovs1")
+    assert sh(f"ovs-vsctl get Interface {port} ingress_policing_rate") == "50000"

@@ -164,16 +164,17 @@ def _change_nics(running: Vm, old: Vm, new: Vm) -> Iterator[_Step]:
 
 
 def _update_nic(running: Element, wanted: Element) -> Iterator[_Step]:
-    """libvirt recreates an Open vSwitch port without its rate limit if its ID or bridge changes."""
-    if get_attribute(wanted, "virtualport", "type") == "openvswitch":
+    """If an Open vSwitch port's ID or bridge changes, libvirt recreates it without a rate limit."""
+    kinds = [get_attribute(each, "virtualport", "type") for each in (running, wanted)]
+    if kinds[1] == "openvswitch":
         own = str(uuid5(NAMESPACE_OID, get_attribute(wanted, "mac", "address")))
         port_id = get_attribute(running, "virtualport/parameters", "interfaceid", own)
         ensure_child(wanted, "virtualport/parameters").set("interfaceid", port_id)
-        moves = len({get_attribute(each, "source", "bridge") for each in (running, wanted)}) > 1
-        if moves and wanted.find("bandwidth") is not None:
-            unlimited = deepcopy(wanted)
-            remove_children(unlimited, ".", "bandwidth")
-            yield ("update-device",), unlimited
+    moves = len({get_attribute(each, "source", "bridge") for each in (running, wanted)}) > 1
+    if "openvswitch" in kinds and moves and wanted.find("bandwidth") is not None:
+        unlimited = deepcopy(wanted)
+        remove_children(unlimited, ".", "bandwidth")
+        yield ("update-device",), unlimited
     yield ("update-device",), wanted
 
 
