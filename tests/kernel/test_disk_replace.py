@@ -8,10 +8,10 @@ import pytest
 from agent.core.errors import SlipwayError
 from agent.core.wait import wait_until
 from agent.node.disk import progress
-from agent.node.disk.arrays import list_zfs_pools, md_attribute, read_md_array
+from agent.node.disk.arrays import list_arrays, list_zfs_pools, md_attribute, read_md_array
 from agent.node.disk.execute import replace_member
 from tests.kernel import KERNEL
-from tests.kernel.node import sh
+from tests.kernel.node import create_pool, sh
 
 pytestmark = [*KERNEL, pytest.mark.matrix]
 ARRAY, FOLDER = "/dev/md7", Path("/sys/block/md7/md")
@@ -81,3 +81,9 @@ def test_zfs_reports_a_new_disk_that_is_lost(accident, pool, disks, monkeypatch)
     if caught.value.hint:
         sh(caught.value.hint.partition(": ")[2])
     assert read_pool() == pool
+
+
+def test_a_pool_on_a_whole_disk_is_listed():
+    create_pool()
+    (member,) = next(each for each in list_arrays() if each.name == "tank").members
+    assert member.good and member.path == f"{member.disk}p1"

@@ -20,8 +20,8 @@ from agent.lifecycle.disk_replacement.preparation import generate_esp_uuid, prep
 from agent.node import config
 from agent.node.disk import query as disk_query
 from agent.node.disk.arrays import list_arrays
-from agent.node.disk.execute import execute, save_esp_uuids
-from agent.node.disk.model import WriteTable
+from agent.node.disk.execute import execute, save_esp_uuids, wait_for_array
+from agent.node.disk.model import Action, ReplaceMember, WriteTable
 from agent.storage.ceph.replacement import CephReplacement, plan_ceph_replacement
 from agent.storage.drbd.replacement import MirrorReplacement, plan_mirror_replacement
 
@@ -81,9 +81,7 @@ def run_replacement(request: ReplacementRequest) -> None:
         _check_same(new, request.diskseq)
         replicated.run()
         return
-    actions = prepare_replacement_plan(
-        request.old, new, wipe=request.wipe, esp_uuid=request.esp_uuid
-    )
+    actions = _plan_when_idle(request, new)
     # No step can be undone, and a half-replaced member would need manual repair.
     with uninterruptible(), _keep_bootable_on_failure(request.old):
         for action in actions:
@@ -94,20 +92,30 @@ def run_replacement(request: ReplacementRequest) -> None:
             execute(action)
 
 
+def _plan_when_idle(request: ReplacementRequest, new: str) -> tuple[Action, ...]:
+    """Wait while nothing is written yet and the task can be cancelled, and then plan again."""
+    while True:
+        actions = prepare_replacement_plan(
+            request.old, new, wipe=request.wipe, esp_uuid=request.esp_uuid
+        )
+        copy = next(action for action in actions if isinstance(action, ReplaceMember))
+        if not wait_for_array(copy.set, copy.member):
+            return actions
+
+
 @contextmanager
 def _keep_bootable_on_failure(old: str) -> Iterator[None]:
-    """If the old disk is still a member after a failure, list its ESP for kernel updates again.
+    """If the old disk is still a member after a failure, restore the list of ESPs.
 
-    The plan drops that ESP before the copy, because a rebuild can complete after a reboot.
+    The plan drops that disk's ESP before the copy, because a rebuild can complete after a reboot.
     """
     disk, before = disk_query.disk_path(old), config.load().boot.esps
     try:
         yield
     except SlipwayError:
-        if any(member.disk == disk for group in list_arrays() for member in group.members):
-            esp, now = disk_query.read_disk(disk).esp, config.load().boot.esps
-            if esp in before and esp not in now:
-                save_esp_uuids((*now, esp))
+        members = (member.disk for group in list_arrays() for member in group.members)
+        if config.load().boot.esps != before and disk in members:
+            save_esp_uuids(before)
         raise
 
 

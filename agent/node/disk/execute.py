@@ -144,6 +144,14 @@ def make_bootable(uuid: str) -> None:
         report_output(f"slipway disk: {warning}")
 
 
+def wait_for_array(group: DiskArray, member: ArrayMember) -> bool:
+    """Wait until the member can be replaced, and return whether that was necessary.
+
+    md refuses a replacement for a working disk while the array's sync thread runs.
+    """
+    return group.kind == "md" and member.good and progress.wait_for_md_sync(group.name)
+
+
 def replace_member(group: DiskArray, member: ArrayMember, partition: str) -> None:
     """Replace the member with the partition, and wait until the rebuild is complete."""
     match group.kind:
@@ -152,6 +160,7 @@ def replace_member(group: DiskArray, member: ArrayMember, partition: str) -> Non
             run(["zpool", "replace", group.name, member.key, path])
             progress.report_percentages(lambda: progress.read_zfs_replacement(group, member, path))
         case "md":
+            wait_for_array(group, member)
             _replace_in_array(group.name, member, partition)
         case "btrfs":
             _replace_in_btrfs(group.name, member.path or member.key, partition)
@@ -159,9 +168,6 @@ def replace_member(group: DiskArray, member: ArrayMember, partition: str) -> Non
 
 
 def _replace_in_array(array: str, member: ArrayMember, partition: str) -> None:
-    if member.good:
-        # The kernel refuses --with while the array's sync thread runs.
-        progress.wait_for_md_sync(array)
     run(["mdadm", "--manage", array, "--add", partition])
     if member.good:
         # The old disk stays in service until the new one is in sync.

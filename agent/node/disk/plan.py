@@ -140,7 +140,8 @@ def check_btrfs_is_idle(place: str, member: ArrayMember, activities: Set[str]) -
     """Raise SlipwayError if btrfs would refuse the copy. A scrub does not read a missing disk."""
     if activity := min(activities if member.disk else activities - {"scrub"}, default=""):
         command = activity.removesuffix(" paused")
-        cancel = f"Cancel it with `btrfs {command} cancel {place}`, or let it finish."
+        other = "wait for" if command == activity else "resume"
+        cancel = f"Cancel it with `btrfs {command} cancel {place}`, or {other} it."
         raise SlipwayError(
             f"btrfs cannot replace a disk during another operation: {activity}",
             where=place,

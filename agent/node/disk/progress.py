@@ -40,19 +40,17 @@ def report_percentages(percent: Callable[[], float]) -> None:
 def read_zfs_replacement(before: DiskArray, old: ArrayMember, path: str) -> float:
     """Read the progress of a member's replacement by the disk at `path`, in percent.
 
-    Raises SlipwayError if that disk has failed, because `zpool wait` would then never return.
+    Raises SlipwayError if that disk has failed. ZFS keeps it attached, and never completes.
     """
     disks = zfs_disks(_read_zfs_pool(before.name))
     states = {str(vdev["guid"]): vdev["state"] for _, vdev in disks}
     added = states.keys() - {member.key for member in before.members}
     if not any(states[key] in ZFS_WRITABLE_STATES for key in added):
-        hint = f"Remove it from the pool with: zpool detach {before.name} {path}" if added else None
+        hint = f"Remove the new disk from the pool: zpool detach {before.name} {path}" if added else None
         raise SlipwayError("the new disk failed or was detached", where=path, hint=hint)
-    if old.key not in states:
-        return DONE_PERCENT
     percent = read_zfs_progress(before.name)
     # Without a running resilver, it either has not started or is about to detach the old disk.
-    return percent if percent < DONE_PERCENT else 0.0
+    return 0.0 if percent >= DONE_PERCENT and old.key in states else percent
 
 
 def read_zfs_progress(pool: str) -> float:
@@ -66,7 +64,8 @@ def read_zfs_progress(pool: str) -> float:
 
 
 def _read_zfs_pool(name: str) -> dict[str, Any]:
-    answer = json.loads(run(["zpool", "status", "-j", "--json-int", name]).stdout)
+    # Without -g, zpool omits the GUID and state of a disk that it cannot look up by its name.
+    answer = json.loads(run(["zpool", "status", "-j", "--json-int", "-g", name]).stdout)
     return dict(answer["pools"][name])
 
 
@@ -89,16 +88,17 @@ def read_md_progress(array: str, partition: str, block: Path = Path("/sys/block"
     return _report_md_sync(folder, f"Rebuilding {array}")
 
 
-def wait_for_md_sync(array: str, block: Path = Path("/sys/block")) -> None:
-    """Wait until the array runs no resync or check, and report that one's progress."""
+def wait_for_md_sync(array: str, block: Path = Path("/sys/block")) -> bool:
+    """Wait for a running resync or check with progress, and return whether there was one."""
     folder = block / Path(array).name / "md"
     announced = ""
     while (action := md_attribute(folder, "sync_action")) in MD_SYNC_ACTIONS:
         if action != announced:
             announced = action
-            report_output(f"slipway disk: waiting for md's {action} of {array} to end")
+            report_output(f"slipway disk: waiting for {array} to finish: {action}")
         _report_md_sync(folder, f"Waiting for {array}")
         time.sleep(POLL_SECONDS)
+    return bool(announced)
 
 
 def _report_md_sync(folder: Path, label: str) -> float:

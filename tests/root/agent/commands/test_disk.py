@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import os
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -16,7 +15,6 @@ from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.lifecycle.disk_replacement import operations as disk
 from agent.node import config, hypervisor
-from agent.node.disk import query
 from agent.node.disk.arrays import read_btrfs_activities
 from agent.node.disk.execute import save_esp_uuids
 from agent.node.disk.model import ReplaceMember
@@ -135,15 +133,26 @@ def test_nothing_is_written_during_a_scrub(disks, capsys):
     wait_until(lambda: not read_btrfs_activities(str(MOUNT)), 30, "the scrub's end", 0.02)
 
 
-@pytest.mark.parametrize(
-    ("is_copied", "esps"), [(False, ("CCCC-0003", "AAAA-0001")), (True, ("CCCC-0003",))]
-)
+def test_the_wait_for_an_array_comes_before_any_write(disks, monkeypatch):
+    old, _, new = disks
+    before, unchanged = content(new), []
+
+    def wait_once(_group, _member):
+        unchanged.append(content(new) == before)
+        return len(unchanged) == 1
+
+    monkeypatch.setattr(disk, "wait_for_array", wait_once)
+    assert main(("disk", "replace", old, new)) == 0
+    assert unchanged == [True, True]
+
+
+@pytest.mark.parametrize(("is_copied", "esp"), [(False, "AAAA-0001"), (True, "CCCC-0003")])
 def test_after_a_failure_the_old_disk_gets_kernels_while_it_is_a_member(
-    disks, monkeypatch, is_copied, esps
+    disks, monkeypatch, is_copied, esp
 ):
     old, _, new = disks
     save_esp_uuids(("AAAA-0001",))
-    read_disk, execute = query.read_disk, disk.execute
+    execute = disk.execute
 
     def fail_in_the_copy(action):
         if isinstance(action, ReplaceMember):
@@ -153,7 +162,6 @@ def test_after_a_failure_the_old_disk_gets_kernels_while_it_is_a_member(
             raise SlipwayError("failed")
         execute(action)
 
-    monkeypatch.setattr(query, "read_disk", lambda x: replace(read_disk(x), esp="AAAA-0001"))
     monkeypatch.setattr(disk, "execute", fail_in_the_copy)
     assert main(("disk", "replace", old, new)) == 1
-    assert config.load().boot.esps == esps
+    assert config.load().boot.esps == (esp,)
