@@ -17,7 +17,7 @@ pytestmark = [*KERNEL, pytest.mark.matrix]
 ARRAY, FOLDER = "/dev/md7", Path("/sys/block/md7/md")
 # The sync thread waits at this sector until the replacement reports progress.
 PAUSE_AT = "8192"
-POOL = "mirrored"
+POOL = "pair"
 SUSPEND_RESILVER = Path("/sys/module/zfs/parameters/zfs_scan_suspend_progress")
 
 

@@ -40,7 +40,7 @@ def test_an_image_grows_while_its_container_runs():
 def ovs_bridges():
     add_storage("local")
     sh(f"{OVS} start --system-id=random </dev/null >/dev/console 2>&1")
-    sh("ovs-vsctl add-br ovs1 -- add-br ovs2")
+    sh("modprobe tun; ovs-vsctl add-br ovs1 -- add-br ovs2")
     yield
     sh("virsh destroy limited || :; virsh undefine limited")
     sh(f"ovs-vsctl del-br ovs1 -- del-br ovs2; {OVS} stop")
