@@ -46,8 +46,10 @@ def read_zfs_replacement(before: DiskArray, old: ArrayMember, path: str) -> floa
     states = {str(vdev["guid"]): vdev["state"] for _, vdev in disks}
     added = states.keys() - {member.key for member in before.members}
     if not any(states[key] in ZFS_WRITABLE_STATES for key in added):
-        hint = f"Remove the new disk from the pool: zpool detach {before.name} {path}" if added else None
-        raise SlipwayError("the new disk failed or was detached", where=path, hint=hint)
+        hint = f"Remove the new disk from the pool: zpool detach {before.name} {path}"
+        raise SlipwayError(
+            "the new disk failed or was detached", where=path, hint=hint if added else None
+        )
     percent = read_zfs_progress(before.name)
     # Without a running resilver, it either has not started or is about to detach the old disk.
     return 0.0 if percent >= DONE_PERCENT and old.key in states else percent
