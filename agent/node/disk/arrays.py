@@ -13,6 +13,7 @@ from agent.core.errors import ToolMissing
 from agent.core.process import run
 from agent.node.disk.model import ArrayMember, DiskArray
 
+SYS_BLOCK = Path("/sys/block")
 BTRFS_SYSFS = Path("/sys/fs/btrfs")
 # "devid    2 size 0 used 0 path <missing disk> MISSING"
 BTRFS_DEVICE = re.compile(r"^\s*devid\s+(\d+) size \d+ used \d+ path (.*)$", re.MULTILINE)
@@ -103,7 +104,7 @@ def _zfs_member(vdev: Mapping[str, Any], role: str, parents: ParentDisks) -> Arr
     return ArrayMember(str(vdev["guid"]), path, disk, good, role)
 
 
-def list_md_arrays(parents: ParentDisks, block: Path = Path("/sys/block")) -> Iterator[DiskArray]:
+def list_md_arrays(parents: ParentDisks, block: Path = SYS_BLOCK) -> Iterator[DiskArray]:
     """Yield the running md arrays."""
     return filter(None, (read_md_array(folder, parents) for folder in sorted(block.glob("md*/md"))))
 

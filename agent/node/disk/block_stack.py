@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from agent.core.process import run
-from agent.node.disk.arrays import list_zfs_pools
+from agent.node.disk.arrays import BTRFS_SYSFS, list_zfs_pools
 
 ZVOLS = Path("/dev/zvol")
 ZVOL = "/dev/zd"
@@ -65,7 +65,7 @@ class BlockStack:
                 yield self._dataset(source)
             elif source.startswith("/dev/"):
                 yield self.below(source)
-                for other in Path(f"/sys/fs/btrfs/{mount['uuid']}/devices").glob("*"):
+                for other in (BTRFS_SYSFS / str(mount["uuid"]) / "devices").glob("*"):
                     yield self.below(f"/dev/{other.name}")
 
     def _dataset(self, name: str) -> frozenset[str]:

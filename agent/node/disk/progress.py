@@ -12,7 +12,7 @@ from typing import Any
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.progress import report_output, report_progress
-from agent.node.disk.arrays import md_attribute, zfs_disks
+from agent.node.disk.arrays import SYS_BLOCK, md_attribute, zfs_disks
 from agent.node.disk.model import ArrayMember, DiskArray
 
 POLL_SECONDS = 2.0
@@ -42,22 +42,25 @@ def read_zfs_replacement(before: DiskArray, old: ArrayMember, path: str) -> floa
 
     Raises SlipwayError if that disk has failed. ZFS keeps it attached, and never completes.
     """
-    disks = zfs_disks(_read_zfs_pool(before.name))
-    states = {str(vdev["guid"]): vdev["state"] for _, vdev in disks}
+    status = _read_zfs_pool(before.name)
+    states = {str(vdev["guid"]): vdev["state"] for _, vdev in zfs_disks(status)}
     added = states.keys() - {member.key for member in before.members}
     if not any(states[key] in ZFS_WRITABLE_STATES for key in added):
         hint = f"Remove the new disk from the pool: zpool detach {before.name} {path}"
         raise SlipwayError(
             "the new disk failed or was detached", where=path, hint=hint if added else None
         )
-    percent = read_zfs_progress(before.name)
+    percent = _report_resilver(before.name, status)
     # Without a running resilver, it either has not started or is about to detach the old disk.
     return 0.0 if percent >= DONE_PERCENT and old.key in states else percent
 
 
 def read_zfs_progress(pool: str) -> float:
     """Read the progress of a pool's resilver, in percent."""
-    status = _read_zfs_pool(pool)
+    return _report_resilver(pool, _read_zfs_pool(pool))
+
+
+def _report_resilver(pool: str, status: dict[str, Any]) -> float:
     percent = zfs_percent(status)
     if percent < DONE_PERCENT:
         scan = status["scan_stats"]
@@ -79,7 +82,7 @@ def zfs_percent(pool: dict[str, Any]) -> float:
     return _part(scan.get("issued", 0), scan.get("to_examine", 0))
 
 
-def read_md_progress(array: str, partition: str, block: Path = Path("/sys/block")) -> float:
+def read_md_progress(array: str, partition: str, block: Path = SYS_BLOCK) -> float:
     """Read the rebuild progress of a new md member, in percent."""
     folder = block / Path(array).name / "md"
     state = (folder / f"dev-{Path(partition).name}" / "state").read_text().strip().split(",")
@@ -90,9 +93,9 @@ def read_md_progress(array: str, partition: str, block: Path = Path("/sys/block"
     return _report_md_sync(folder, f"Rebuilding {array}")
 
 
-def wait_for_md_sync(array: str, block: Path = Path("/sys/block")) -> bool:
+def wait_for_md_sync(array: str) -> bool:
     """Wait for a running resync or check with progress, and return whether there was one."""
-    folder = block / Path(array).name / "md"
+    folder = SYS_BLOCK / Path(array).name / "md"
     announced = ""
     while (action := md_attribute(folder, "sync_action")) in MD_SYNC_ACTIONS:
         if action != announced:
