@@ -40,7 +40,7 @@ def test_the_firewall_of_the_node(host: Host, other: list[str]) -> None:
     assert reaches(host, "10.24.0.2")
     # Nothing would create this table of libvirt again.
     host.run("nft", "add table ip libvirt_probe; add table ip outdated")
-    spared = {x for x in list_tables(host) if x.startswith(("slipway_", "libvirt_", "lxc"))}
+    spared = {table for table in list_tables(host) if belongs_to_the_stack(host, *table)}
     host.run("cp", "/etc/nftables.conf", "/root/nftables.conf")
     host.ssh.run(["tee", "/etc/nftables.conf"], input=NODE_RULES)
     host.run("systemctl", "enable", "--now", "nftables")
@@ -49,7 +49,7 @@ def test_the_firewall_of_the_node(host: Host, other: list[str]) -> None:
     try:
         assert not reaches(host, "10.24.0.2")
         assert host.run("nft", "list", "table", "inet", "own").count("drop") == 1
-        assert list_tables(host) & {*spared, "outdated"} == spared
+        assert list_tables(host) == {*spared, ("inet", "own")}
     finally:
         host.run("cp", "/root/nftables.conf", "/etc/nftables.conf")
         host.run("systemctl", "disable", "nftables")
@@ -57,8 +57,16 @@ def test_the_firewall_of_the_node(host: Host, other: list[str]) -> None:
         host.run("ip", "address", "del", "10.24.0.1/24", "dev", "vmbr0")
 
 
-def list_tables(host: Host) -> set[str]:
-    return {line.split()[-1] for line in host.run("nft", "list", "tables").splitlines()}
+def list_tables(host: Host) -> set[tuple[str, ...]]:
+    """Return the family and name of each table."""
+    return {tuple(line.split()[1:]) for line in host.run("nft", "list", "tables").splitlines()}
+
+
+def belongs_to_the_stack(host: Host, family: str, name: str) -> bool:
+    """libvirt also keeps chains in the tables of iptables and ebtables."""
+    if name.startswith(("slipway_", "libvirt_", "lxc")):
+        return True
+    return "chain libvirt" in host.run("nft", "list", "table", family, name).lower()
 
 
 def set_address(host: Host, guest: str, address: str) -> None:
