@@ -83,6 +83,22 @@ def test_zfs_reports_a_new_disk_that_is_lost(accident, pool, disks, monkeypatch)
     assert read_pool() == pool
 
 
+def test_zfs_reports_a_resilver_that_leaves_both_disks(pool, disks, monkeypatch):
+    """With a checkpoint, as after write errors, ZFS does not count the new disk as complete."""
+
+    @cache
+    def make_checkpoint():
+        sh(f"zpool checkpoint {POOL}; echo 0 >{SUSPEND_RESILVER}")
+        monkeypatch.setattr(progress, "ZFS_IDLE_SECONDS", 5.0)
+
+    SUSPEND_RESILVER.write_text("1")
+    monkeypatch.setattr(progress, "report_output", lambda _: make_checkpoint())
+    with pytest.raises(SlipwayError, match="still needs the old disk") as caught:
+        replace_member(pool, pool.members[0], disks[2])
+    sh(f"zpool checkpoint --discard --wait {POOL}; {caught.value.hint.partition(': ')[2]}")
+    assert read_pool() == pool
+
+
 def test_a_pool_on_a_whole_disk_is_listed():
     create_pool()
     (member,) = next(each for each in list_arrays() if each.name == "tank").members

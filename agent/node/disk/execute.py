@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import json
 import re
+import shlex
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from agent.core.errors import SlipwayError
+from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.progress import report_output
@@ -164,7 +165,7 @@ def replace_member(group: DiskArray, member: ArrayMember, partition: str) -> Non
             _replace_in_array(group.name, member, partition)
         case "btrfs":
             _replace_in_btrfs(group.name, member.path or member.key, partition)
-            _spread_again(group)
+            _spread_again(group, member)
 
 
 def _replace_in_array(array: str, member: ArrayMember, partition: str) -> None:
@@ -190,11 +191,24 @@ def _replace_in_btrfs(place: str, source: str, partition: str) -> None:
         copy.result()
 
 
-def _spread_again(group: DiskArray) -> None:
+def _spread_again(group: DiskArray, member: ArrayMember) -> None:
     """Restore redundancy: data that btrfs wrote while a disk was missing has only one copy."""
-    if group.profile.startswith("raid1"):
-        targets = [f"-{kind}convert={group.profile},soft" for kind in "dms"]
-        run(["btrfs", "balance", "start", "--force", *targets, group.name])
+    if not group.profile.startswith("raid1"):
+        return
+    targets = [f"-{kind}convert={group.profile},soft" for kind in "dms"]
+    balance = ["btrfs", "balance", "start", "--force", *targets, group.name]
+    try:
+        run(balance)
+    except CommandFailed as failure:
+        error = SlipwayError(
+            "the disk is replaced, but the balance failed, so some data may have only one copy",
+            where=group.name,
+            hint=f"{failure.output}\n  Remove the cause, and then run: {shlex.join(balance)}",
+        )
+        if not member.disk:
+            raise error from None
+        # The copy of a present disk has lost no redundancy, and its keys must still be erased.
+        report_output(f"slipway disk: {error}")
 
 
 def find_by_id_path(partition: str, links: Path = LINKS) -> str:

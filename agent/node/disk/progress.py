@@ -12,6 +12,7 @@ from typing import Any
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.progress import report_output, report_progress
+from agent.core.wait import poll_until
 from agent.node.disk.arrays import SYS_BLOCK, md_attribute, zfs_disks
 from agent.node.disk.model import ArrayMember, DiskArray
 
@@ -22,6 +23,8 @@ MD_SECTOR_BYTES = 512
 # The values of an array's sync_action while its sync thread runs.
 MD_SYNC_ACTIONS = ("resync", "check", "repair", "recover", "reshape")
 ZFS_WRITABLE_STATES = ("ONLINE", "DEGRADED")
+# ZFS starts a resilver, and detaches the old disk after it, within a few transaction groups.
+ZFS_IDLE_SECONDS = 600.0
 
 
 def report_percentages(percent: Callable[[], float]) -> None:
@@ -40,19 +43,30 @@ def report_percentages(percent: Callable[[], float]) -> None:
 def read_zfs_replacement(before: DiskArray, old: ArrayMember, path: str) -> float:
     """Read the progress of a member's replacement by the disk at `path`, in percent.
 
-    Raises SlipwayError if that disk has failed. ZFS keeps it attached, and never completes.
+    Raises SlipwayError if that disk has failed, or if the resilver has ended without completing
+    it. In both cases, ZFS keeps both disks attached for ever.
     """
-    status = _read_zfs_pool(before.name)
-    states = {str(vdev["guid"]): vdev["state"] for _, vdev in zfs_disks(status)}
-    added = states.keys() - {member.key for member in before.members}
-    if not any(states[key] in ZFS_WRITABLE_STATES for key in added):
-        hint = f"Remove the new disk from the pool: zpool detach {before.name} {path}"
+    hint = f"Remove the new disk from the pool: zpool detach {before.name} {path}"
+
+    def read_unless_idle() -> float | None:
+        status = _read_zfs_pool(before.name)
+        states = {str(vdev["guid"]): vdev["state"] for _, vdev in zfs_disks(status)}
+        added = states.keys() - {member.key for member in before.members}
+        if not any(states[key] in ZFS_WRITABLE_STATES for key in added):
+            raise SlipwayError(
+                "the new disk failed or was detached", where=path, hint=hint if added else None
+            )
+        percent = _report_resilver(before.name, status)
+        return None if percent >= DONE_PERCENT and old.key in states else percent
+
+    percent = poll_until(lambda x: x is not None, read_unless_idle, ZFS_IDLE_SECONDS, POLL_SECONDS)
+    if percent is None:
         raise SlipwayError(
-            "the new disk failed or was detached", where=path, hint=hint if added else None
+            "the resilver has ended, but the pool still needs the old disk",
+            where=before.name,
+            hint=f"Look for errors or a checkpoint in `zpool status -v {before.name}`. {hint}",
         )
-    percent = _report_resilver(before.name, status)
-    # Without a running resilver, it either has not started or is about to detach the old disk.
-    return 0.0 if percent >= DONE_PERCENT and old.key in states else percent
+    return percent
 
 
 def read_zfs_progress(pool: str) -> float:

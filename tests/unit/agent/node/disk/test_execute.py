@@ -165,3 +165,20 @@ def test_a_member_is_replaced(
     monkeypatch.setattr(progress, "wait_for_md_sync", lambda x: done.append(f"wait for {x}"))
     replace_member(group, member, "/dev/sdc3")
     assert done == commands
+
+
+def test_a_failed_balance_is_an_error_only_if_the_old_disk_was_missing(monkeypatch):
+    def run(argv):
+        if "balance" in argv:
+            raise CommandFailed(tuple(argv), 1, "No space left on device")
+
+    warnings = []
+    monkeypatch.setattr(execute, "run", run)
+    monkeypatch.setattr(execute, "report_output", warnings.append)
+    monkeypatch.setattr(progress, "report_percentages", lambda percent: None)
+    group = DiskArray("btrfs", "/", (), "raid1")
+    with pytest.raises(SlipwayError, match="the disk is replaced, but") as caught:
+        replace_member(group, GONE, "/dev/sdc3")
+    assert "No space left" in caught.value.hint and "run: btrfs balance start" in caught.value.hint
+    replace_member(group, OLD, "/dev/sdc3")
+    assert warnings == [f"slipway disk: {caught.value}"]
