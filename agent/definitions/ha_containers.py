@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from agent.cluster.pacemaker.cib import Cib
+from agent.core.errors import ContainerError, ErrorCode
 from agent.core.process import run
 from agent.definitions.keys import definition_copy_path, make_guest_key, parse_guest_key
 from agent.definitions.lxc import query as containers
@@ -15,8 +17,10 @@ from agent.definitions.lxc.model import (
 from agent.definitions.lxc.state import INCOMPLETE, STOPPED, ContainerState
 from agent.definitions.lxc.volumes import ContainerVolumes
 from agent.definitions.query import list_ha_markers
+from agent.definitions.replication_records import parse_replicated_disks
 from agent.node import config
 from agent.node.storage import Zfs
+from agent.storage import registry
 
 
 def read_owned_container(name: str, *, managed: bool | None = None) -> ContainerState:
@@ -37,15 +41,30 @@ def read_owned_container(name: str, *, managed: bool | None = None) -> Container
 
 
 def _describe_replica(name: str) -> ContainerMetadata | None:
-    """A container with one disk on the node's own ZFS has left its metadata on its first node."""
-    storage = config.load().storage
-    if not isinstance(storage, Zfs):
-        return None
-    dataset = ContainerVolumes(storage)[name].location
-    quota = run(["zfs", "get", "-H", "-p", "-o", "value", "refquota", dataset], check=False)
-    if quota.status != 0:
-        return None
-    return ContainerMetadata(storage=storage, disk_bytes=int(quota.stdout), template="")
+    """A container with only one disk, on ZFS, has left its metadata on its first node."""
+    node, found = config.load(), {}
+    for storage in (node.storage, *node.data_pools.values(), *registry.load().values()):
+        if isinstance(storage, Zfs):
+            dataset = ContainerVolumes(storage)[name].location
+            quota = run(["zfs", "get", "-H", "-p", "-o", "value", "refquota", dataset], check=False)
+            if quota.status == 0:
+                size = int(quota.stdout)
+                found[dataset] = ContainerMetadata(storage=storage, disk_bytes=size, template="")
+    return found[_choose_dataset(name, list(found))] if found else None
+
+
+def _choose_dataset(name: str, datasets: list[str]) -> str:
+    """The replica of an earlier container of this name may remain on another storage."""
+    if len(datasets) == 1:
+        return datasets[0]
+    sent = parse_replicated_disks(Cib().texts(), make_guest_key("container", name))
+    if current := next((each for each in datasets if each in sent), None):
+        return current
+    raise ContainerError(
+        f"the container {name} has a root disk on several storages: {', '.join(datasets)}",
+        hint="Rename the outdated datasets with: zfs rename",
+        code=ErrorCode.CONFLICT,
+    )
 
 
 def list_containers_with_state() -> list[tuple[str, str, str, tuple[str, ...]]]:

@@ -19,11 +19,13 @@ from agent.definitions import ha_containers
 from agent.definitions.keys import definition_copy_path
 from agent.node import config, hypervisor
 from agent.node.hypervisor import DomainDefinition
+from agent.node.storage import Zfs
+from agent.storage import registry
 from tests.places import DATA
 from tests.unit.agent.own_node import install, own_folders
 
 # As tests/data/programs/zfs has it.
-DATASET = Path("/etc/zfs/node1/tank/container-mail")
+POOLS = Path("/etc/zfs/node1")
 SETTINGS = """fqdn = "node1.example.org"
 [storage]
 kind = "zfs"
@@ -31,6 +33,10 @@ dataset = "tank"
 [boot]
 esps = []
 kernel_parameters = []
+"""
+DATA_POOL = """[data_pools.bulk]
+kind = "zfs"
+dataset = "bulk"
 """
 # `db` has moved away, and libvirt still knows it here.
 CLAIMS = {"guest-container-mail__2": "node1:" + "1" * 64, "guest-vm-db__1": "node2:" + "1" * 64}
@@ -51,16 +57,35 @@ def member(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         yield
 
 
-def test_a_container_that_has_failed_over_and_is_off() -> None:
-    """Of it are here a disk, and the definition that Pacemaker starts it from."""
+def fail_over(*pools):
+    """Leave only the container's disks here, and the definition that Pacemaker starts it from."""
     copy = definition_copy_path("container-mail")
     copy.parent.mkdir(parents=True, exist_ok=True)
     copy.write_text("lxc.uts.name = mail\n")
-    DATASET.mkdir(parents=True)
-    run(["zfs", "set", "refquota=1073741824", "tank/container-mail"])
+    config.PATH.write_text(SETTINGS + DATA_POOL)
+    for pool in pools:
+        (POOLS / pool / "container-mail").mkdir(parents=True)
+        run(["zfs", "set", "refquota=1073741824", f"{pool}/container-mail"])
+    return copy
+
+
+@pytest.mark.parametrize("pool", ["tank", "bulk", "added"])
+def test_a_container_that_has_failed_over_and_is_off(pool, monkeypatch):
+    monkeypatch.setattr(registry, "load", lambda: {"more": Zfs(dataset="added")})
+    copy = fail_over(pool)
     assert local_guests.list_owned_guests() == {"mail": "container"}
     seen = ha_containers.read_owned_container("mail")
     assert (seen.configuration, seen.record.disk_bytes) == (copy.read_text(), 1 << 30)
+    assert seen.record.storage == Zfs(dataset=pool)
+
+
+def test_an_outdated_replica_is_not_taken_for_the_disk(monkeypatch):
+    fail_over("tank", "bulk")
+    with pytest.raises(SlipwayError, match="tank/container-mail, bulk/container-mail"):
+        ha_containers.read_owned_container("mail")
+    sent = {"disks-container-mail": "node2:bulk/container-mail"}
+    monkeypatch.setattr(Cib, "texts", lambda _: CLAIMS | sent)
+    assert ha_containers.read_owned_container("mail").record.storage == Zfs(dataset="bulk")
 
 
 def test_pacemaker_knows_a_guests_node_before_its_claim_does(monkeypatch):
