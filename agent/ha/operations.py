@@ -182,6 +182,9 @@ def remove_ha_guest(request: HaGuestRequest) -> Plan:
         if not request.dry_run:
             handover.refresh_copy_before_ha_removal(key)
         begun = apply_plan(removal.begin, dry_run=request.dry_run, undo=True)
+        if not request.dry_run:
+            # With the marker, the reconciler would restore a definition that is deleted next.
+            (definitions.HA_MARKER_DIR / key).unlink(missing_ok=True)
         return begun + apply_plan(removal.finish, dry_run=request.dry_run)
 
 
