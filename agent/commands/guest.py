@@ -318,6 +318,9 @@ def _add_handover(actions: Subcommands) -> None:
     )
     parser.add_argument("node", metavar="NODE", help="the destination node")
     parser.add_argument("--options", default="", help="the resource's options for `virsh migrate`")
+    parser.add_argument(
+        "--resource", default="", help="the VM's resource, whose newer disks the destination keeps"
+    )
     set_handler(parser, print_migration_options)
 
 
@@ -470,7 +473,9 @@ def send_uefi_and_tpm_state(options: argparse.Namespace) -> int:
 
 def print_migration_options(options: argparse.Namespace) -> int:
     """Prepare a migration for the resource agent, and print its options."""
-    request = operations.MigrationOptionsRequest(node=options.node, options=options.options.split())
+    request = operations.MigrationOptionsRequest(
+        node=options.node, options=options.options.split(), resource=options.resource
+    )
     print(*call_operation(options, operations.prepare_ha_migration, request))
     return 0
 

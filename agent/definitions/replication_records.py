@@ -170,6 +170,12 @@ def _read_by_guest_and_node(
     return {(key, node): value for (key, separator, node), value in found if separator}
 
 
+def list_diverged_nodes(texts: Mapping[str, str], key: str) -> frozenset[str]:
+    """Return the members whose disks of a guest may hold newer data that is not preserved yet."""
+    found = parse_divergences(texts).items()
+    return frozenset(node for (guest, node), left in found if guest == key and not left.kept)
+
+
 def plan_divergence_record(
     texts: Mapping[str, str], key: str, own: str, now: float
 ) -> Divergence | None:

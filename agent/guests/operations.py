@@ -22,6 +22,7 @@ from agent.guests.vm import seed
 from agent.guests.vm.migration.channel import TUNNELLED, adapt_options, prepare_channel
 from agent.guests.vm.migration.firmware import send_firmware
 from agent.ha import handover
+from agent.ha.replication.jobs import keep_diverged_disks
 from agent.node.guest_lock import lock_guest
 
 
@@ -101,10 +102,11 @@ class SendFirmwareRequest(Request):
 
 
 class MigrationOptionsRequest(Request):
-    """Holds the target of a live migration, and the options of `virsh migrate`."""
+    """Holds a live migration's target, the options of `virsh migrate`, and the VM's resource."""
 
     node: str
     options: tuple[str, ...]
+    resource: str = ""
 
 
 def _locate(request: StartRequest | ActivityQuery) -> str:
@@ -199,6 +201,7 @@ def publish_vm_state(request: PublishRequest) -> None:
 @operation("guest.prepare-migration", role=Role.ROOT, changes=True)
 def prepare_ha_migration(request: MigrationOptionsRequest) -> tuple[str, ...]:
     """Prepare both nodes for Pacemaker's migration of a VM, and return the options to use."""
+    keep_diverged_disks(request.resource, request.node)
     channel = prepare_channel(request.node, tunnelled=TUNNELLED in request.options)
     return adapt_options(request.options, request.node, channel)
 

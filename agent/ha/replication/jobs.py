@@ -46,6 +46,7 @@ from agent.definitions.replication_records import (
     ReplicatedDisks,
     ReplicationJob,
     ReplicationOutcome,
+    list_diverged_nodes,
     parse_divergences,
     parse_replicated_disks,
     parse_replication_jobs,
@@ -270,8 +271,9 @@ def _run(
     """
     _warn_of_omissions(what)
     _announce_disks(what, own, shared)
-    # The guest runs from this node's disk, so that disk has not diverged.
-    select_divergence_record(what.key, own).delete(shared)
+    if own in list_diverged_nodes(shared.texts(), what.key):
+        # The guest runs from this node's disk, so that disk has not diverged.
+        select_divergence_record(what.key, own).delete(shared)
     targets = job.targets(own)
     available = set(targets) - parse_unavailable_nodes(shared.texts())
     failed = {
@@ -344,6 +346,22 @@ def _mark_unfinished(key: str, own: str, shared: RecordStore) -> None:
         if last.error != UNFINISHED_MESSAGE:
             failed = replace(last, source=own, error=UNFINISHED_MESSAGE)
             select_outcome_record(key, node).write(shared, failed)
+
+
+def keep_diverged_disks(key: str, node: str, shared: RecordStore = Cib()) -> None:
+    """Have a member preserve its newer data before a live migration overwrites its disks.
+
+    Raises SlipwayError.
+    """
+    if node not in list_diverged_nodes(shared.texts(), key):
+        return
+    own = local_node_name()
+    with file_lock(TRANSFER_LOCKS / key):
+        what = read_guest_disks(parse_guest_key(key)[1])
+        plan.require_runnable_job(what, read_replication_cluster_state(own))
+        # The member accepts the request only for disks that this node has announced.
+        _announce_disks(what, own, shared)
+        _keep_newer(what, node, shared)
 
 
 def _keep_newer(what: GuestDisks, node: str, shared: RecordStore) -> None:

@@ -53,6 +53,7 @@ class MigratingGuest:
         state: Pacemaker's name for the state of that resource.
         keeps: The members that keep a replica of its disks.
         zfs_snapshots: The names of its snapshots on ZFS volumes, which only replication copies.
+        diverged: The members that have newer data from before a failover, not yet preserved.
         firmware: Whether it has UEFI variables or an emulated TPM.
         uploads: For a stopped VM, the files and devices of `volumes`.
         unchanged: For a stopped VM with local disks, the check that it has not started since.
@@ -77,6 +78,7 @@ class MigratingGuest:
     networks: tuple[NetworkNeed, ...] = ()
     mappings: dict[str, frozenset[str]] = field(default_factory=dict)
     uuid: str = ""
+    diverged: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -252,9 +254,11 @@ def plan_migration(
     check_network_needs(moving.key, moving.networks, node, target.networks)
     name = parse_guest_key(moving.key)[1]
     # A live migration copies no snapshots, and the replication back would then delete them here.
-    snapshots = (plan_replication(name, node),) if moving.zfs_snapshots and moving.runs else ()
+    # It would also overwrite a diverged disk, which replication preserves.
+    needs_replication = moving.runs and (moving.zfs_snapshots or node in moving.diverged)
+    replication = (plan_replication(name, node),) if needs_replication else ()
     if moving.resource is not None:
-        return MigrationPlan((*snapshots, plan_ha_move(moving, moving.resource, node, cluster)))
+        return MigrationPlan((*replication, plan_ha_move(moving, moving.resource, node, cluster)))
     _check_target(moving, node, target)
     local, domain = _local(moving), choose_vm_identifier(name, moving.uuid)
     how = (*_migrate_arguments(moving, node, target.channel), "--persistent")
@@ -262,7 +266,7 @@ def plan_migration(
     firmware = plan_call(partial(send_firmware, name, node), "guest", "send-firmware", name, node)
     return MigrationPlan(
         begin=(
-            *snapshots,
+            *replication,
             *_prepare_disks(moving, node, target),
             *((firmware,) if moving.firmware and not moving.runs else ()),
             migrate if moving.runs else replace(migrate, guard=_run_to_completion),

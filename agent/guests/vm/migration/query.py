@@ -25,7 +25,7 @@ from agent.definitions.guest_model.vm import Vm
 from agent.definitions.guest_model.volume_record import list_recorded_sources, read_volume_record
 from agent.definitions.keys import definition_copy_path, parse_guest_key
 from agent.definitions.mappings import list_used_mappings
-from agent.definitions.replication_records import parse_replication_jobs
+from agent.definitions.replication_records import list_diverged_nodes, parse_replication_jobs
 from agent.guests.vm.migration.offline import read_local_volume, require_not_started
 from agent.guests.vm.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.ha import query as ha
@@ -53,7 +53,8 @@ def read_migration_members(own: str) -> MigrationMembers:
 def read_migrating_guest(name: str, *, may_fail: bool = False) -> MigratingGuest:
     """Inspect a guest that is to be migrated. Raises SlipwayError if the name is unknown."""
     key, claim = ha.find_guest_claim(name)
-    whole, job = ha.read_cib(), parse_replication_jobs(Cib().texts()).get(key)
+    whole, texts = ha.read_cib(), Cib().texts()
+    job = parse_replication_jobs(texts).get(key)
     resource = parse_ha_resources(whole).get(key)
     keeps = frozenset(job.nodes) if job else frozenset()
     if resource is not None:
@@ -123,6 +124,7 @@ def read_migrating_guest(name: str, *, may_fail: bool = False) -> MigratingGuest
         networks=list_network_needs(key, stored, current),
         mappings=list_used_mappings(parts),
         uuid=Vm(stored).uuid,
+        diverged=list_diverged_nodes(texts, key),
     )
 
 

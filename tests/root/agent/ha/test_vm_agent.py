@@ -36,7 +36,7 @@ domjobinfo) [ -e {JOB} ] && echo 'Job type:    Unbounded' || echo 'Job type:    
 domjobabort) rm {JOB} && echo aborted >>{SAID} ;;
 esac"""
 RUNNING_UUID = "6695eb01-f6a4-8304-79aa-97f2502e193f"
-PREPARE = '[ "$2 $3" = "prepare-migration node2" ] && echo "${4#--options=}"'
+PREPARE = '[ "$2 $3 $5" = "prepare-migration node2 --resource=vm-web" ] && echo "${4#--options=}"'
 
 
 @pytest.fixture(autouse=True)

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from agent.__main__ import main
 from agent.cluster.pacemaker.cib import Cib
 from agent.core import process
 from agent.core.errors import SlipwayError
@@ -27,6 +28,8 @@ from agent.definitions.replication_records import (
     select_divergence_record,
     select_outcome_record,
 )
+from agent.guests import operations as guest_operations
+from agent.guests.vm.migration.channel import Channel
 from agent.ha import query as ha
 from agent.ha.model import HaGroup, HaResource
 from agent.ha.plan import HaClusterState
@@ -148,6 +151,31 @@ def test_a_disk_that_returns_is_kept_before_a_replica_is_received_over_it(cib: M
     (HERE / "web/data").write_text("and on")
     jobs.replicate_guest("web")
     assert replica() == "and on" and (kept / "data").exists()
+
+
+def test_a_disk_that_returns_is_kept_before_the_guest_fails_back(cib, monkeypatch, capsys):
+    jobs.save_job("web", ["node2"], 900)
+    jobs.replicate_guest("web")
+    (THERE / "web/data").write_text("written after the last replica")
+    cib.replace(select_divergence_record("vm-web", "node2").name, str(Divergence(1000, 940)))
+    # The other node was the last one to replicate.
+    cib.replace("disks-vm-web", "node2:tank/web")
+    monkeypatch.setattr(guest_operations, "prepare_channel", lambda *_, **__: Channel())
+    argv = ("guest", "prepare-migration", "node2", "--options=--p2p", "--resource=vm-web")
+    assert (main(argv), capsys.readouterr().out) == (0, "--p2p\n")
+    assert replica() == "first" and cib.texts()["disks-vm-web"] == "node1:tank/web"
+    kept = THERE / "web.returned-19700101T001640Z"
+    assert (kept / "data").read_text() == "written after the last replica"
+    assert jobs.read_replication_status().newer[0].kept == (f"tank/{kept.name}",)
+
+
+@pytest.mark.usefixtures("unguarded")
+def test_a_kept_disk_is_still_reported_when_its_guest_has_returned(cib):
+    jobs.save_job("web", ["node2"], 900)
+    left = Divergence(1000, 940, ("tank/web.returned",))
+    cib.replace(select_divergence_record("vm-web", "node1").name, str(left))
+    jobs.replicate_guest("web")
+    assert [row.kept for row in jobs.read_replication_status().newer] == [left.kept]
 
 
 def test_a_disk_that_returns_with_nothing_newer_is_not_told_of(cib: Memory) -> None:

@@ -82,6 +82,13 @@ def test_zfs_snapshots_move_only_with_a_current_replica() -> None:
         assert str(begin[0]) == "slipway replicate run web" and len(begin) > 1
 
 
+def test_a_live_migration_to_a_diverged_disk_replicates_first():
+    back = replace(BOTH, keeps=frozenset({"node1", "node2"}), diverged=frozenset({"node2"}))
+    assert str(plan_migration(back, "node2", HERE, READY).begin[0]) == "slipway replicate run web"
+    other = replace(back, diverged=frozenset({"node3"}))
+    assert "replicate" not in format_plan(plan_migration(other, "node2", HERE, READY).begin)
+
+
 def test_only_snapshots_with_a_zfs_volume_need_a_replica() -> None:
     vm = Vm("<domain><name>web</name></domain>")
     for name, path in (("zfs", "/dev/zvol/tank/web-vda"), ("nas", SHARED.place)):
