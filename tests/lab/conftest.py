@@ -16,7 +16,7 @@ import pytest
 from image.tryout import accelerator as accelerators
 from image.tryout import iso
 from image.tryout.accelerator import add_slowed_clock_to_spec, create_slowed_vm_clock
-from image.tryout.answers import make_answer
+from image.tryout.answers import PASSWORD, make_answer
 from image.tryout.fleet import EmulatedMember, install_fleet_from_iso, make_fleet_answers
 from image.tryout.install import (
     LOGIN_TIMEOUT,
@@ -42,6 +42,8 @@ from tests.unlock_servers import Tpm
 # Tests that run side by side have a folder each.
 LAB = iso.OUT / "lab" / os.environ.get("PYTEST_XDIST_WORKER", "")
 LAYOUT = LAYOUTS["lvm-ext4"]
+# The part of the password that TOML, JSON, repr and a shell's quoting leave unchanged.
+PASSWORD_FRAGMENT = PASSWORD.rpartition(":")[2]
 
 
 @dataclass(frozen=True)

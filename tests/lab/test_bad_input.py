@@ -16,11 +16,11 @@ import pytest
 
 from image.tryout import iso
 from image.tryout.answer_volume import create_fat_volume
-from image.tryout.answers import PASSWORD, AnswerTables, format_answer_toml, make_answer
+from image.tryout.answers import AnswerTables, format_answer_toml, make_answer
 from image.tryout.install import REBOOT_TIMEOUT, make_node_spec
 from image.tryout.machine import QemuVm
 from image.tryout.ssh import SshKeyPair
-from tests.lab.conftest import LAYOUT, empty_folder
+from tests.lab.conftest import LAYOUT, PASSWORD_FRAGMENT, empty_folder
 from tests.lab.damaged_iso import with_flipped_byte
 from tests.lab.installer import Installer
 from tests.lab.live import RUN, STICK, log_of, plug_in, run_installer
@@ -155,7 +155,7 @@ def test_a_bad_answer_is_refused(
         assert re.search(pattern, said)
         assert re.search(pattern, log)
         assert re.search(pattern.replace(" ", ""), screen)
-    assert PASSWORD not in log + said
+    assert PASSWORD_FRAGMENT not in log + said
     assert live.nothing_was_written()
 
 

@@ -84,6 +84,10 @@ def test_guests_start_where_they_belong(members: tuple[EmulatedMember, ...]) -> 
     first.ssh.run(["virsh", "undefine", "web"], limit=COMMAND_LIMIT)
     Containers(first.ssh).discard("mail")
     other.wait_for(_current(before), COPIED_LIMIT, "both to be forgotten")
+    # The status also counts no guests if its query fails.
+    copies = ["find", "/var/lib/slipway/definitions", "-maxdepth", "1"]
+    copies += ["-name", "vm-web.xml", "-or", "-name", "container-mail.conf"]
+    other.until(lambda: not other.ssh.output(*copies) or None, COPIED_LIMIT, "no copies")
 
 
 def test_a_node_without_network_resets_itself(members: tuple[EmulatedMember, ...]) -> None:

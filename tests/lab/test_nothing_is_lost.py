@@ -21,3 +21,4 @@ def test_nothing_is_lost(home_host: Host, pool: tuple[str, ...]) -> None:
     done = home_host.ssh.run(argv, check=False, limit=own + 600)
     print(done.stdout)
     assert done.status == 0, done.stderr
+    assert " with 0 accidents" not in done.stdout

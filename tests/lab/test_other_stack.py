@@ -123,6 +123,7 @@ def test_it_is_ready_without_a_hypervisor(filer):
     assert list(status["steps"]) == ["network", "time", "storage", "services", "secrets"]
     packages = filer.ssh.output("dpkg-query", "--show", "--showformat=${Package}\n").split()
     assert not [x for x in packages if x.startswith(("libvirt", "lxc", "qemu", "corosync"))]
+    filer.ssh.run(["systemctl", "start", "slipway-verify-backups.service"])
     assert filer.ssh.output("systemctl", "--failed", "--no-legend") == ""
 
 

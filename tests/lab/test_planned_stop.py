@@ -130,7 +130,7 @@ def test_ha(members: Members) -> None:
 
 def test_maintenance_empties_it(members: Members) -> None:
     assert "node1 is drained" in slipway(members[2], "maintenance", "on", "node1")
-    assert writers.running(members[0].ssh) == []
+    assert writers.running(members[0].ssh, check=True) == []
     wait_running(members[1:], *LIVE, *REPLICATED)
 
 
@@ -138,7 +138,7 @@ def test_it_stays_empty_over_a_restart(members: Members) -> None:
     first = members[0]
     restart(first)
     wait_until_ready(first)
-    assert writers.running(first.ssh) == []
+    assert writers.running(first.ssh, check=True) == []
 
 
 def test_its_guests_come_back(members: Members) -> None:

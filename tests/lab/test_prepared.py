@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from image.media.prepare import PrepareOptions, prepare_iso
-from image.tryout.answers import FQDN, PASSWORD, format_answer_toml, make_answer
+from image.tryout.answers import FQDN, format_answer_toml, make_answer
 from image.tryout.install import (
     INSTALLER_FAILED,
     INSTALLER_MILESTONES,
@@ -23,7 +23,7 @@ from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
 from image.tryout.spec import RemovableDriveSpec
 from image.tryout.ssh import SshKeyPair
-from tests.lab.conftest import LAYOUT
+from tests.lab.conftest import LAYOUT, PASSWORD_FRAGMENT
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
@@ -45,7 +45,7 @@ def test_a_stick_with_its_answer_installs_a_node(
         machine.wait_for_reset(REBOOT_TIMEOUT)
         console = "\n".join(line.text for line in machine.serial.lines)
     assert FOUND in console
-    assert PASSWORD not in console
+    assert PASSWORD_FRAGMENT not in console
     stick.unlink()
     node = InstalledNode(spec, home, key, accelerator, seconds)
     with node.boot(folder / "boot") as machine:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from image.tryout.answers import FQDN, PASSWORD
-from tests.lab.conftest import RunningNode
+from tests.lab.conftest import PASSWORD_FRAGMENT, RunningNode
 
 pytestmark = pytest.mark.lab
 
@@ -45,18 +45,17 @@ def test_the_password_came_through_intact(node: RunningNode) -> None:
 
 def test_no_file_holds_the_password(node: RunningNode) -> None:
     assert "/etc/hosts" in files_with(node, FQDN)
-    assert files_with(node, PASSWORD) == []
+    assert files_with(node, PASSWORD_FRAGMENT) == []
 
 
 def test_the_journal_does_not_hold_the_password(node: RunningNode) -> None:
     """Its files are compressed, so a search through files would miss it."""
-    # All fields, as they are: JSON has some characters written otherwise.
     journal = node.ssh.output("journalctl", "--all", "--output", "export", "--no-pager")
     assert FQDN.partition(".")[0] in journal
-    assert PASSWORD not in journal
+    assert PASSWORD_FRAGMENT not in journal
 
 
 def test_what_consoles_showed_does_not_hold_the_password(node: RunningNode) -> None:
     logs = [path for path in Path(node.logs).rglob("*.log") if path.stat().st_size]
     assert any("slipway-installer" in path.read_text(errors="replace") for path in logs)
-    assert [path for path in logs if PASSWORD in path.read_text(errors="replace")] == []
+    assert [x for x in logs if PASSWORD_FRAGMENT in x.read_text(errors="replace")] == []

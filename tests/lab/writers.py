@@ -106,10 +106,10 @@ def create_container(node: Login, name: str, *options: str) -> None:
     node.run(["tee", "--append", f"/var/lib/lxc/{name}/config"], input=lines)
 
 
-def running(node: Login) -> list[str]:
-    """The machines and containers that run there."""
+def running(node: Login, *, check: bool = False) -> list[str]:
+    """The machines and containers that run there. Without `check`, a failed query lists none."""
     lists = (["virsh", "list", "--name"], ["lxc-ls", "--running", "-1"])
-    return sorted(name for argv in lists for name in node.run(argv, check=False).stdout.split())
+    return sorted(name for argv in lists for name in node.run(argv, check=check).stdout.split())
 
 
 @dataclass(frozen=True)
