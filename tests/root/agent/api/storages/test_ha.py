@@ -8,8 +8,10 @@ from xml.etree.ElementTree import XML
 import pytest
 
 from agent.api.ha import state
+from agent.core.files import write_atomically
 from agent.core.operation import Plan
 from agent.definitions.keys import OwnershipClaim
+from agent.definitions.query import HA_MARKER_DIR, list_ha_markers
 from agent.ha import failed_starts, operations, plan, query
 from agent.ha.model import HaOverview, HaResource, _shown
 from agent.ha.placement import operations as placement
@@ -91,6 +93,16 @@ def test_a_group_is_read_back_as_it_was_written(api, cluster):
     assert api.get(f"{GROUPS}/prod").data["nodes"] == "node1:7"
     assert api.delete(f"{GROUPS}/prod").data is None
     assert api.get(f"{GROUPS}/prod").message.startswith("no such ha group")
+
+
+def test_a_removed_guest_loses_its_marker_before_the_reconciler_runs(api, cluster):
+    assert api.post(RESOURCES, sid=WEB).data is None
+    write_atomically(HA_MARKER_DIR / "vm-web", "")
+    operations.remove_ha_guest(operations.HaGuestRequest(guest="web", dry_run=True))
+    assert list_ha_markers() == {"vm-web"}
+    assert api.post(RESOURCES, sid=WEB).data is None
+    assert api.delete(f"{RESOURCES}/{WEB}").data is None
+    assert not list_ha_markers()
 
 
 def test_a_resource_is_added_changed_and_removed(api, cluster):
