@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Set
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Mapping, Set
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from functools import partial
 from pathlib import Path
@@ -57,6 +57,7 @@ class VolumeInfo:
         snapshots: The names of its snapshots, oldest first.
         clones: The linked clones that the storage itself knows.
         unzeroed: The offset from which an interrupted resize has left other volumes' old data.
+        origins: The snapshot from which each of `clones` was made, on ZFS.
     """
 
     size: int
@@ -64,6 +65,7 @@ class VolumeInfo:
     snapshots: tuple[str, ...] = ()
     clones: tuple[str, ...] = ()
     unzeroed: int | None = None
+    origins: Mapping[str, str] = field(default_factory=dict, compare=False)
 
 
 @dataclass(frozen=True, kw_only=True)

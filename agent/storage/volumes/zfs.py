@@ -80,9 +80,15 @@ class ZfsVolume(Volume):
         rows = {name: rest for name, *rest in (line.split("\t") for line in said.splitlines())}
         guid, size, _ = rows.pop(self.dataset)
         snapshots = {name.partition("@")[2]: row[2] for name, row in rows.items() if "@" in name}
-        clones = (x for each in snapshots.values() for x in each.split(",") if x not in ("", "-"))
+        origins = {
+            clone: snapshot
+            for snapshot, clones in snapshots.items()
+            for clone in clones.split(",")
+            if clone not in ("", "-")
+        }
         # A file system has no volsize.
-        return VolumeInfo(int(size) if size.isdigit() else 0, guid, (*snapshots,), (*clones,))
+        size_bytes = int(size) if size.isdigit() else 0
+        return VolumeInfo(size_bytes, guid, (*snapshots,), (*origins,), origins=origins)
 
     def measure_space(self) -> Space:
         return measure_dataset(self.parent)
@@ -130,6 +136,13 @@ class ZfsVolume(Volume):
                 f"ZFS can roll back only to the newest snapshot; newer are: {', '.join(kept)}",
                 where=self.dataset,
                 hint="delete the newer snapshots first",
+                code=ErrorCode.CONFLICT,
+            )
+        if clones := [clone for clone, origin in seen.origins.items() if origin in newer]:
+            raise SlipwayError(
+                f"ZFS cannot roll back past the origin of these volumes: {', '.join(clones)}",
+                where=self.dataset,
+                hint="Recover the data that you need, and delete them with: zfs destroy -r",
                 code=ErrorCode.CONFLICT,
             )
         rollback = destructive_command(

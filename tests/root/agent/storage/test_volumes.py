@@ -191,6 +191,12 @@ def test_a_zvol_keeps_newer_snapshots_and_clones(node):
         ZVOL.plan_delete(seen)
 
 
+def test_a_zvol_does_not_roll_back_past_a_preserved_disk():
+    seen = VolumeInfo(MIB, "77", ("one", "syncoid_a"), origins={"tank/returned": "syncoid_a"})
+    with pytest.raises(SlipwayError, match="origin of these volumes: tank/returned"):
+        ZVOL.plan_rollback(seen, "one")
+
+
 def test_a_listing_does_not_refresh_a_pool_whose_monitors_are_down():
     ceph = Rbd(monitors=("127.0.0.1",), pool="guests")
     storages = NodeStorages({"ceph": Pool("ceph", "rbd", True, "", 0, 0)}, {"ceph": ceph})
