@@ -16,6 +16,7 @@ from agent.ha.replication import plan, snapshots, ssh_keys
 from agent.ha.replication.align import roll_back_to_common_snapshot
 from agent.ha.replication.diverged_disks import list_snapshots
 from agent.ha.replication.transfer import update_replica
+from agent.storage.volumes.zfs import ZfsVolume
 from tests.kernel import KERNEL
 from tests.kernel.inside import on_node2
 from tests.kernel.node import create_pool, sh
@@ -160,12 +161,39 @@ def test_a_replica_that_was_cut_off_starts_from_one_instant(first):
     replicate()
 
 
-def test_the_newer_data_of_a_former_owner_is_kept(first):
-    newer, kept = on_node2(write), []
+def set_aside(dataset):
+    guids = [guid for _, guid in list_snapshots(dataset)]
+    asked = plan.plan_remote_diverged_rename("node2", dataset, "returned-1", guids)
+    return run(asked.argv).stdout.strip()
+
+
+def check_rollback_is_refused(kept):
+    volume = ZfsVolume(storage="tank", name="sent-vda", parent="tank")
+    with pytest.raises(SlipwayError, match=f"origin of these volumes: {kept}"):
+        volume.plan_rollback(volume.inspect(), "early")
+
+
+def test_a_thick_disk_that_has_grown_is_ready_for_a_migration_back():
     for each in DATASETS:
-        guids = [guid for _, guid in list_snapshots(each)]
-        asked = plan.plan_remote_diverged_rename("node2", each, "returned-1", guids)
-        kept.append(run(asked.argv).stdout.strip())
+        sh(f"zfs create -o volmode=dev -sV 8M {each}; zfs snapshot {each}@early")
+    write()
+    replicate()
+    on_node2(sh, f"zfs set volsize=16M {FIRST}")
+    newer = on_node2(write)
+    reserved = int(on_node2(sh, "zfs get -Hpo value available tank")) * 2 // 3
+    on_node2(sh, f"zfs set refreservation={reserved} {FIRST}")
+    kept = set_aside(FIRST)
+    device = f"/dev/zvol/{FIRST}"
+    overwrite = f"dd if=/dev/zero of={device} bs=1M count=8 conv=nocreat,fsync"
+    assert on_node2(sh, f"{overwrite}; blockdev --getsize64 {device}") == str(8 << 20)
+    assert on_node2(read, kept) == newer[:1]
+    assert on_node2(sh, f"zfs get -Hpo value refreservation {FIRST}") == str(reserved)
+    on_node2(check_rollback_is_refused, kept)
+
+
+def test_the_newer_data_of_a_former_owner_is_kept(first):
+    newer = on_node2(write)
+    kept = [set_aside(each) for each in DATASETS]
     for _ in range(2):
         write()
         replicate()

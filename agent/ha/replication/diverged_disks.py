@@ -15,6 +15,9 @@ from agent.core.process import run
 
 VOLUME = "volume"
 CANMOUNT_PROPERTY = "canmount"
+RESERVATION_PROPERTY = "refreservation"
+# The clone must have its snapshot's size, which is that of the disk that the guest now uses.
+UNCOPIED_PROPERTIES = (CANMOUNT_PROPERTY, "volsize")
 
 
 @dataclass(frozen=True)
@@ -65,8 +68,13 @@ def _rename(dataset: str, kept: str, disk: DatasetState) -> tuple[Command, ...]:
         # Otherwise it would be mounted over the new replica.
         command("zfs", "set", f"{CANMOUNT_PROPERTY}=noauto", dataset),
     )
+    # The pool may lack the room for a second reservation, and nothing writes to this disk again.
+    reserved = disk.properties.get(RESERVATION_PROPERTY)
+    reserve = ("zfs", "set", f"{RESERVATION_PROPERTY}={reserved}", dataset)
+    release = command("zfs", "set", f"{RESERVATION_PROPERTY}=none", dataset, undo=reserve)
     return (
         *(() if disk.kind == VOLUME else mounted),
+        *((release,) if reserved else ()),
         plan_create_with_undo(
             "zfs", "rename", dataset, kept, undo=("zfs", "rename", kept, dataset)
         ),
@@ -77,7 +85,7 @@ def _clone_from(dataset: str, snapshot: str, disk: DatasetState) -> tuple[Comman
     options = [
         word
         for name, value in disk.properties.items()
-        if name != CANMOUNT_PROPERTY
+        if name not in UNCOPIED_PROPERTIES
         for word in ("-o", f"{name}={value}")
     ]
     return (

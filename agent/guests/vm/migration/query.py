@@ -54,7 +54,7 @@ def read_migrating_guest(name: str, *, may_fail: bool = False) -> MigratingGuest
     """Inspect a guest that is to be migrated. Raises SlipwayError if the name is unknown."""
     key, claim = ha.find_guest_claim(name)
     whole, texts = ha.read_cib(), Cib().texts()
-    job = parse_replication_jobs(texts).get(key)
+    job, diverged = parse_replication_jobs(texts).get(key), list_diverged_nodes(texts, key)
     resource = parse_ha_resources(whole).get(key)
     keeps = frozenset(job.nodes) if job else frozenset()
     if resource is not None:
@@ -75,6 +75,7 @@ def read_migrating_guest(name: str, *, may_fail: bool = False) -> MigratingGuest
             keeps=keeps,
             zfs_snapshots=list_zfs_snapshots(Vm(copy.read_text())) if is_replicated_vm else (),
             networks=read_ha_network_needs(key),
+            diverged=diverged,
         )
     stored = definitions.read_local_definitions().get(key)
     if parse_guest_key(key)[0] == "container" or stored is None:
@@ -124,7 +125,7 @@ def read_migrating_guest(name: str, *, may_fail: bool = False) -> MigratingGuest
         networks=list_network_needs(key, stored, current),
         mappings=list_used_mappings(parts),
         uuid=Vm(stored).uuid,
-        diverged=list_diverged_nodes(texts, key),
+        diverged=diverged,
     )
 
 

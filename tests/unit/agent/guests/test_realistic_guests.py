@@ -11,6 +11,7 @@ from agent.core.errors import SlipwayError
 from agent.definitions import query as definitions
 from agent.definitions.keys import OwnershipClaim
 from agent.definitions.lxc.model import ContainerMetadata
+from agent.definitions.replication_records import Divergence, select_divergence_record
 from agent.guests.vm.migration import plan as migration
 from agent.guests.vm.migration import query as migration_query
 from agent.guests.vm.migration.query import read_migrating_guest
@@ -190,6 +191,14 @@ def test_only_an_offline_migration_sends_the_firmware_state_itself(node):
     assert "send-firmware" not in migrate("windows11")
     del node.running["windows11"]
     assert migrate("windows11").startswith("slipway guest send-firmware windows11 node2\nvirsh")
+
+
+@pytest.mark.parametrize("managed", [False, True])
+def test_a_migration_to_a_diverged_disk_begins_with_replication(node, managed):
+    if managed:
+        node.managed = {"vm-windows11": HaResource("vm-windows11", None, "started", False, False)}
+    node.cib[select_divergence_record("vm-windows11", "node2").name] = str(Divergence(1000, 940))
+    assert migrate("windows11").startswith("slipway replicate run windows11\n")
 
 
 def test_the_time_limit_of_a_migration_grows_with_its_disks(node):
