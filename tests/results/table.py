@@ -27,7 +27,7 @@ FEATURES = {
     "Web UI": "*page* web_* certificate",
     "VMs and containers": "*guest* *container* *life* boot cloud_image devices firmware_state "
     "host_links identities nothing_is_lost one_node operations",
-    "HA, migration and replication": "*fencing *migration ha_scores home_cluster jobs placement "
+    "HA, migration and replication": "*fencing *migration ha_scores home_* jobs placement "
     "replication transfers",
     "Backups": "*backup* disaster_recovery servers shared_repository",
     "Maintenance and upgrades": "upgrade* kernel_update maintenance planned_stop rollback shutdown",
