@@ -10,8 +10,9 @@ import pytest
 
 from image.tryout.answer_volume import create_fat_volume
 from image.tryout.answers import format_answer_toml, make_answer
-from image.tryout.install import INSTALLER_MILESTONES, make_node_spec
+from image.tryout.install import INSTALLER_FAILED, INSTALLER_MILESTONES, make_node_spec
 from image.tryout.layouts import LAYOUTS
+from installer.inventory.disks import HOLDS_ANSWER_REASON
 from tests.lab.conftest import empty_folder
 from tests.lab.installer import Installer
 from tests.lab.live import RUN, plug_in
@@ -35,6 +36,7 @@ CHOICES: dict[str, dict[str, Any]] = {
     "the first": {"select": {"count": 1, "sort": "name"}},
     "any USB disk": {"select": {"bus": "usb", "count": 1, "sort": "smallest"}},
 }
+REFUSALS = {"the stick's name": HOLDS_ANSWER_REASON, "any USB disk": "0 disks match"}
 
 
 @pytest.mark.parametrize("choice", CHOICES)
@@ -49,10 +51,11 @@ def test_it_is_as_it_was(choice: str, installer: Installer) -> None:
     with installer.live(spec, folder / "disks", folder / "install") as machine:
         plug_in(machine, volume, writable=True)
         machine.serial.send(f"{RUN}\n")
-        end = rf"{CLEARED.line}|slipway-installer: failed: .*"
-        said = machine.serial.wait_for(end, CLEARED.limit, "the disks, or a reason")
-    refused = choice in ("the stick's name", "any USB disk")
-    assert ("failed" in said.match[0]) is refused, said.match[0]
+        if choice in REFUSALS:
+            refusal = f"slipway-installer: failed: .*{REFUSALS[choice]}"
+            machine.serial.wait_for(refusal, CLEARED.limit, "a refusal", unless=CLEARED.line)
+        else:
+            machine.serial.wait_for(CLEARED.line, CLEARED.limit, "disks", unless=INSTALLER_FAILED)
     assert content(volume) == before
 
 
