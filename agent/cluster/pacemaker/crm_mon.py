@@ -23,6 +23,11 @@ class NodeState:
     standby: bool
     pending: bool
 
+    @property
+    def has_joined(self) -> bool:
+        """Pacemaker runs on it. crm_mon calls a node online as soon as Corosync does."""
+        return self.online and not (self.pending or self.unclean)
+
 
 @dataclass(frozen=True)
 class FencingEvent:
@@ -64,7 +69,7 @@ class PacemakerView:
     @property
     def online(self) -> tuple[str, ...]:
         """The names of the nodes that have fully joined."""
-        return tuple(node.name for node in self.nodes if node.online and not node.pending)
+        return tuple(node.name for node in self.nodes if node.has_joined)
 
 
 def read_pacemaker() -> PacemakerView | None:

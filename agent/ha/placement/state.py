@@ -103,7 +103,7 @@ def parse_state(
             closed="it is in maintenance or shutting down" * (x.standby or x.name in busy),
         )
         for x in crm_mon.parse_nodes(status)
-        if x.online and not (x.pending or x.unclean)
+        if x.has_joined
     ]
     owners = {key: claim.node for key, claim in parse_claims(texts).items()}
     guests = {key: Tenant(key, node) for key, node in owners.items()}

@@ -46,7 +46,7 @@ def select_target_nodes(
     return tuple(
         name
         for name, seen in sorted(nodes.items())
-        if seen.online and not (seen.pending or seen.unclean or seen.standby)
+        if seen.has_joined and not seen.standby
         if name != own and name not in busy
     )
 

@@ -189,7 +189,7 @@ def check_target_node(node: str, cluster: MigrationMembers) -> None:
             code=ErrorCode.NOT_FOUND,
         )
     seen = cluster.nodes.get(node)
-    if seen is None or not seen.online or seen.pending or seen.unclean:
+    if seen is None or not seen.has_joined:
         raise SlipwayError(
             f"{node} is offline", hint="see: slipway cluster status", code=ErrorCode.UNAVAILABLE
         )

@@ -35,6 +35,18 @@ def test_a_node_without_pacemaker_does_not_join_for_ever(
     assert told.nodes[1].pending == told.nodes[1].online == joins
 
 
+def test_a_node_that_returns_after_a_reset_is_not_online_before_pacemaker_joins(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    reset = STATE.format(2, HOUR, 0, "member").replace('join="member"', 'join="down"')
+    file = tmp_path / "cib.xml"
+    file.write_text(CIB.format(STATE.format(1, HOUR, HOUR, "member") + reset))
+    monkeypatch.setitem(process.ENVIRONMENT, "CIB_file", str(file))
+    view = crm_mon.parse_status(crm_mon.read_status_xml())
+    assert view.nodes[1].online and view.nodes[1].unclean and not view.nodes[1].pending
+    assert view.online == ("node1",)
+
+
 @pytest.mark.parametrize(
     ("words", "state"),
     [
