@@ -16,6 +16,7 @@ import pytest
 from agent.__main__ import main
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import TransientError
 from agent.core.process import run
@@ -112,7 +113,7 @@ def cluster(tmp_path_factory, monkeypatch):
         run(["ip", "address", "add", "192.0.2.1/24", "dev", "wire"])
         Path("/etc/hosts").write_text("192.0.2.2 node2\n")
         made.there(start_sshd, remote)
-        online = SimpleNamespace(online=True, pending=False, unclean=False, standby=False)
+        online = NodeState("node2", online=True, pending=False, unclean=False, standby=False)
         members = SimpleNamespace(members={"node1", "node2"}, nodes={"node2": online})
         for name in ("texts", "commit"):
             monkeypatch.setattr(Cib, name, staticmethod(getattr(made.cib, name)))
