@@ -64,6 +64,12 @@ def mount(
         raise OSError(ctypes.get_errno(), "mount", str(place))
 
 
+def make_mappable_folder(folder: Path) -> None:
+    """Make a directory that allows ID-mapped mounts, which an overlay does not."""
+    folder.mkdir(exist_ok=True)
+    mount("tmpfs", folder, "tmpfs", options="mode=0755")
+
+
 @contextmanager
 def own_folders(memory: Path, name: str = "node1") -> Iterator[None]:
     """What this thread and its programs write to the node's folders is gone afterwards.

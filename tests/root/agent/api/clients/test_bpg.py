@@ -22,6 +22,7 @@ from tests.root.agent.api.qemu.real_node import KEY, QEMU, VM
 from tests.root.agent.guests.container import real_node as containers
 from tests.unit.agent.guests.images.samples import make_image
 from tests.unit.agent.guests.templates.server import serving
+from tests.unit.agent.own_node import make_mappable_folder
 
 NODE, LOCAL = "/nodes/node1", "/nodes/node1/storage/local"
 SNIPPET = "#cloud-config\npackages: [qemu-guest-agent]\n"
@@ -179,7 +180,7 @@ def test_the_first_example_of_the_manual_has_an_empty_second_plan(client, tmp_pa
     image, size = download(client, source, "import", "jammy.qcow2")
     assert size == source.stat().st_size
     snippet = write_snippet(client, "cloud-config.yaml")
-    Path("/var/tmp/share").mkdir()
+    make_mappable_folder(Path("/var/tmp/share"))
     create_mapping(client, "dir", "data_share", "node=node1,path=/var/tmp/share")
     sent = BASE | {
         "description": "Managed by Terraform",

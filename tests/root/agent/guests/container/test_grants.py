@@ -30,7 +30,7 @@ from tests.root.agent.guests.container.real_node import (
 )
 from tests.unit.agent.access.calls import call
 from tests.unit.agent.access.conftest import create_pool, grant
-from tests.unit.agent.own_node import mount
+from tests.unit.agent.own_node import make_mappable_folder, mount
 
 WEB = make_name("granted")
 CREATE = f"create {WEB} --template tiny --disk 64M"
@@ -69,6 +69,8 @@ def test_an_ordinary_user_writes_and_opens_a_device_after_a_restart_and_a_restor
         assert not as_user(1001, "echo >/media/other") and not as_user(1001, "exec 3</dev/zigbee")
         assert not [path for path in read_mount_sources() if ".grants" in path.parts]
 
+    make_mappable_folder(MEDIA)
+    os.chown(MEDIA, OWNER, OWNER)
     device = "/dev/zero:/dev/zigbee:mode=0660:group=1000"
     container(f"{CREATE} --bind {MEDIA}:/media:user=1000:group=1000 --device {device} --start")
     check("first")

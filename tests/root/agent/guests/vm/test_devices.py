@@ -18,6 +18,7 @@ from agent.guests.vm.operations import VmQuery
 from agent.storage.mounts import read_mount_sources
 from tests.root.agent.guests.vm.real_node import POOL, SMALL, node, vm  # noqa: F401
 from tests.unit.agent.guests.devices.sysfs import sysfs  # noqa: F401
+from tests.unit.agent.own_node import make_mappable_folder
 
 UUID = "5a1f0c9e-3b7d-4e62-9c48-0d2f6b8a7e13"
 
@@ -43,7 +44,7 @@ def test_a_new_vm_has_the_defaults_of_an_expert(vm):  # noqa: F811
 
 
 def test_a_shared_directory_is_mounted_only_while_its_vm_runs(vm):  # noqa: F811
-    (folder := Path("/var/tmp/photos")).mkdir()
+    make_mappable_folder(folder := Path("/var/tmp/photos"))
     os.chown(folder, 1234, 1234)
     vm("create", "web", *SMALL, "--share", folder, "--start")
     assert 'tag = "photos"' in ask_qemu("info qtree")
