@@ -108,7 +108,7 @@ def assert_rolled_back(system):
 
 
 def boot_snapshot(top, tmp_path):
-    """Run the rollback program as the snapshot does, and return the arguments of systemctl."""
+    """Run the rollback program as the snapshot does, and return how it ended the boot."""
     folder, root = top
     copy, asked = folder / "@old-system", tmp_path / "asked"
     # Here the snapshot is not the running system's root, and the ESP is a directory.
@@ -118,6 +118,8 @@ def boot_snapshot(top, tmp_path):
         f'*vfat*) exec /usr/bin/mount --bind {tmp_path}/esp "$4" ;; esac; exec /usr/bin/mount "$@"',
     )
     stand_in("systemctl", f'echo "$*" >>{asked}')
+    # A volume group that lacks a disk must not prevent the reboot.
+    stand_in("vgchange", f'echo "$*" >>{asked}; exit 5')
     (tmp_path / "esp/grub").mkdir(parents=True)
     write(Path("/"), rollback.render_rollback_files(root, ["1A2B-3C4D"]))
     run(["sh", rollback.PROGRAM])
@@ -132,7 +134,7 @@ def test_packages_are_rolled_back_and_everything_else_stays(top, tmp_path):
     assert_rolled_back(system)
     assert (copy / "srv/disk").read_text() == "on a dataset"
     assert "next=back" in (tmp_path / "esp/grub/trial.env").read_text()
-    assert asked.endswith("--force reboot\n")
+    assert asked.endswith("--monitor n\n--force reboot\n")
     (newer,) = (system / rollback.REPLACED.relative_to("/")).iterdir()
     kept = ("usr/bin/daemon", "usr/share/added/file", "etc/untouched.conf", "etc/added.conf")
     assert read(newer) == dict.fromkeys((*kept, "boot/initrd"), "2")
