@@ -118,7 +118,7 @@ def boot_snapshot(top, tmp_path):
         f'*vfat*) exec /usr/bin/mount --bind {tmp_path}/esp "$4" ;; esac; exec /usr/bin/mount "$@"',
     )
     stand_in("systemctl", f'echo "$*" >>{asked}')
-    # A volume group that lacks a disk must not prevent the reboot.
+    # Its failure must not prevent the reboot.
     stand_in("vgchange", f'echo "$*" >>{asked}; exit 5')
     (tmp_path / "esp/grub").mkdir(parents=True)
     write(Path("/"), rollback.render_rollback_files(root, ["1A2B-3C4D"]))
