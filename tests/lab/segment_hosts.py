@@ -10,6 +10,7 @@ from pathlib import Path
 
 from agent.core.process import run
 from image.tryout.segment import BRIDGE, LEASES
+from tests.serve.wire import enter, namespace
 
 OTHER_HOST = "192.0.2.2"
 STOP_SECONDS = 10
@@ -24,8 +25,6 @@ def bytes_to(tap: str) -> int:
 @contextmanager
 def dhcp_server(folder: Path) -> Iterator[None]:
     """A host of its own on the segment that gives addresses, and nothing else."""
-    run(["ip", "link", "add", "dhcp0", "master", BRIDGE, "type", "veth", "peer", "name", "dhcp1"])
-    run(["ip", "link", "set", "dhcp0", "up"])
     arguments = [
         *("dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--port=0"),
         *("--log-facility=-", "--log-dhcp", "--user=root", "--bind-dynamic", "--interface=dhcp1"),
@@ -33,19 +32,20 @@ def dhcp_server(folder: Path) -> Iterator[None]:
         f"--dhcp-leasefile={folder / 'leases'}",
     ]
     folder.mkdir(parents=True, exist_ok=True)
-    with (folder / "dhcp.log").open("wb") as said:
+    with namespace() as holder, (folder / "dhcp.log").open("wb") as said:
+        peer = ("peer", "name", "dhcp1", "netns", str(holder))
+        run(["ip", "link", "add", "dhcp0", "master", BRIDGE, "type", "veth", *peer])
+        run(["ip", "link", "set", "dhcp0", "up"])
+        run([*enter(holder), "ip", "address", "add", f"{OTHER_HOST}/24", "dev", "dhcp1"])
+        run([*enter(holder), "ip", "link", "set", "dhcp1", "up"])
         process = subprocess.Popen(
-            ["unshare", "--net", "--", "setpriv", "--pdeathsig", "KILL", "--", *arguments],
+            [*enter(holder), "setpriv", "--pdeathsig", "KILL", "--", *arguments],
             stdin=subprocess.DEVNULL,
             stdout=said,
             stderr=said,
         )
-    try:
-        inside = ["nsenter", f"--net=/proc/{process.pid}/ns/net", "--"]
-        run(["ip", "link", "set", "dhcp1", "netns", str(process.pid)])
-        run([*inside, "ip", "address", "add", f"{OTHER_HOST}/24", "dev", "dhcp1"])
-        run([*inside, "ip", "link", "set", "dhcp1", "up"])
-        yield
-    finally:
-        process.terminate()
-        process.wait(STOP_SECONDS)
+        try:
+            yield
+        finally:
+            process.terminate()
+            process.wait(STOP_SECONDS)
