@@ -52,9 +52,9 @@ def _check_limits(containers: Containers) -> None:
     assert containers.inside("one", "sh", "-c", eats, check=False).status != 0
     assert "oom_kill 0" not in ssh.output("cat", f"{cgroup}/memory.events")
     # Random, because ZFS and btrfs make little of zeros; the same again and again, because it is
-    # made slowly.
-    fills = "head -c 1M /dev/urandom >/root/part; for n in $(seq 400); do cat /root/part || exit 1;"
-    fills += " done >/root/big"
+    # made slowly. cat would clone the blocks there instead of writing them, which takes no space.
+    fills = "head -c 1M /dev/urandom >/root/part; for n in $(seq 400); do"
+    fills += " dd if=/root/part bs=1M status=none || exit 1; done >/root/big"
     full = containers.inside("one", "sh", "-c", fills, check=False)
     assert full.status != 0
     assert "No space left" in full.stderr or "quota exceeded" in full.stderr
