@@ -209,3 +209,25 @@ def test_the_replica_of_a_container_grows_with_its_disk():
         sh(f"zfs set refquota={size} {FIRST}")
         update_replica(replace(DISKS, datasets=(FIRST,)), "node2")
         assert on_node2(sh, f"zfs get -Hpo value refquota {FIRST}") == str(size)
+
+
+def test_a_container_that_clones_blocks_beyond_its_quota_is_replicated():
+    quota, disks = 10 << 20, replace(DISKS, datasets=(FIRST,))
+    sh(f"zfs create -o refquota={quota} {FIRST}")
+    folder = sh(f"zfs get -Ho value mountpoint {FIRST}")
+
+    def replicate_file_and_copy(mib):
+        """Return the replica's quota."""
+        sh(f"cd {folder}; rm -f file copy; zpool sync; head -c {mib}M /dev/urandom >file")
+        sh(f"cd {folder}; zpool sync; cp --reflink=always file copy; zpool sync")
+        update_replica(disks, "node2")
+        return int(on_node2(sh, f"zfs get -Hpo value refquota {FIRST}"))
+
+    # A received snapshot may exceed the quota by 64 MiB times this, which is 1.5 GiB by default.
+    inflation = "/sys/module/zfs/parameters/spa_asize_inflation"
+    default = on_node2(sh, f"cat {inflation}; echo 0 >{inflation}")
+    try:
+        assert [replicate_file_and_copy(mib) >> 20 for mib in (6, 8)] == [12, 16]
+        assert replicate_file_and_copy(1) == quota
+    finally:
+        on_node2(sh, f"echo {default} >{inflation}")

@@ -56,24 +56,38 @@ def update_replica(what: plan.GuestDisks, node: str, route: Route = Route()) -> 
     sent = 0
     for dataset, each in zip(what.datasets, plan.plan_send(what, node, route), strict=True):
         progress = SendProgress(f"Replicating {dataset} to {node}")
-        has_quota = _copy_quota(node, dataset)
+        during, after = _choose_quotas(dataset)
+        has_quota = _set_quota(node, dataset, during)
         run(each.argv, on_line=progress.read_line)
-        if not has_quota:
-            _copy_quota(node, dataset)
+        if not has_quota or after != during:
+            _set_quota(node, dataset, after)
         output = "\n".join(progress.messages)
         sent += plan.parse_sent_bytes(output)
         _verify(node, dataset, name, output)
     return sent
 
 
-def _copy_quota(node: str, dataset: str) -> bool:
+def _choose_quotas(dataset: str) -> tuple[int, int]:
+    """Return the replica's quota during a transfer and after it, or zeros for a disk without one.
+
+    Cloned blocks can take a container's disk over its quota. ZFS rejects a snapshot that is far
+    above the replica's quota, and a quota below the replica's data.
+    """
+    quota = run(["zfs", "get", "-H", "-p", "-o", "value", "refquota", dataset]).stdout.strip()
+    if quota in ("-", "0"):
+        return 0, 0
+    listing = ("zfs", "list", "-Hpd", "1", "-t", "snapshot", "-s", "createtxg", "-o", "referenced")
+    sizes = [int(size) for size in (quota, *run([*listing, dataset]).stdout.split())]
+    return max(sizes), max(int(quota), sizes[-1])
+
+
+def _set_quota(node: str, dataset: str, quota: int) -> bool:
     """syncoid copies a container disk's size only with a first transfer that is not interrupted.
 
     Return False if the replica does not exist yet, or its node runs 0.3.0 or older.
     """
-    quota = run(["zfs", "get", "-H", "-p", "-o", "value", "refquota", dataset]).stdout.strip()
     asked = plan.make_ssh_command(node, f"zfs set refquota={quota} '{dataset}'")
-    return quota in ("-", "0") or run(asked.argv, check=False).status == 0
+    return not quota or run(asked.argv, check=False).status == 0
 
 
 def _is_running_vm(key: str) -> bool:
