@@ -53,6 +53,13 @@ def mirror(folder: Path) -> Iterator[tuple[str, ...]]:
         yield tuple(disks)
 
 
+def mount_without(lost: str, left: str, folder: Path) -> None:
+    """Mount the mirror again from one of its two partitions."""
+    run(["umount", folder])
+    run(["btrfs", "device", "scan", "--forget", lost])
+    run(["mount", "--options", "degraded", left, folder])
+
+
 def _possible(*argv: Argument) -> str:
     done = run(argv, check=False)
     if done.status != 0:

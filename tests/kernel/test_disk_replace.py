@@ -10,7 +10,10 @@ from agent.core.wait import wait_until
 from agent.monitoring.health.pools import read_btrfs_pools
 from agent.node.disk import progress
 from agent.node.disk.arrays import list_arrays, list_zfs_pools, md_attribute, read_md_array
-from agent.node.disk.execute import replace_member
+from agent.node.disk.execute import execute, replace_member
+from agent.node.disk.model import Disk
+from agent.node.disk.plan import find_member, plan_replace, select_partition_source_disk
+from agent.node.disk.query import read_partition_table
 from tests.kernel import KERNEL
 from tests.kernel.node import create_pool, sh
 
@@ -131,6 +134,33 @@ def test_btrfs_is_reported_until_a_returned_disk_has_all_data(disks, tmp_path):
         assert sh(f"md5sum <{place}/data") == written
     finally:
         sh(f"umount {place} || :")
+
+
+@pytest.mark.parametrize("has_spare", [False, True], ids=["alone", "with a spare in use"])
+def test_the_new_disk_of_a_zfs_mirror_is_partitioned_like_its_partner(has_spare, tmp_path):
+    """The first mirror is too small. Each disk has a ninth partition, as a whole disk gets."""
+    sizes = {"a": 128, "b": 128, "old": 256, "partner": 256, "spare": 384, "new": 256}
+    script = "truncate --size {1}M {0}; losetup --find --show --partscan {0}"
+    loops = {name: sh(script.format(tmp_path / name, size)) for name, size in sizes.items()}
+    for loop in loops.values():
+        sh(f"printf 'label: gpt\\n9: start=2048, size=8M\\n1: ,\\n' | sfdisk --quiet {loop}")
+    parents = {f"{loop}p1": loop for loop in loops.values()}
+    a, b, old, partner, spare, new = parents
+    try:
+        sh(f"modprobe zfs; zpool create {POOL} mirror {a} {b} mirror {old} {partner} spare {spare}")
+        sh(f"zpool offline -f {POOL} {old}")
+        if has_spare:
+            sh(f"zpool replace -w {POOL} {old} {spare}")
+        place = find_member(loops["old"], loops["new"], list(list_zfs_pools(parents)))
+        source = select_partition_source_disk(*place)
+        assert source == loops["partner"]
+        blank = Disk(loops["new"], sizes["new"] << 11, 512)
+        for action in plan_replace(place, blank, read_partition_table(source), (), "", ""):
+            execute(action)
+        members = next(each for each in list_zfs_pools(parents) if each.name == POOL).members
+        assert [x.path for x in members if x.good] == [a, b, new, partner, spare]
+    finally:
+        sh(f"zpool destroy {POOL} || :; losetup --detach {' '.join(loops.values())}")
 
 
 def test_a_pool_on_a_whole_disk_is_listed():

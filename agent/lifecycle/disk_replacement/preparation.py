@@ -11,15 +11,18 @@ from agent.definitions.disk_dependencies import check_unused_by_guests
 from agent.node import config
 from agent.node.boot.esp import find_esp
 from agent.node.disk import query as disk_query
-from agent.node.disk.arrays import list_arrays, read_btrfs_activities
+from agent.node.disk.arrays import list_arrays, read_btrfs_activities, read_btrfs_member_sizes
 from agent.node.disk.block_stack import canonical_name
-from agent.node.disk.model import Action, Disk, DiskArray
+from agent.node.disk.execute import read_device_size
+from agent.node.disk.model import Action, ArrayMember, Disk, DiskArray, PartitionEntry
 from agent.node.disk.plan import (
     check_btrfs_is_idle,
     check_new_disk,
     encrypt_replacement,
     find_member,
     plan_replace,
+    resize_data_partition,
+    select_lasting_esps,
     select_partition_source_disk,
 )
 from agent.node.encryption.devices import Container, list_containers
@@ -44,19 +47,33 @@ def prepare_replacement_plan(
     place = find_member(disk_query.disk_path(old), new_disk.path, sets)
     group, member = place
     peer = disk_query.read_disk(select_partition_source_disk(group, member))
-    slots = disk_query.read_partition_table(peer.path)
+    slots = _plan_partitions(group, member, peer)
     check_new_disk(new_disk, peer, slots, wipe=wipe)
     check_unused_by_guests(new_disk.path)
     if group.kind == "btrfs":
         check_btrfs_is_idle(group.name, member, read_btrfs_activities(group.name))
-    esps = config.load().boot.esps
-    old_esp = disk_query.read_disk(member.disk).esp if member.disk else _lost(esps)
+    known = config.load().boot.esps
+    esps = select_lasting_esps(place, known, {uuid for uuid in known if find_esp(uuid)})
+    old_esp = disk_query.read_disk(member.disk).esp if member.disk else ""
     actions = plan_replace(place, new_disk, slots, esps, old_esp, esp_uuid or generate_esp_uuid())
     if not is_encrypted():
         return actions
     return encrypt_replacement(
         actions, _find_containers(group), str(uuid4()), new_disk.sector_bytes
     )
+
+
+def _plan_partitions(
+    group: DiskArray, member: ArrayMember, peer: Disk
+) -> tuple[PartitionEntry, ...]:
+    """Copy the peer's table. In btrfs, the member can be larger or smaller than all others."""
+    slots = disk_query.read_partition_table(peer.path)
+    if group.kind != "btrfs":
+        return slots
+    source = next(other for other in group.members if other.disk == peer.path)
+    # As a difference, the size leaves room for the header of an encrypted container.
+    difference = read_btrfs_member_sizes(group.name)[member.key] - read_device_size(source.path)
+    return resize_data_partition(slots, difference // peer.sector_bytes)
 
 
 def _find_containers(group: DiskArray) -> dict[str, Container]:
@@ -70,11 +87,6 @@ def _with_users(disk: Disk, sets: tuple[DiskArray, ...]) -> Disk:
     names = [group.name for group in sets for m in group.members if m.disk == disk.path]
     names += ["Ceph"] if is_ceph_disk(disk.path) or list_databases(disk.path) else []
     return replace(disk, used_by=(*disk.used_by, *names, *list_mirrors_on(disk.path)))
-
-
-def _lost(esps: tuple[str, ...]) -> str:
-    """Return the UUID of the missing EFI system partition, or an empty string."""
-    return next((uuid for uuid in esps if find_esp(uuid) is None), "")
 
 
 def generate_esp_uuid() -> str:

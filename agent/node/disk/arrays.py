@@ -17,6 +17,8 @@ SYS_BLOCK = Path("/sys/block")
 BTRFS_SYSFS = Path("/sys/fs/btrfs")
 # "devid    2 size 0 used 0 path <missing disk> MISSING"
 BTRFS_DEVICE = re.compile(r"^\s*devid\s+(\d+) size \d+ used \d+ path (.*)$", re.MULTILINE)
+# " 2 missing  67108864 41943040 8388608  406847488 524288000  -", ending with total and slack
+BTRFS_USAGE = re.compile(r"^ *(\d+) .* (\d+) +\S+$", re.MULTILINE)
 # Most redundant first: the original profile ranks above those written while degraded.
 BTRFS_PROFILES = ("raid1c4", "raid1c3", "raid10", "raid1", "raid0", "dup", "single")
 # ZFS names the same state differently in its text and JSON output.
@@ -70,8 +72,21 @@ def list_zfs_pools(parents: ParentDisks) -> Iterator[DiskArray]:
         return
     pools = json.loads(answer.stdout or "{}").get("pools", {})
     for name, pool in pools.items():
-        members = tuple(_zfs_member(vdev, role, parents) for role, vdev in zfs_disks(pool))
-        yield DiskArray("zfs", name, members)
+        tops = _map_disks_to_vdevs(pool)
+        members = (_zfs_member(vdev, role, tops, parents) for role, vdev in zfs_disks(pool))
+        yield DiskArray("zfs", name, tuple(members))
+
+
+def _map_disks_to_vdevs(pool: Mapping[str, Any]) -> dict[str, str]:
+    """Map the GUID of each disk to its top-level vdev. A spare's own entry comes last, and wins."""
+    data = (root.get("vdevs", {}) for root in pool.get("vdevs", {}).values())
+    return {
+        leaf["guid"]: name
+        for tops in (*data, *(pool.get(role, {}) for role in ZFS_ROLES))
+        for name, top in tops.items()
+        for leaf in leaf_vdevs({name: top})
+        if "guid" in leaf
+    }
 
 
 def zfs_disks(pool: Mapping[str, Any]) -> Iterator[tuple[str, Mapping[str, Any]]]:
@@ -95,13 +110,15 @@ def leaf_vdevs(vdevs: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
             yield vdev
 
 
-def _zfs_member(vdev: Mapping[str, Any], role: str, parents: ParentDisks) -> ArrayMember:
+def _zfs_member(
+    vdev: Mapping[str, Any], role: str, tops: Mapping[str, str], parents: ParentDisks
+) -> ArrayMember:
     path = vdev.get("path", vdev["name"])
     good = vdev["state"] in ZFS_HEALTHY_STATES
     # Another disk may now have the missing disk's name.
     gone = "not_present" in vdev or vdev["state"] in ZFS_MISSING_STATES
     disk = "" if gone else parents.get(str(Path(path).resolve()), "")
-    return ArrayMember(str(vdev["guid"]), path, disk, good, role)
+    return ArrayMember(str(vdev["guid"]), path, disk, good, role, tops[vdev["guid"]])
 
 
 def list_md_arrays(parents: ParentDisks, block: Path = SYS_BLOCK) -> Iterator[DiskArray]:
@@ -169,6 +186,12 @@ def read_btrfs_activities(place: str) -> frozenset[str]:
     status = run(["btrfs", "scrub", "status", place], check=False).stdout
     scrub = ["scrub"] if re.search(r"^Status:\s+running", status, re.MULTILINE) else []
     return frozenset([exclusive, *scrub]) - {"none"}
+
+
+def read_btrfs_member_sizes(place: str) -> dict[str, int]:
+    """Return the bytes of each member by its device ID. `filesystem show` omits a missing one's."""
+    table = run(["btrfs", "filesystem", "usage", "--raw", "-T", place]).stdout
+    return {key: int(size) for key, size in BTRFS_USAGE.findall(table)}
 
 
 def _read_btrfs_uuid(place: str) -> str:

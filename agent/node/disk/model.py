@@ -5,7 +5,7 @@ str() of an action describes it to the user.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Literal
 
 ArrayKind = Literal["zfs", "md", "btrfs"]
@@ -24,6 +24,7 @@ class ArrayMember:
         good: Whether it is online and in sync.
         role: Empty for a data disk. Otherwise it is the ZFS class ("logs", "special", "dedup",
             "l2cache", "spares") or md's "journal".
+        vdev: Its top-level vdev in a ZFS pool. A hot spare has its own, also while it is in use.
     """
 
     key: str
@@ -31,6 +32,7 @@ class ArrayMember:
     disk: str
     good: bool
     role: str = ""
+    vdev: str = field(default="", compare=False)
 
 
 @dataclass(frozen=True)

@@ -101,15 +101,39 @@ def _describe(sets: Sequence[DiskArray]) -> str:
 
 
 def select_partition_source_disk(group: DiskArray, member: ArrayMember) -> str:
-    """Return the disk whose partition table is copied. Raises SlipwayError if none is left."""
-    alike = (other for other in group.members if other.role == member.role)
-    others = [other.disk for other in alike if other.disk and other is not member]
-    peers = [*others, *([member.disk] if member.disk else [])]
+    """Return the disk whose partition table is copied. Raises SlipwayError if none is left.
+
+    Disks of other vdevs can have another size, and a failed disk may be unreadable.
+    """
+    peers = [other for other in group.members if other.disk and other.role == member.role]
     if not peers:
         by_hand = group.kind == "zfs" and member.role
         hint = f"zpool replace {group.name} {member.key} NEW" if by_hand else None
         raise SlipwayError("no disk is left to copy the partitions of", where=group.name, hint=hint)
-    return peers[0]
+    return min(peers, key=lambda x: (x.vdev != member.vdev, not x.good, x is member)).disk
+
+
+def find_data_partition(slots: Sequence[PartitionEntry]) -> PartitionEntry:
+    """Return the largest partition. On a whole disk, ZFS puts a reserved one after it."""
+    return max(slots, key=lambda slot: slot.size)
+
+
+def resize_data_partition(
+    slots: Sequence[PartitionEntry], sectors: int
+) -> tuple[PartitionEntry, ...]:
+    """Return the table with these sectors added to the data partition; they may be negative."""
+    data = find_data_partition(slots)
+    return tuple(replace(x, size=x.size + sectors) if x is data else x for x in slots)
+
+
+def select_lasting_esps(
+    place: tuple[DiskArray, ArrayMember], esps: Sequence[str], present: Set[str]
+) -> tuple[str, ...]:
+    """Drop the absent ESPs, unless one may belong to another missing disk, which can return."""
+    group, member = place
+    others = (x for x in group.members if x is not member and x.role not in EXPENDABLE_ROLES)
+    is_ambiguous = any(not other.disk for other in others)
+    return tuple(uuid for uuid in esps if is_ambiguous or uuid in present)
 
 
 def check_new_disk(new: Disk, peer: Disk, slots: Sequence[PartitionEntry], *, wipe: bool) -> None:
@@ -132,7 +156,7 @@ def check_new_disk(new: Disk, peer: Disk, slots: Sequence[PartitionEntry], *, wi
         raise SlipwayError(
             f"the disk has {new.sectors} sectors, {needed} are needed",
             where=new.path,
-            hint=f"It must hold the partitions that {peer.path} has.",
+            hint=f"Its partitions are based on those of {peer.path}.",
         )
 
 
@@ -161,7 +185,7 @@ def plan_replace(
     """Return the actions in order. The new disk becomes bootable before its data is rebuilt.
 
     Args:
-        slots: The peer's partitions; the last one holds the data.
+        slots: The new disk's partitions.
         esps: The ESP UUIDs in the node's configuration.
         old_esp: The UUID of the ESP that is replaced, or empty.
         new_esp: The UUID for the new ESP.
@@ -169,7 +193,7 @@ def plan_replace(
     return (
         WriteTable(new.path, tuple(slots), new.partitions, new.sector_bytes),
         *_make_bootable(new, slots, esps, old_esp, new_esp),
-        ReplaceMember(*place, partition_device(new.path, slots[-1].number)),
+        ReplaceMember(*place, partition_device(new.path, find_data_partition(slots).number)),
     )
 
 

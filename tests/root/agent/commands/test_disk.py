@@ -15,11 +15,12 @@ from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.lifecycle.disk_replacement import operations as disk
 from agent.node import config, hypervisor
-from agent.node.disk.arrays import read_btrfs_activities
+from agent.node.disk.arrays import list_arrays, read_btrfs_activities
 from agent.node.disk.execute import save_esp_uuids
 from agent.node.disk.model import ReplaceMember
+from agent.node.disk.query import read_partition_table
 from agent.node.hypervisor import DomainDefinition
-from tests.accidents.disks import DISK_BYTES, TABLE, mirror
+from tests.accidents.disks import DISK_BYTES, TABLE, mirror, mount_without
 from tests.unit.agent.own_node import own_folders
 
 MOUNT = Path("/var/lib/libvirt/mirror")
@@ -114,6 +115,27 @@ def test_a_disk_that_changes_while_the_user_confirms_is_not_erased(disks, monkey
     assert questions[0].endswith(f"\nErase all data on {new}?")
     assert f"{new}: another disk has this name now" in capsys.readouterr().err
     assert content(other) == before
+
+
+@pytest.mark.parametrize("is_missing", [False, True], ids=["working", "missing"])
+@pytest.mark.parametrize(("old_mib", "partner_mib"), [(900, 600), (600, 900)])
+def test_btrfs_disks_may_differ_in_size(disks, old_mib, partner_mib, is_missing):
+    old, partner, new = disks
+    for number, mib in enumerate((old_mib, partner_mib, old_mib)):
+        os.truncate(f"{MOUNT}{number}.img", (mib + 2) << 20)
+        run(["losetup", "--set-capacity", disks[number]])
+    for number, mib in enumerate((old_mib, partner_mib)):
+        run(["sfdisk", "--quiet", "--force", "-N", "1", disks[number]], input=f",{mib}M")
+        run(["btrfs", "filesystem", "resize", f"{number + 1}:max", MOUNT])
+    (MOUNT / "data").write_text("kept")
+    if is_missing:
+        mount_without(f"{old}p1", f"{partner}p1", MOUNT)
+        run(["partx", "--delete", old])
+    assert main(("disk", "replace", "missing" if is_missing else old, new)) == 0
+    group = next(each for each in list_arrays() if each.name == str(MOUNT))
+    assert [member.disk for member in group.members] == [new, partner]
+    assert read_partition_table(new)[0].size * 512 == old_mib << 20
+    assert (MOUNT / "data").read_text() == "kept"
 
 
 def test_nothing_is_written_during_a_scrub(disks, capsys):

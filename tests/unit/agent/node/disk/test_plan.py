@@ -24,6 +24,7 @@ from agent.node.disk.plan import (
     check_new_disk,
     find_member,
     plan_replace,
+    select_lasting_esps,
     select_partition_source_disk,
 )
 from tests.unit.agent.node.disk.samples import GONE, ROOT, A, B
@@ -89,6 +90,29 @@ def test_the_peer_is_another_disk_where_there_is_one() -> None:
     assert select_partition_source_disk(DiskArray("zfs", "rpool", (A,)), A) == "/dev/sda"
     with pytest.raises(SlipwayError, match="no disk is left"):
         select_partition_source_disk(DiskArray("zfs", "rpool", (GONE,)), GONE)
+
+
+def test_a_failed_disk_is_the_last_choice_of_its_vdev() -> None:
+    failed, third = replace(B, good=False), ArrayMember("13", "/dev/sdc3", "/dev/sdc", good=True)
+    assert select_partition_source_disk(DiskArray("zfs", "rpool", (A, failed)), A) == A.disk
+    raidz = DiskArray("zfs", "rpool", (GONE, failed, third))
+    assert select_partition_source_disk(raidz, GONE) == third.disk
+    other_vdev = DiskArray("zfs", "rpool", (replace(third, vdev="mirror-0"), GONE, failed))
+    assert select_partition_source_disk(other_vdev, GONE) == failed.disk
+
+
+@pytest.mark.parametrize(
+    ("third", "lasting"),
+    [
+        (replace(GONE, key="13"), ("A", "B", "C")),
+        (replace(GONE, key="13", role="spares"), ("A",)),
+        (ArrayMember("13", "/dev/sdc3", "/dev/sdc", good=True), ("A",)),
+    ],
+    ids=["also missing", "a missing spare", "present"],
+)
+def test_the_esp_of_a_disk_that_may_return_stays(third, lasting) -> None:
+    group = DiskArray("zfs", "rpool", (A, GONE, third))
+    assert select_lasting_esps((group, GONE), ("A", "B", "C"), {"A"}) == lasting
 
 
 @pytest.mark.parametrize(
