@@ -12,8 +12,13 @@ from agent.node.disk import progress
 from agent.node.disk.arrays import list_arrays, list_zfs_pools, md_attribute, read_md_array
 from agent.node.disk.execute import execute, replace_member
 from agent.node.disk.model import Disk
-from agent.node.disk.plan import find_member, plan_replace, select_partition_source_disk
-from agent.node.disk.query import read_partition_table
+from agent.node.disk.plan import (
+    find_member,
+    plan_partitions,
+    plan_replace,
+    select_partition_source_disk,
+)
+from agent.node.disk.query import read_partition_number, read_partition_table
 from tests.kernel import KERNEL
 from tests.kernel.node import create_pool, sh
 
@@ -142,8 +147,8 @@ def test_the_new_disk_of_a_zfs_mirror_is_partitioned_like_its_partner(has_spare,
     sizes = {"a": 128, "b": 128, "old": 256, "partner": 256, "spare": 384, "new": 256}
     script = "truncate --size {1}M {0}; losetup --find --show --partscan {0}"
     loops = {name: sh(script.format(tmp_path / name, size)) for name, size in sizes.items()}
-    for loop in loops.values():
-        sh(f"printf 'label: gpt\\n9: start=2048, size=8M\\n1: ,\\n' | sfdisk --quiet {loop}")
+    for name, loop in loops.items():
+        sh(f"printf 'label: gpt\\n1: size={sizes[name] - 10}M\\n9: size=8M\\n' | sfdisk -q {loop}")
     parents = {f"{loop}p1": loop for loop in loops.values()}
     a, b, old, partner, spare, new = parents
     try:
@@ -155,7 +160,8 @@ def test_the_new_disk_of_a_zfs_mirror_is_partitioned_like_its_partner(has_spare,
         source = select_partition_source_disk(*place)
         assert source == loops["partner"]
         blank = Disk(loops["new"], sizes["new"] << 11, 512)
-        for action in plan_replace(place, blank, read_partition_table(source), (), "", ""):
+        slots = plan_partitions(read_partition_table(source), read_partition_number(partner), 0)
+        for action in plan_replace(place, blank, slots, (), "", ""):
             execute(action)
         members = next(each for each in list_zfs_pools(parents) if each.name == POOL).members
         assert [x.path for x in members if x.good] == [a, b, new, partner, spare]

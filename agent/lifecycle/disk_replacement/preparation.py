@@ -20,8 +20,8 @@ from agent.node.disk.plan import (
     check_new_disk,
     encrypt_replacement,
     find_member,
+    plan_partitions,
     plan_replace,
-    resize_data_partition,
     select_lasting_esps,
     select_partition_source_disk,
 )
@@ -47,7 +47,7 @@ def prepare_replacement_plan(
     place = find_member(disk_query.disk_path(old), new_disk.path, sets)
     group, member = place
     peer = disk_query.read_disk(select_partition_source_disk(group, member))
-    slots = _plan_partitions(group, member, peer)
+    slots = _read_partitions(group, member, peer)
     check_new_disk(new_disk, peer, slots, wipe=wipe)
     check_unused_by_guests(new_disk.path)
     if group.kind == "btrfs":
@@ -63,17 +63,18 @@ def prepare_replacement_plan(
     )
 
 
-def _plan_partitions(
+def _read_partitions(
     group: DiskArray, member: ArrayMember, peer: Disk
 ) -> tuple[PartitionEntry, ...]:
     """Copy the peer's table. In btrfs, the member can be larger or smaller than all others."""
-    slots = disk_query.read_partition_table(peer.path)
-    if group.kind != "btrfs":
-        return slots
-    source = next(other for other in group.members if other.disk == peer.path)
-    # As a difference, the size leaves room for the header of an encrypted container.
-    difference = read_btrfs_member_sizes(group.name)[member.key] - read_device_size(source.path)
-    return resize_data_partition(slots, difference // peer.sector_bytes)
+    source = next(other.path for other in group.members if other.disk == peer.path)
+    extra = 0
+    if group.kind == "btrfs":
+        # As a difference, the size leaves room for the header of an encrypted container.
+        extra = read_btrfs_member_sizes(group.name)[member.key] - read_device_size(source)
+    table = disk_query.read_partition_table(peer.path)
+    number = disk_query.read_partition_number(source)
+    return plan_partitions(table, number, extra // peer.sector_bytes)
 
 
 def _find_containers(group: DiskArray) -> dict[str, Container]:

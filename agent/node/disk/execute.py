@@ -164,7 +164,7 @@ def replace_member(group: DiskArray, member: ArrayMember, partition: str) -> Non
             wait_for_array(group, member)
             _replace_in_array(group.name, member, partition)
         case "btrfs":
-            _replace_in_btrfs(group.name, member.path or member.key, partition)
+            _replace_in_btrfs(group.name, member.key, partition)
             _spread_again(group, member)
 
 

@@ -103,27 +103,30 @@ def _describe(sets: Sequence[DiskArray]) -> str:
 def select_partition_source_disk(group: DiskArray, member: ArrayMember) -> str:
     """Return the disk whose partition table is copied. Raises SlipwayError if none is left.
 
-    Disks of other vdevs can have another size, and a failed disk may be unreadable.
+    A member that is a whole disk has no table, disks of other vdevs can have another size, and a
+    failed disk may be unreadable.
     """
-    peers = [other for other in group.members if other.disk and other.role == member.role]
+    peers = [x for x in group.members if x.disk not in ("", x.path) and x.role == member.role]
     if not peers:
-        by_hand = group.kind == "zfs" and member.role
-        hint = f"zpool replace {group.name} {member.key} NEW" if by_hand else None
+        by_hand = {
+            "zfs": f"zpool replace {group.name} {member.key} NEW" if member.role else None,
+            "btrfs": f"btrfs replace start {member.key} NEW {group.name}",
+        }
+        hint = by_hand.get(group.kind)
         raise SlipwayError("no disk is left to copy the partitions of", where=group.name, hint=hint)
     return min(peers, key=lambda x: (x.vdev != member.vdev, not x.good, x is member)).disk
 
 
-def find_data_partition(slots: Sequence[PartitionEntry]) -> PartitionEntry:
-    """Return the largest partition. On a whole disk, ZFS puts a reserved one after it."""
-    return max(slots, key=lambda slot: slot.size)
-
-
-def resize_data_partition(
-    slots: Sequence[PartitionEntry], sectors: int
+def plan_partitions(
+    table: Sequence[PartitionEntry], number: int, extra_sectors: int
 ) -> tuple[PartitionEntry, ...]:
-    """Return the table with these sectors added to the data partition; they may be negative."""
-    data = find_data_partition(slots)
-    return tuple(replace(x, size=x.size + sectors) if x is data else x for x in slots)
+    """Copy a table up to the member's partition, which gains the extra sectors, or loses them.
+
+    Later partitions are not the array's, such as the reserved one of a whole disk in ZFS.
+    """
+    data = next(slot for slot in table if slot.number == number)
+    earlier = (slot for slot in table if slot.start < data.start)
+    return (*earlier, replace(data, size=data.size + extra_sectors))
 
 
 def select_lasting_esps(
@@ -131,8 +134,8 @@ def select_lasting_esps(
 ) -> tuple[str, ...]:
     """Drop the absent ESPs, unless one may belong to another missing disk, which can return."""
     group, member = place
-    others = (x for x in group.members if x is not member and x.role not in EXPENDABLE_ROLES)
-    is_ambiguous = any(not other.disk for other in others)
+    missing = sum(not x.disk and x.role not in EXPENDABLE_ROLES for x in group.members)
+    is_ambiguous = missing > (0 if member.disk else 1)
     return tuple(uuid for uuid in esps if is_ambiguous or uuid in present)
 
 
@@ -185,7 +188,7 @@ def plan_replace(
     """Return the actions in order. The new disk becomes bootable before its data is rebuilt.
 
     Args:
-        slots: The new disk's partitions.
+        slots: The new disk's partitions; the last one holds the data.
         esps: The ESP UUIDs in the node's configuration.
         old_esp: The UUID of the ESP that is replaced, or empty.
         new_esp: The UUID for the new ESP.
@@ -193,7 +196,7 @@ def plan_replace(
     return (
         WriteTable(new.path, tuple(slots), new.partitions, new.sector_bytes),
         *_make_bootable(new, slots, esps, old_esp, new_esp),
-        ReplaceMember(*place, partition_device(new.path, find_data_partition(slots).number)),
+        ReplaceMember(*place, partition_device(new.path, slots[-1].number)),
     )
 
 

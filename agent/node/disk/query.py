@@ -87,6 +87,16 @@ def _is_opened_by_node(partition: dict[str, Any], child: dict[str, Any]) -> bool
     return child["type"] == "crypt" and (partition.get("label") or "").startswith(LABEL_PREFIX)
 
 
+def read_partition_number(device: str) -> int:
+    """Return the number of a partition, or of the one below an open container."""
+    columns = ["--json", "--list", "--inverse", "--output", "NAME,TYPE"]
+    rows = json.loads(run(["lsblk", *columns, device]).stdout)["blockdevices"]
+    for row in rows:
+        if row["type"] == "part":
+            return int(Path("/sys/class/block", row["name"], "partition").read_text())
+    raise SlipwayError("the member is not on a partition, so no table can be copied", where=device)
+
+
 def read_partition_table(disk: str) -> tuple[PartitionEntry, ...]:
     """Read the disk's partition table. Raises CommandFailed if it has none."""
     table = json.loads(run(["sfdisk", "--json", disk]).stdout)["partitiontable"]

@@ -138,6 +138,13 @@ def test_btrfs_disks_may_differ_in_size(disks, old_mib, partner_mib, is_missing)
     assert (MOUNT / "data").read_text() == "kept"
 
 
+@pytest.mark.parametrize("enlarged", [0, 1], ids=["old", "partner"])
+def test_btrfs_may_use_only_a_part_of_a_partition(disks, enlarged):
+    old, _, new = disks
+    run(["sfdisk", "--quiet", "--force", "-N", "1", disks[enlarged]], input=",158M")
+    assert main(("disk", "replace", old, new)) == 0
+
+
 def test_nothing_is_written_during_a_scrub(disks, capsys):
     old, _, new = disks
     before = content(new)

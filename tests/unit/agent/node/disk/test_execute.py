@@ -147,7 +147,7 @@ OLD = ArrayMember("22", "/dev/sdb3", "/dev/sdb", good=True)
         (
             DiskArray("btrfs", "/", (), "single"),
             OLD,
-            ["btrfs replace start -B -f /dev/sdb3 /dev/sdc3 /"],
+            ["btrfs replace start -B -f 22 /dev/sdc3 /"],
         ),
     ],
 )

@@ -23,6 +23,7 @@ from agent.node.disk.plan import (
     check_btrfs_is_idle,
     check_new_disk,
     find_member,
+    plan_partitions,
     plan_replace,
     select_lasting_esps,
     select_partition_source_disk,
@@ -101,14 +102,27 @@ def test_a_failed_disk_is_the_last_choice_of_its_vdev() -> None:
     assert select_partition_source_disk(other_vdev, GONE) == failed.disk
 
 
+def test_a_member_without_a_table_is_no_source() -> None:
+    whole = ArrayMember("13", "/dev/sdc", "/dev/sdc", good=True)
+    assert select_partition_source_disk(DiskArray("btrfs", "/srv", (A, whole)), A) == A.disk
+    with pytest.raises(SlipwayError, match="btrfs replace start 12 NEW /srv"):
+        select_partition_source_disk(DiskArray("btrfs", "/srv", (GONE, whole)), GONE)
+
+
+def test_a_partition_after_the_member_is_not_copied() -> None:
+    own = PartitionEntry(4, 9050624, 90000000, SLOTS[2].type, "own")
+    assert plan_partitions((*SLOTS, own), 3, 8) == (*SLOTS[:2], replace(SLOTS[2], size=8000008))
+
+
 @pytest.mark.parametrize(
     ("third", "lasting"),
     [
         (replace(GONE, key="13"), ("A", "B", "C")),
+        (GONE, ("A", "B", "C")),
         (replace(GONE, key="13", role="spares"), ("A",)),
         (ArrayMember("13", "/dev/sdc3", "/dev/sdc", good=True), ("A",)),
     ],
-    ids=["also missing", "a missing spare", "present"],
+    ids=["also missing", "the same object, as in md", "a missing spare", "present"],
 )
 def test_the_esp_of_a_disk_that_may_return_stays(third, lasting) -> None:
     group = DiskArray("zfs", "rpool", (A, GONE, third))
