@@ -1,4 +1,4 @@
-"""`slipway disk replace` on disks that still work: of the extra pools, with `--wipe` as well."""
+"""Mirrored extra pools: working disks are replaced, with `--wipe` too, and disks are lost."""
 
 from __future__ import annotations
 
@@ -39,11 +39,30 @@ MIRRORED = DiskLayout(
     },
     ("vdb", "vdc", "vdd", "vde"),
 )
+FOR_GUESTS = DiskLayout(
+    ("vda",),
+    {
+        "filesystem": "ext4",
+        "data": [
+            {
+                "name": "fast",
+                "layout": "lvm-thin",
+                "disk-list": ["vdb", "vdc"],
+                "lvm": {"raid": "raid1", "hdsize": 8},
+            },
+            MIRRORED.pools[1],
+        ],
+    },
+    MIRRORED.data,
+)
 # The disk that goes and the pool it is of, and the new one.
 FRESH = (DiskSpec("new1", serial="LAB-new1"), DiskSpec("new2", serial="LAB-new2"))
 PLACES = {"vdb": "new1", "vdd": "new2"}
 PARTNERS = ("vdc", "vde")
 FILES = ("/tank-files/file", "/var/lib/slipway/pools/bulk/file")
+VM = """<domain type='qemu'><name>{pool}</name><memory unit='MiB'>32</memory>
+<os><type arch='x86_64'>hvm</type></os><devices><disk type='file'><target dev='vda'/>
+<source file='/var/lib/slipway/pools/{pool}/disk.raw'/></disk></devices></domain>"""
 
 
 def by_id(name: str) -> str:
@@ -75,6 +94,27 @@ def test_working_disks_of_extra_pools_are_replaced(installer: Installer, folder:
         assert "zfs tank is degraded (1 of 2 disks)" in status
         assert "btrfs /var/lib/slipway/pools/bulk is degraded (1 of 2 disks)" in status
         assert node.ssh.output("sha256sum", *FILES) == sums
+
+
+def test_vms_start_on_extra_pools_that_have_lost_a_disk(installer: Installer, folder: Path) -> None:
+    wanted = make_answer(FOR_GUESTS, installer.key.public)
+    node = installer.install("guest-pools", "bios", FOR_GUESTS, wanted, folder)
+    pools = [pool["name"] for pool in FOR_GUESTS.pools]
+    with node.boot(folder / "all") as machine:
+        wait_until_ready(machine)
+        node.ssh.wait_until_up(LOGIN_TIMEOUT)
+        for pool in pools:
+            node.ssh.run(["virsh", "vol-create-as", pool, "disk.raw", "8M", "--format", "raw"])
+            node.ssh.run(["virsh", "define", "/dev/stdin"], input=VM.format(pool=pool))
+            node.ssh.run(["virsh", "autostart", pool])
+        node.ssh.run(["mdadm", "--wait", "/dev/md/fast"], check=False, limit=COPY_LIMIT)
+        power_off(node, machine)
+    left = tuple(disk for disk in node.spec.disks if disk.name not in PLACES)
+    with replace(node, spec=replace(node.spec, disks=left)).boot(folder / "left") as machine:
+        wait_until_ready(machine)
+        node.ssh.wait_until_up(LOGIN_TIMEOUT)
+        assert node.ssh.output("slipway", "status").count("is degraded (1 of 2 disks)") == 2
+        assert sorted(node.ssh.output("virsh", "list", "--name").split()) == sorted(pools)
 
 
 def make_files(ssh: SshLogin) -> str:

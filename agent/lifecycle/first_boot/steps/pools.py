@@ -48,9 +48,8 @@ class LocalPoolsStep(Step):
     def act(self) -> None:
         self.systemd.bring_up(self.units)
         self.systemd.prove(self.units)
-        for pool in self.data_pools.values():
-            if not data_pools.is_imported_or_mounted(pool):
-                data_pools.attach_pool(pool)
+        for pool in self._find_detached_pools().values():
+            data_pools.attach_pool(pool)
         system = system_space.system_dataset()
         if system and not system_space.has_reservation(system):
             system_space.reserve_space(system)
@@ -71,12 +70,12 @@ class LocalPoolsStep(Step):
             reason = describe_error_with_remedy(error).what
             return f"the redundancy of the disks cannot be checked: {reason}"
 
+    def _find_detached_pools(self) -> dict[str, GuestStorage]:
+        pools = self.data_pools.items()
+        return {name: pool for name, pool in pools if not data_pools.is_imported_or_mounted(pool)}
+
     def _list_pool_problems(self) -> list[str]:
-        missing = [
-            f"the pool {name} is not attached"
-            for name, pool in self.data_pools.items()
-            if not data_pools.is_imported_or_mounted(pool)
-        ]
+        missing = [f"the pool {name} is not attached" for name in self._find_detached_pools()]
         system = system_space.system_dataset()
         if system and not system_space.has_reservation(system):
             missing.append(f"no space is reserved for {system}")

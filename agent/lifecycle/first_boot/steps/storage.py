@@ -66,6 +66,7 @@ class LocalStorageStep(LocalPoolsStep):
         return tuple(missing)
 
     def act(self) -> None:
+        detached = self._find_detached_pools()
         super().act()
         late = [images for images in self.images if images.missing()]
         for images in late:
@@ -74,7 +75,7 @@ class LocalStorageStep(LocalPoolsStep):
             zvols.enable_thin_for_new_zvols(dataset)
         for name, pool in self.pools.items():
             hypervisor.register_pool(name, pool)
-        if late:
+        if late or detached:
             connection.start_autostart_vms()
         if not self._lxc_is_configured():
             write_atomically(self.lxc_configuration, self.lxc_text)

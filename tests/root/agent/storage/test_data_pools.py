@@ -37,8 +37,11 @@ def test_a_pool_of_zfs_is_imported() -> None:
     assert not data_pools.is_imported_or_mounted(Zfs(dataset="other"))
 
 
-def test_lvm_needs_nothing() -> None:
-    assert data_pools.is_imported_or_mounted(LvmThin(volume_group="fast", thin_pool="data"))
+def test_a_thin_pool_without_its_disks_needs_an_operator() -> None:
+    pool = LvmThin(volume_group="fast", thin_pool="data")
+    assert not data_pools.is_imported_or_mounted(pool)
+    with pytest.raises(OperatorRequiredError, match='"fast" not found'):
+        data_pools.attach_pool(pool)
 
 
 def test_a_pool_without_its_disks_waits_for_somebody() -> None:

@@ -26,7 +26,7 @@ from agent.node.nics import NicSlot, PhysicalNic
 from agent.node.stack import Role, SoftwareStack, TcpProbe
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from agent.node.systemd import Systemd
-from agent.storage import data_pools, zvols
+from agent.storage import connection, data_pools, zvols
 from tests.places import TOP
 from tests.unit.agent.fake_services import FakeUnit, Machine
 
@@ -212,6 +212,8 @@ def test_an_extra_pool_is_attached_and_registered(
         return ProcessResult(tuple(words), 0 if known else 1, "", "")
 
     thin: list[str] = []
+    started = []
+    monkeypatch.setattr(connection, "start_autostart_vms", lambda: started.append(list(imported)))
     monkeypatch.setattr(data_pools, "run", run)
     monkeypatch.setattr(local_pools, "run", run)
     monkeypatch.setattr(local_pools, "list_arrays", lambda: (mirror_without_a_disk(),))
@@ -231,6 +233,8 @@ def test_an_extra_pool_is_attached_and_registered(
     step.act()
     assert step.observe() == ()
     assert imported == ["tank"]
+    step.act()
+    assert started == [["tank"]]
     assert [machine.systemd.fakes[timer].enabled for timer in timers] == ["enabled"] * 2
     assert pools.pools == {"local": Directory(path=tmp_path), "tank": tank}
     assert step.prove() == "zfs tank is degraded (1 of 2 disks)"
