@@ -172,8 +172,9 @@ def move_resume_markers(source: Path, target: Path) -> bool:
     """Move the markers of guests that must start again. Return whether there were any."""
     paths = list(source.glob("*"))
     for path in paths:
-        target.mkdir(parents=True, exist_ok=True)
-        path.rename(target / path.name)
+        # A rename would fail between /run and /var.
+        write_atomically(target / path.name, "")
+        path.unlink()
     return bool(paths)
 
 
