@@ -15,6 +15,7 @@ from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 DATA_POOLS = Path("/var/lib/slipway/pools")
 # Once an array runs, udev scans it, and unlocks it if it is encrypted.
 GROUP_SECONDS = 60
+MD_NAME_BYTES = 32
 
 
 def is_imported_or_mounted(storage: GuestStorage) -> bool:
@@ -58,11 +59,13 @@ def attach_pool(storage: GuestStorage) -> None:
 
 def _find_inactive_array(name: str) -> str | None:
     """Find a pool's array by the name that the installer gave it. Others may belong to guests."""
+    # mdadm omits the host if it does not fit beside a long name.
+    stored = f"any:{name}" if len(f"any:{name}") < MD_NAME_BYTES else name
     for folder in SYS_BLOCK.glob("md*/md"):
         if md_attribute(folder, "array_state") == "inactive":
             array = f"/dev/{folder.parent.name}"
             details = run(["mdadm", "--detail", "--export", array], check=False).stdout
-            if f"MD_NAME=any:{name}" in details.splitlines():
+            if f"MD_NAME={stored}" in details.splitlines():
                 return array
     return None
 

@@ -76,17 +76,18 @@ def test_md_finishes_its_own_work_first(action, disks, monkeypatch):
     assert sh(f"mdadm --manage {ARRAY} --fail {partner} >&2; head --bytes 4 {ARRAY}") == "kept"
 
 
-def test_a_thin_pool_on_md_starts_without_a_disk_which_can_rejoin(disks):
+@pytest.mark.parametrize("name", ["p" * 27, "p" * 28], ids=["with its host", "long name"])
+def test_a_thin_pool_on_md_starts_without_a_disk_which_can_rejoin(name, disks):
     """The array of the third disk is incomplete too, and is not the node's."""
     late, partner, foreign = disks
     create = f"mdadm --create {ARRAY} --run --homehost=any -e 1.2 --level=1 --raid-devices=2"
-    storage = LvmThin(volume_group=POOL, thin_pool="data")
+    storage = LvmThin(volume_group=name, thin_pool="data")
     sh(f"{create} --name=guest --bitmap=none --assume-clean {foreign} {late}")
     sh(f"udevadm settle; mdadm --stop {ARRAY}; mdadm --zero-superblock {late}")
-    sh(f"{create} --name={POOL} --bitmap=internal --assume-clean {late} {partner}")
-    sh(f"vgcreate {POOL} {ARRAY}; lvcreate --yes --thin --size 64M {POOL}/data")
-    sh(f"lvcreate --yes --thin --virtualsize 8M --name disk {POOL}/data")
-    sh(f"echo kept | dd of=/dev/{POOL}/disk conv=fsync; udevadm settle; vgchange -an {POOL}")
+    sh(f"{create} --name={name} --bitmap=internal --assume-clean {late} {partner}")
+    sh(f"vgcreate {name} {ARRAY}; lvcreate --yes --thin --size 64M {name}/data")
+    sh(f"lvcreate --yes --thin --virtualsize 8M --name disk {name}/data")
+    sh(f"echo kept | dd of=/dev/{name}/disk conv=fsync; udevadm settle; vgchange -an {name}")
     sh(f"udevadm settle; mdadm --stop {ARRAY}; udevadm settle")
     for disk in (partner, foreign):
         sh(f"mdadm --incremental {disk} || :")
@@ -94,14 +95,14 @@ def test_a_thin_pool_on_md_starts_without_a_disk_which_can_rejoin(disks):
     try:
         assert not is_imported_or_mounted(storage)
         attach_pool(storage)
-        assert sh(f"head --bytes 4 /dev/{POOL}/disk") == "kept"
+        assert sh(f"head --bytes 4 /dev/{name}/disk") == "kept"
         assert sh(f"cat /sys/block/{Path(arrays[foreign]).name}/md/array_state") == "inactive"
-        sh(f"echo news | dd of=/dev/{POOL}/disk conv=fsync")
+        sh(f"echo news | dd of=/dev/{name}/disk conv=fsync")
         sh(f"mdadm {arrays[partner]} --re-add {late}; mdadm --wait {arrays[partner]} || :")
         sh(f"mdadm {arrays[partner]} --fail {partner}")
-        assert sh(f"dd if=/dev/{POOL}/disk iflag=direct count=1 | head --bytes 4") == "news"
+        assert sh(f"dd if=/dev/{name}/disk iflag=direct count=1 | head --bytes 4") == "news"
     finally:
-        sh(f"vgchange -an {POOL} || :; udevadm settle; mdadm --stop {' '.join(arrays.values())}")
+        sh(f"vgchange -an {name} || :; udevadm settle; mdadm --stop {' '.join(arrays.values())}")
 
 
 def test_zfs_has_released_the_old_disk_at_the_end(pool, disks):

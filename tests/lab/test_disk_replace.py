@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from agent.core.wait import wait_until
 from image.tryout.answers import make_answer
 from image.tryout.install import LOGIN_TIMEOUT, wait_until_ready
 from image.tryout.layouts import DiskLayout
@@ -114,7 +115,11 @@ def test_vms_start_on_extra_pools_that_have_lost_a_disk(installer: Installer, fo
         wait_until_ready(machine)
         node.ssh.wait_until_up(LOGIN_TIMEOUT)
         assert node.ssh.output("slipway", "status").count("is degraded (1 of 2 disks)") == 2
-        assert sorted(node.ssh.output("virsh", "list", "--name").split()) == sorted(pools)
+        wait_until(lambda: list_running_vms(node.ssh) == set(pools), 300, "the VMs", 5)
+
+
+def list_running_vms(ssh: SshLogin) -> set[str]:
+    return set(ssh.output("virsh", "list", "--name").split())
 
 
 def make_files(ssh: SshLogin) -> str:

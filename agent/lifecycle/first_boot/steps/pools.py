@@ -48,8 +48,7 @@ class LocalPoolsStep(Step):
     def act(self) -> None:
         self.systemd.bring_up(self.units)
         self.systemd.prove(self.units)
-        for pool in self._find_detached_pools().values():
-            data_pools.attach_pool(pool)
+        self._attach_all()
         system = system_space.system_dataset()
         if system and not system_space.has_reservation(system):
             system_space.reserve_space(system)
@@ -70,12 +69,26 @@ class LocalPoolsStep(Step):
             reason = describe_error_with_remedy(error).what
             return f"the redundancy of the disks cannot be checked: {reason}"
 
-    def _find_detached_pools(self) -> dict[str, GuestStorage]:
+    def _attach_all(self) -> None:
+        """A pool that has lost its disks must not keep the others detached."""
+        failures = []
+        for name in self._list_detached_pools():
+            try:
+                self._attach(name)
+            except OperatorRequiredError as error:
+                failures.append(error)
+        if failures:
+            raise failures[0]
+
+    def _attach(self, name: str) -> None:
+        data_pools.attach_pool(self.data_pools[name])
+
+    def _list_detached_pools(self) -> list[str]:
         pools = self.data_pools.items()
-        return {name: pool for name, pool in pools if not data_pools.is_imported_or_mounted(pool)}
+        return [name for name, pool in pools if not data_pools.is_imported_or_mounted(pool)]
 
     def _list_pool_problems(self) -> list[str]:
-        missing = [f"the pool {name} is not attached" for name in self._find_detached_pools()]
+        missing = [f"the pool {name} is not attached" for name in self._list_detached_pools()]
         system = system_space.system_dataset()
         if system and not system_space.has_reservation(system):
             missing.append(f"no space is reserved for {system}")

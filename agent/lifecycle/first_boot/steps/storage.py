@@ -7,6 +7,7 @@ from pathlib import Path
 
 from agent.core.files import write_atomically
 from agent.core.template import render
+from agent.guests.late_pools import start_guests_on_pool
 from agent.lifecycle.first_boot.steps.pools import LocalPoolsStep
 from agent.node import hypervisor
 from agent.node.config import ZFS_POOL
@@ -66,7 +67,6 @@ class LocalStorageStep(LocalPoolsStep):
         return tuple(missing)
 
     def act(self) -> None:
-        detached = self._find_detached_pools()
         super().act()
         late = [images for images in self.images if images.missing()]
         for images in late:
@@ -75,10 +75,14 @@ class LocalStorageStep(LocalPoolsStep):
             zvols.enable_thin_for_new_zvols(dataset)
         for name, pool in self.pools.items():
             hypervisor.register_pool(name, pool)
-        if late or detached:
+        if late:
             connection.start_autostart_vms()
         if not self._lxc_is_configured():
             write_atomically(self.lxc_configuration, self.lxc_text)
+
+    def _attach(self, name: str) -> None:
+        super()._attach(name)
+        start_guests_on_pool(name, self.data_pools[name], self.pools[name])
 
     def _lxc_is_configured(self) -> bool:
         try:

@@ -13,6 +13,7 @@ from agent.core.errors import CommandFailed, OperatorRequiredError, TransientErr
 from agent.core.process import ProcessResult
 from agent.lifecycle.first_boot.steps import build_steps, network
 from agent.lifecycle.first_boot.steps import pools as local_pools
+from agent.lifecycle.first_boot.steps import storage as local_storage
 from agent.lifecycle.first_boot.steps.network import NetworkStep
 from agent.lifecycle.first_boot.steps.pools import backing_store_exists
 from agent.lifecycle.first_boot.steps.secrets import DeleteInstallSecretsStep
@@ -26,7 +27,7 @@ from agent.node.nics import NicSlot, PhysicalNic
 from agent.node.stack import Role, SoftwareStack, TcpProbe
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from agent.node.systemd import Systemd
-from agent.storage import connection, data_pools, zvols
+from agent.storage import data_pools, zvols
 from tests.places import TOP
 from tests.unit.agent.fake_services import FakeUnit, Machine
 
@@ -212,8 +213,6 @@ def test_an_extra_pool_is_attached_and_registered(
         return ProcessResult(tuple(words), 0 if known else 1, "", "")
 
     thin: list[str] = []
-    started = []
-    monkeypatch.setattr(connection, "start_autostart_vms", lambda: started.append(list(imported)))
     monkeypatch.setattr(data_pools, "run", run)
     monkeypatch.setattr(local_pools, "run", run)
     monkeypatch.setattr(local_pools, "list_arrays", lambda: (mirror_without_a_disk(),))
@@ -233,11 +232,27 @@ def test_an_extra_pool_is_attached_and_registered(
     step.act()
     assert step.observe() == ()
     assert imported == ["tank"]
-    step.act()
-    assert started == [["tank"]]
     assert [machine.systemd.fakes[timer].enabled for timer in timers] == ["enabled"] * 2
     assert pools.pools == {"local": Directory(path=tmp_path), "tank": tank}
     assert step.prove() == "zfs tank is degraded (1 of 2 disks)"
+
+
+def test_a_lost_pool_does_not_keep_the_next_one_and_its_guests_off(manager, tmp_path, monkeypatch):
+    def attach(pool):
+        if isinstance(pool, LvmThin):
+            raise OperatorRequiredError("lost")
+
+    started = []
+    monkeypatch.setattr(data_pools, "is_imported_or_mounted", lambda _: False)
+    monkeypatch.setattr(data_pools, "attach_pool", attach)
+    monkeypatch.setattr(local_storage, "start_guests_on_pool", lambda *pool: started.append(pool))
+    bulk = Directory(path=tmp_path / "bulk")
+    pools = {"fast": LvmThin(volume_group="fast", thin_pool="data"), "bulk": bulk}
+    step = LocalStorageStep(Directory(path=tmp_path), pools, manager)
+    step.units = ()
+    with pytest.raises(OperatorRequiredError, match="lost"):
+        step.act()
+    assert started == [("bulk", bulk, bulk)]
 
 
 def mirror_without_a_disk() -> DiskArray:

@@ -1,0 +1,51 @@
+"""Which guests start after a data pool was attached late, with libvirt's own daemon."""
+
+from pathlib import Path
+
+import pytest
+
+from agent.core.files import write_atomically
+from agent.core.process import run
+from agent.definitions.lxc.record import ContainerMetadata, with_disks
+from agent.guests.late_pools import start_guests_on_pool
+from agent.guests.shutdown import RESUME_DIR, UNIT
+from agent.node.storage import Directory, LvmThin, Zfs
+from agent.storage.data_pools import DATA_POOLS
+from tests.unit.agent.own_node import define, libvirt, own_folders, stand_in
+
+DISK = "<disk type='{}' device='disk'><source {}/><target dev='vda'/></disk>"
+FOLDER, ELSEWHERE = Directory(path=DATA_POOLS / "late"), Directory(path=Path("/srv"))
+FILE = DISK.format("file", f"file='{FOLDER.path}/disk'")
+TANK = Zfs(dataset="late")
+
+
+def define_container(name, storage, autostart):
+    record = ContainerMetadata(storage=storage, disk_bytes=1, template="")
+    text = with_disks(f"lxc.start.auto = {autostart}\n", name, record)
+    write_atomically(Path("/var/lib/lxc", name, "config"), text)
+    write_atomically(Path("/var/lib/lxc", name, "slipway.json"), record.model_dump_json())
+
+
+@pytest.mark.parametrize(
+    ("pool", "vm_pool", "disk"),
+    [
+        (FOLDER, FOLDER, FILE),
+        (LvmThin(volume_group="late", thin_pool="data"), FOLDER, FILE),
+        (TANK, TANK, DISK.format("block", "dev='/dev/zvol/late/disk'")),
+    ],
+    ids=["btrfs", "lvm-thin", "zfs"],
+)
+def test_only_the_autostart_guests_of_the_pool_start(pool, vm_pool, disk, tmp_path):
+    with own_folders(tmp_path), libvirt():
+        stand_in("systemctl", 'echo "$@" >/run/slipway/called')
+        define("waits", disk)
+        define("manual", disk)
+        define("stopped", DISK.format("file", f"file='{ELSEWHERE.path}/disk'"))
+        for name in ("waits", "stopped"):
+            run(["virsh", "autostart", name])
+        define_container("waits", pool, 1)
+        define_container("manual", pool, 0)
+        define_container("stopped", ELSEWHERE, 1)
+        start_guests_on_pool("late", pool, vm_pool)
+        assert {path.name for path in RESUME_DIR.iterdir()} == {"vm-waits", "container-waits"}
+        assert Path("/run/slipway/called").read_text() == f"start --no-block {UNIT}\n"
