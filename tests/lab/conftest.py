@@ -41,6 +41,7 @@ from tests.unlock_servers import Tpm
 
 # Tests that run side by side have a folder each.
 LAB = iso.OUT / "lab" / os.environ.get("PYTEST_XDIST_WORKER", "")
+INITRD_PROMPT = r"^\(initramfs\) $"
 LAYOUT = LAYOUTS["lvm-ext4"]
 # The part of the password that TOML, JSON, repr and a shell's quoting leave unchanged.
 PASSWORD_FRAGMENT = PASSWORD.rpartition(":")[2]

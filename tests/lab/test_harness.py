@@ -14,11 +14,10 @@ from image.tryout.errors import EmulationError
 from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
 from image.tryout.spec import GIB, DirectKernel, DiskSpec, VmSpec
-from tests.lab.conftest import LAB, empty_folder
+from tests.lab.conftest import INITRD_PROMPT, LAB, empty_folder
 
 pytestmark = pytest.mark.lab
 
-PROMPT = r"^\(initramfs\) $"
 START_LIMIT = 300
 
 
@@ -37,7 +36,7 @@ def machine(built_iso: Path, kernel: Path, accelerator: Accelerator) -> Iterator
         kernel=DirectKernel(kernel, "console=tty0 console=ttyS0 loglevel=1 break=bottom", initrd),
     )
     with QemuVm(spec, folder / "disks", folder, accelerator) as started:
-        started.serial.wait_for(PROMPT, START_LIMIT, "the initrd's shell")
+        started.serial.wait_for(INITRD_PROMPT, START_LIMIT, "the initrd's shell")
         yield started
     shutil.rmtree(folder / "disks")
 
@@ -63,7 +62,7 @@ def test_a_stick_comes_and_goes(machine: QemuVm, folder: Path) -> None:
 def test_reset_power_off_and_what_stays_behind(machine: QemuVm) -> None:
     machine.serial.send("reboot -f\n")
     machine.wait_for_reset(30)
-    machine.serial.wait_for(PROMPT, START_LIMIT, "the initrd's shell after the reset")
+    machine.serial.wait_for(INITRD_PROMPT, START_LIMIT, "the initrd's shell after the reset")
     machine.serial.send("poweroff -f\n")
     machine.wait_for_power_off(30)
     machine.stop()

@@ -15,7 +15,7 @@ FEATURES = {
     "Build and packages": "build_* harness other_stack prepared variants wheel",
     "Installation": "adopt answer_* awkward bad_input console *install* media secrets slow_udev",
     "Netboot and BMCs": "netboot* bmc sushy_tools",
-    "System disks and rescue": "layouts disk_replace encryption multipath rescue",
+    "System disks and rescue": "btrfs_root layouts disk_replace encryption multipath rescue",
     "Forming a cluster": "*forming failures flood ipv6 kit_additions refused_joins",
     "Membership and quorum": "cluster key_change leaving outages partition qdevice readdress "
     "removal",
