@@ -32,6 +32,7 @@ from agent.node import config
 from agent.node.boot import fallback_menu
 from agent.node.boot.esp import Esp, find_esp, mount_esp, update_esp
 from agent.node.boot.kernels import list_bootable_kernels
+from agent.node.disk.arrays import read_btrfs_uuid
 
 # This file exists as long as the snapshot, and holds the start time of the snapshot's upgrade.
 SNAPSHOT_MARKER = FOLDER / "old-system"
@@ -63,7 +64,8 @@ def detect_root_volume() -> RootVolume | None:
     if kind == "zfs":
         return ZfsRoot(source)
     if kind == "btrfs" and found["fsroot"] != "/":
-        return BtrfsRoot(f"UUID={found['uuid']}", found["fsroot"].strip("/"))
+        uuid = found["uuid"] or read_btrfs_uuid("/")
+        return BtrfsRoot(f"UUID={uuid}", found["fsroot"].strip("/"))
     volumes = run(["lvs", "--noheadings", "--options", "vg_name,lv_name", source], check=False)
     if volumes.status == 0 and len(names := volumes.stdout.split()) == 2:
         # LVM hides a copy that is to be merged, and writes its name in brackets.

@@ -53,6 +53,7 @@ POLL_SECONDS = 5.0
 EMPTY_PLAN = UpgradePlan(release="", source="", order=())
 NOT_READY = "the new system was not ready in time"
 INTERRUPTED = "the installation was interrupted"
+NOT_BOOTED = "the old system did not boot; remove any replaced boot disk, and repeat the rollback"
 STUCK = "the rollback failed, so no guests run; see: journalctl -b -u slipway-take-over"
 ROLLBACK_REASONS: Mapping[UpgradeStep, str] = {
     "starting": NOT_READY,
@@ -248,9 +249,14 @@ def _take_guests(own: str, place: RecordStore) -> None:
 
 def _go_back(own: str, what: UpgradePlan, place: RecordStore) -> None:
     """Drain the node, and reboot into the old system at the administrator's request."""
+    # Only this step gives the request a reason, just before it reboots.
+    if parse_upgrade_progress(place.texts(), own).why:
+        rollback.confirm_new_system()
+        raise SlipwayError(NOT_BOOTED)
     rollback.verify_and_prepare_snapshot()
     _empty(own, what, place)
     rollback.select_next_boot_system("old")
+    publish_progress(own, "returning", place, ROLLBACK_REASONS["returning"])
     _restart()
 
 

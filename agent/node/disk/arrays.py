@@ -172,8 +172,7 @@ def list_btrfs_filesystems(parents: ParentDisks, sys: Path = BTRFS_SYSFS) -> Ite
     mounts = json.loads(run(["findmnt", *columns], check=False).stdout or "{}")
     places: dict[str, str] = {}
     for mount in mounts.get("filesystems", ()):
-        # findmnt reports no UUID if the device that was given to mount is missing.
-        uuid = mount["uuid"] or _read_btrfs_uuid(mount["target"])
+        uuid = mount["uuid"] or read_btrfs_uuid(mount["target"])
         places.setdefault(uuid, mount["target"])
     for uuid, place in places.items():
         profile = btrfs_profile({p.name for p in (sys / uuid / "allocation/data").glob("*/")})
@@ -182,7 +181,7 @@ def list_btrfs_filesystems(parents: ParentDisks, sys: Path = BTRFS_SYSFS) -> Ite
 
 def read_btrfs_activities(place: str) -> frozenset[str]:
     """Return what runs on a file system: "scrub", and an exclusive operation such as "balance"."""
-    exclusive = (BTRFS_SYSFS / _read_btrfs_uuid(place) / "exclusive_operation").read_text().strip()
+    exclusive = (BTRFS_SYSFS / read_btrfs_uuid(place) / "exclusive_operation").read_text().strip()
     status = run(["btrfs", "scrub", "status", place], check=False).stdout
     scrub = ["scrub"] if re.search(r"^Status:\s+running", status, re.MULTILINE) else []
     return frozenset([exclusive, *scrub]) - {"none"}
@@ -194,7 +193,8 @@ def read_btrfs_member_sizes(place: str) -> dict[str, int]:
     return {key: int(size) for key, size in BTRFS_USAGE.findall(table)}
 
 
-def _read_btrfs_uuid(place: str) -> str:
+def read_btrfs_uuid(place: str) -> str:
+    """findmnt reports no UUID if the device that was given to mount is missing."""
     return _btrfs_show(place).rpartition("uuid: ")[2].split()[0]
 
 

@@ -138,3 +138,11 @@ def test_a_copy_on_lvm_is_known_while_it_waits_to_be_merged(
         for program, said in (("findmnt", mounted), ("lvs", f"  slipway {name}")):
             stand_in(program, f"echo '{said}'")
         assert rollback.runs_from_snapshot() is copy
+
+
+def test_a_btrfs_root_is_known_after_the_loss_of_its_mounted_disk(tmp_path):
+    mounted = {"source": "/dev/sda3[/@]", "fstype": "btrfs", "fsroot": "/@", "uuid": None}
+    with own_folders(tmp_path):
+        stand_in("findmnt", f"echo '{json.dumps({'filesystems': [mounted]})}'")
+        stand_in("btrfs", "echo 'Label: none  uuid: 1234'")
+        assert rollback.detect_root_volume() == BtrfsRoot("UUID=1234", "@")

@@ -93,6 +93,9 @@ class World:
             self.set(next="old")
             self.set(begun=begun)
 
+    def verify_and_prepare_snapshot(self) -> None:
+        assert self.copy
+
     def delete_root_snapshot(self, _root: object) -> None:
         self.set(copy="", next="", begun=0)
 
@@ -174,6 +177,11 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: FailedCheck)
         "leave_maintenance",
         lambda own, place: place.delete(f"maintenance-{own}"),
     )
+    return run_until_idle(world)
+
+
+def run_until_idle(world: World) -> UpgradeProgress:
+    texts = world.texts
     for _ in range(10):
         try:
             steps.run_upgrade_steps(OWN, texts)
@@ -203,6 +211,21 @@ def test_without_a_cut_it_is_upgraded(monkeypatch: pytest.MonkeyPatch) -> None:
     assert upgrade(world, monkeypatch).step == "done"
     assert world.root == "new" and world.copy == "old" and world.done < ACTIONS
     assert world.loaders == "new"
+
+
+@pytest.mark.parametrize(
+    ("boots_choice", "root", "why"),
+    [(True, "old", "the administrator requested"), (False, "new", "the old system did not boot")],
+)
+def test_a_requested_rollback_reboots_once(boots_choice, root, why, monkeypatch):
+    """The firmware may boot a replaced disk, whose menu has not been told of the choice."""
+    world = World()
+    upgrade(world, monkeypatch)
+    if not boots_choice:
+        world.boot = lambda: None
+    steps.publish_progress(OWN, "returning", world.texts)
+    end = run_until_idle(world)
+    assert (end.step, world.root, world.next) == ("failed", root, "") and why in end.why
 
 
 @pytest.mark.parametrize("cut", [x / 2 for x in range(2, 20)])
