@@ -24,6 +24,8 @@ from agent.node import config, hypervisor
 
 # Holds a marker file for each guest that was running when the node was shut down.
 RESUME_DIR = Path("/var/lib/slipway/ran")
+# A hidden file is a marker that is still being written.
+MARKERS = "[!.]*"
 # libvirt starts VMs only if this file is missing, and then creates it.
 AUTOSTARTED = Path("/run/libvirt/qemu/autostarted")
 UNIT = "slipway-resume.service"
@@ -124,7 +126,7 @@ def start_previously_running_guests(ran: Path = RESUME_DIR, tries: Backoff = STA
     sequence = StartSequence()
 
     def attempt() -> None:
-        waiting = {path.name for path in ran.glob("*")}
+        waiting = {path.name for path in ran.glob(MARKERS)}
         gone = (
             waiting & list_running_guests() | waiting - definitions.read_local_definitions().keys()
         )
@@ -141,10 +143,10 @@ def start_previously_running_guests(ran: Path = RESUME_DIR, tries: Backoff = STA
 
     try:
         # New markers may appear meanwhile, and systemd does not restart a running unit.
-        while any(ran.glob("*")):
+        while any(ran.glob(MARKERS)):
             retry_with_backoff(attempt, TransientError, log_retry, tries)
     except TransientError:
-        for path in ran.glob("*"):
+        for path in ran.glob(MARKERS):
             path.unlink()
         raise
     finally:
@@ -170,7 +172,7 @@ def schedule_guest_restart(stopped: Path, ran: Path = RESUME_DIR) -> None:
 
 def move_resume_markers(source: Path, target: Path) -> bool:
     """Move the markers of guests that must start again. Return whether there were any."""
-    paths = list(source.glob("*"))
+    paths = list(source.glob(MARKERS))
     for path in paths:
         # A rename would fail between /run and /var.
         write_atomically(target / path.name, "")
