@@ -9,12 +9,14 @@ import pytest
 
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
+from agent.core.operation import Request
 from agent.core.wait import wait_until
 from agent.node.encryption import keyring
 from agent.node.encryption.policy import UnlockPolicy
 from agent.storage import activation
-from agent.storage.drbd import device
+from agent.storage.drbd import device, operations
 from agent.storage.drbd.health import assess_copy
+from agent.storage.drbd.state import UNCONFIGURED
 from agent.storage.partitions import PARTITIONS
 from agent.storage.volumes.query import read_storages
 from tests.kernel import KERNEL
@@ -133,6 +135,15 @@ def test_a_verification_finds_a_difference_and_a_reboot_repairs_it():
     assert on_node2(sh, f"dd if={disk} bs=4096 skip=70000 count=1 iflag=direct | md5sum") == sh(
         "dd if=/dev/drbd100 bs=4096 skip=70000 count=1 iflag=direct | md5sum"
     )
+
+
+def test_the_shutdown_waits_until_a_volume_is_closed(monkeypatch):
+    open_note()
+    sh(f"rm -f {activation.CLAIMS}/*")
+    with open(PATH, "rb") as user:
+        monkeypatch.setattr(operations, "report_output", lambda _: user.close())
+        operations.stop_mirrors(Request())
+    assert read(1).connection == UNCONFIGURED and not read(2).is_frozen
 
 
 def test_a_container_is_renamed_and_starts_on_the_other_host():

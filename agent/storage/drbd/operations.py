@@ -8,13 +8,13 @@ from typing import Annotated
 
 from agent.cluster.names import local_node_name
 from agent.core.caller import Role
-from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.hints import request_run
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.core.progress import report_note, report_output, warn
 from agent.core.request_fields import Option
-from agent.core.wait import poll_until
+from agent.core.wait import Backoff, poll_until, retry_with_backoff
 from agent.storage.drbd import availability, device, peers
 from agent.storage.drbd.creation import RATE
 from agent.storage.drbd.health import Condition, assess_copy
@@ -22,7 +22,9 @@ from agent.storage.drbd.plan import explain_unsafe_promotion
 from agent.storage.drbd.replacement import change_mirror
 from agent.storage.drbd.state import STATUS_HINT, CopyState, list_mirrors, read_state
 from agent.storage.management.local import lock_files
-from agent.storage.model import ResyncRate
+from agent.storage.model import Drbd, ResyncRate
+
+STOP_TRIES = Backoff(first=0.5, longest=2, total=30)
 
 
 class NamedRequest(ChangeRequest):
@@ -144,4 +146,13 @@ def stop_mirrors(_request: Request) -> None:
     with lock_files(), ExitStack() as stack:
         # A mirror that is still in use must not keep the others from stopping.
         for name, mirror in list_mirrors().items():
-            stack.callback(device.stop_device, name, mirror)
+            stack.callback(_stop_when_unused, name, mirror)
+
+
+def _stop_when_unused(name: str, mirror: Drbd) -> None:
+    """LXC reports a container as stopped before its hook has unmounted the disks."""
+
+    def report(error: CommandFailed, _wait: float) -> None:
+        report_output(f"waiting to leave the mirror {name}: {error.output}")
+
+    retry_with_backoff(lambda: device.stop_device(name, mirror), CommandFailed, report, STOP_TRIES)
