@@ -11,12 +11,14 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from operator import not_
+from pathlib import Path
 
 from agent.cluster import local_daemons
 from agent.cluster.local_store import LocalRecordStore, choose_store
 from agent.cluster.pacemaker.guard import NoQuorumError, OutcomeUnknownError
 from agent.cluster.store.backend import RecordStore
 from agent.core.errors import SlipwayError
+from agent.core.files import write_atomically
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run
 from agent.core.wait import poll_until
@@ -59,6 +61,8 @@ ROLLBACK_REASONS: Mapping[UpgradeStep, str] = {
     "starting": NOT_READY,
     "returning": "the administrator requested the rollback",
 }
+# The unit can run again before the reboot of a rollback.
+REBOOT_PENDING = Path("/run/slipway/rollback-reboot")
 # The reason must fit into a CIB attribute and a status line.
 WHY_CHARACTERS = 600
 # These are no failure of the upgrade: systemd restarts the unit, which repeats the step.
@@ -250,12 +254,13 @@ def _take_guests(own: str, place: RecordStore) -> None:
 def _go_back(own: str, what: UpgradePlan, place: RecordStore) -> None:
     """Drain the node, and reboot into the old system at the administrator's request."""
     # Only this step gives the request a reason, just before it reboots.
-    if parse_upgrade_progress(place.texts(), own).why:
+    if parse_upgrade_progress(place.texts(), own).why and not REBOOT_PENDING.exists():
         rollback.confirm_new_system()
         raise SlipwayError(NOT_BOOTED)
     rollback.verify_and_prepare_snapshot()
     _empty(own, what, place)
     rollback.select_next_boot_system("old")
+    write_atomically(REBOOT_PENDING, "")
     publish_progress(own, "returning", place, ROLLBACK_REASONS["returning"])
     _restart()
 

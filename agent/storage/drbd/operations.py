@@ -22,7 +22,7 @@ from agent.storage.drbd.plan import explain_unsafe_promotion
 from agent.storage.drbd.replacement import change_mirror
 from agent.storage.drbd.state import STATUS_HINT, CopyState, list_mirrors, read_state
 from agent.storage.management.local import lock_files
-from agent.storage.model import Drbd, ResyncRate
+from agent.storage.model import ResyncRate
 
 STOP_TRIES = Backoff(first=0.5, longest=2, total=30)
 
@@ -143,16 +143,17 @@ def promote_copy(request: PromoteRequest) -> Plan:
 @operation("drbd.stop", role=Role.ROOT, changes=True)
 def stop_mirrors(_request: Request) -> None:
     """Leave all mirrors, because the node shuts down."""
-    with lock_files(), ExitStack() as stack:
-        # A mirror that is still in use must not keep the others from stopping.
-        for name, mirror in list_mirrors().items():
-            stack.callback(_stop_when_unused, name, mirror)
-
-
-def _stop_when_unused(name: str, mirror: Drbd) -> None:
-    """LXC reports a container as stopped before its hook has unmounted the disks."""
 
     def report(error: CommandFailed, _wait: float) -> None:
-        report_output(f"waiting to leave the mirror {name}: {error.output}")
+        report_output(f"waiting to leave a mirror: {error.output}")
 
-    retry_with_backoff(lambda: device.stop_device(name, mirror), CommandFailed, report, STOP_TRIES)
+    # LXC reports a container as stopped before its hook has unmounted the disks.
+    with lock_files():
+        retry_with_backoff(_stop_all, CommandFailed, report, STOP_TRIES)
+
+
+def _stop_all() -> None:
+    with ExitStack() as stack:
+        # A mirror that is still in use must not keep the others from stopping.
+        for name, mirror in list_mirrors().items():
+            stack.callback(device.stop_device, name, mirror)

@@ -81,7 +81,12 @@ class LocalStorageStep(LocalPoolsStep):
             write_atomically(self.lxc_configuration, self.lxc_text)
 
     def _attach(self, name: str) -> None:
+        """The pool's guests start even if the step then fails for another pool."""
         super()._attach(name)
+        for images in self.images:
+            if images.storage == self.data_pools[name]:
+                images.make()
+        hypervisor.register_pool(name, self.pools[name])
         start_guests_on_pool(name, self.data_pools[name], self.pools[name])
 
     def _lxc_is_configured(self) -> bool:

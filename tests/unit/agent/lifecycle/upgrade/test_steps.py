@@ -177,11 +177,6 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: FailedCheck)
         "leave_maintenance",
         lambda own, place: place.delete(f"maintenance-{own}"),
     )
-    return run_until_idle(world)
-
-
-def run_until_idle(world: World) -> UpgradeProgress:
-    texts = world.texts
     for _ in range(10):
         try:
             steps.run_upgrade_steps(OWN, texts)
@@ -217,14 +212,20 @@ def test_without_a_cut_it_is_upgraded(monkeypatch: pytest.MonkeyPatch) -> None:
     ("boots_choice", "root", "why"),
     [(True, "old", "the administrator requested"), (False, "new", "the old system did not boot")],
 )
-def test_a_requested_rollback_reboots_once(boots_choice, root, why, monkeypatch):
+def test_a_requested_rollback_reboots_once(boots_choice, root, why, monkeypatch, tmp_path):
     """The firmware may boot a replaced disk, whose menu has not been told of the choice."""
     world = World()
     upgrade(world, monkeypatch)
-    if not boots_choice:
-        world.boot = lambda: None
+    monkeypatch.setattr(steps, "REBOOT_PENDING", tmp_path / "pending")
     steps.publish_progress(OWN, "returning", world.texts)
-    end = run_until_idle(world)
+    for _ in ("the first run", "another before the reboot"):
+        with pytest.raises(Off):
+            steps.run_upgrade_steps(OWN, world.texts)
+    steps.REBOOT_PENDING.unlink()
+    if boots_choice:
+        world.boot()
+    steps.run_upgrade_steps(OWN, world.texts)
+    end = parse_upgrade_progress(world.texts.texts(), OWN)
     assert (end.step, world.root, world.next) == ("failed", root, "") and why in end.why
 
 

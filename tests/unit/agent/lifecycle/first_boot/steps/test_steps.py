@@ -28,6 +28,7 @@ from agent.node.stack import Role, SoftwareStack, TcpProbe
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from agent.node.systemd import Systemd
 from agent.storage import data_pools, zvols
+from agent.storage.images import VmImageDirectoryMount
 from tests.places import TOP
 from tests.unit.agent.fake_services import FakeUnit, Machine
 
@@ -239,20 +240,23 @@ def test_an_extra_pool_is_attached_and_registered(
 
 def test_a_lost_pool_does_not_keep_the_next_one_and_its_guests_off(manager, tmp_path, monkeypatch):
     def attach(pool):
-        if isinstance(pool, LvmThin):
+        if isinstance(pool, Zfs):
             raise OperatorRequiredError("lost")
 
-    started = []
+    done = []
+    registered = FakePools(monkeypatch).pools
+    monkeypatch.setattr(VmImageDirectoryMount, "make", lambda images: done.append(images.path))
     monkeypatch.setattr(data_pools, "is_imported_or_mounted", lambda _: False)
     monkeypatch.setattr(data_pools, "attach_pool", attach)
-    monkeypatch.setattr(local_storage, "start_guests_on_pool", lambda *pool: started.append(pool))
-    bulk = Directory(path=tmp_path / "bulk")
-    pools = {"fast": LvmThin(volume_group="fast", thin_pool="data"), "bulk": bulk}
+    monkeypatch.setattr(local_storage, "start_guests_on_pool", lambda *pool: done.append(pool))
+    fast = LvmThin(volume_group="fast", thin_pool="data")
+    pools = {"tank": Zfs(dataset="tank"), "fast": fast}
     step = LocalStorageStep(Directory(path=tmp_path), pools, manager)
     step.units = ()
     with pytest.raises(OperatorRequiredError, match="lost"):
         step.act()
-    assert started == [("bulk", bulk, bulk)]
+    folder = Directory(path=data_pools.DATA_POOLS / "fast")
+    assert done == [folder.path, ("fast", fast, folder)] and registered == {"fast": folder}
 
 
 def mirror_without_a_disk() -> DiskArray:
