@@ -110,6 +110,9 @@ def test_vms_start_on_extra_pools_that_have_lost_a_disk(installer: Installer, fo
             node.ssh.run(["virsh", "autostart", pool])
         node.ssh.run(["mdadm", "--wait", "/dev/md/fast"], check=False, limit=COPY_LIMIT)
         power_off(node, machine)
+    # The guests have shut down before their volumes are deactivated.
+    log = machine.paths.serial_log.read_text(errors="replace")
+    assert log.rindex("slipway-shutdown.service") < log.rindex("blk-availability.service")
     left = tuple(disk for disk in node.spec.disks if disk.name not in PLACES)
     with replace(node, spec=replace(node.spec, disks=left)).boot(folder / "left") as machine:
         wait_until_ready(machine)
