@@ -110,15 +110,15 @@ def test_vms_start_on_extra_pools_that_have_lost_a_disk(installer: Installer, fo
             node.ssh.run(["virsh", "autostart", pool])
         node.ssh.run(["mdadm", "--wait", "/dev/md/fast"], check=False, limit=COPY_LIMIT)
         power_off(node, machine)
-    # The guests have shut down before their volumes are deactivated.
-    log = machine.paths.serial_log.read_text(errors="replace")
-    assert log.rindex("slipway-shutdown.service") < log.rindex("blk-availability.service")
     left = tuple(disk for disk in node.spec.disks if disk.name not in PLACES)
     with replace(node, spec=replace(node.spec, disks=left)).boot(folder / "left") as machine:
         wait_until_ready(machine)
         node.ssh.wait_until_up(LOGIN_TIMEOUT)
         assert node.ssh.output("slipway", "status").count("is degraded (1 of 2 disks)") == 2
         wait_until(lambda: list_running_vms(node.ssh) == set(pools), 300, "the VMs", 5)
+        # At the last shutdown, volumes were deactivated only after the guests had stopped.
+        log = node.ssh.output("journalctl", "--boot=-1", "--output=cat", "_PID=1")
+        assert log.index("Stopped slipway-shutdown") < log.index("Stopping blk-availability")
 
 
 def list_running_vms(ssh: SshLogin) -> set[str]:
