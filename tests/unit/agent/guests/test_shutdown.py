@@ -10,6 +10,7 @@ import pytest
 from agent.__main__ import main
 from agent.core.command_plan import Command
 from agent.core.errors import TransientError
+from agent.core.files import temporary_path
 from agent.core.process import run
 from agent.core.wait import Backoff
 from agent.guests import shutdown
@@ -86,6 +87,15 @@ def test_a_guest_that_arrives_while_others_start_is_started_too(
     monkeypatch.setattr(shutdown, "run_plan", and_one_arrives)
     shutdown.start_previously_running_guests()
     assert hypervisor.list_active_vms().keys() == {"web", "db", "off"}
+
+
+def test_a_marker_that_is_being_written_is_left_to_its_writer(disk: Path) -> None:
+    shutdown.shut_down_local_guests(AMPLE, only={"vm-web"})
+    unfinished = temporary_path(shutdown.RESUME_DIR / "vm-off")
+    unfinished.touch()
+    shutdown.start_previously_running_guests()
+    assert list(shutdown.RESUME_DIR.iterdir()) == [unfinished]
+    unfinished.unlink()
 
 
 def test_a_damaged_configuration_costs_no_guest_its_power(disk: Path) -> None:
