@@ -10,7 +10,7 @@ from pathlib import Path
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import Condition, RecordStore
-from agent.core.files import write_atomically
+from agent.core.files import list_written_files, write_atomically
 from agent.core.lock import file_lock
 
 # Holds the changes of a transaction until all of its files are written.
@@ -27,7 +27,7 @@ class LocalRecordStore:
 
     def texts(self) -> dict[str, str]:
         """Return all records by name."""
-        found = {path.name: _read_file(path) for path in self.folder.glob("[!.]*")}
+        found = {path.name: _read_file(path) for path in list_written_files(self.folder)}
         found |= self._read_journal()
         return {name: text for name, text in found.items() if text is not None}
 

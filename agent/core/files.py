@@ -19,6 +19,11 @@ def temporary_path(path: Path) -> Path:
     return path.with_name(f".{path.name[:50]}.{secrets.token_hex(6)}.new")
 
 
+def list_written_files(folder: Path) -> list[Path]:
+    """Return a directory's entries except hidden ones, which may still be being written."""
+    return list(folder.glob("[!.]*"))
+
+
 def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o644) -> None:
     """Replace a file's content atomically and durably, creating its directory if needed.
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from agent.core.command_plan import Command, plan_replace_file
+from agent.core.files import list_written_files
 from agent.node import hypervisor
 
 # libvirt's hook searches this directory for the storage type that it has to prepare.
@@ -18,8 +19,7 @@ def read_storage_states() -> dict[str, bool]:
 
 def list_connected_without_pool() -> frozenset[str]:
     """Return the names of the connected storages that have no libvirt pool."""
-    # A hidden file is still being written.
-    return frozenset(path.name for path in CONNECTED.glob("[!.]*"))
+    return frozenset(path.name for path in list_written_files(CONNECTED))
 
 
 def plan_mark_connected(name: str, kind: str) -> Command:

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
 from agent.configuration import paths
-from agent.core.files import write_atomically
+from agent.core.files import list_written_files, write_atomically
 
 ID_PATTERN = r"^[0-9a-f]{32}$"
 # A secret arrives before the change that refers to it is committed.
@@ -31,7 +31,7 @@ def save_secrets(values: Mapping[str, str]) -> None:
 
 def delete_unused_secrets(used: Collection[str]) -> None:
     """Delete the secrets that are neither used nor new. Raises OSError."""
-    for path in _folder().glob("[!.]*"):
+    for path in list_written_files(_folder()):
         if path.name not in used and path.stat().st_mtime < time.time() - UNUSED_SECONDS:
             path.unlink()
 

@@ -19,6 +19,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import HOME_NODES, SHUTDOWNS
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError, TransientError
+from agent.core.files import list_written_files
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run
 from agent.core.wait import Backoff, retry_with_backoff, wait_until
@@ -97,7 +98,9 @@ def has_pending_work(
     if state:
         return state.state == "emptying" and not state.why
     waiting = (
-        any(stopped.glob("*")) or containers.parse_arrivals(texts, own) or _returning(texts, own)
+        list_written_files(stopped)
+        or containers.parse_arrivals(texts, own)
+        or _returning(texts, own)
     )
     return bool(waiting) or not package_holds.are_held()
 
