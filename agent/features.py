@@ -128,5 +128,7 @@ GUEST_HANDLERS = (
 GUEST_DRIVERS = {"vm": "agent.guests.vm.driver", "container": "agent.guests.container.driver"}
 # It has USERS: agent.storage.users.StorageUsers.
 STORAGE_USERS = "agent.definitions.disk_dependencies"
+# It has start_containers_on_storage; see agent.storage.users.
+LATE_STORAGES = "agent.guests.late_storages"
 # It has read_recent_usage; see agent.guests.placement.load.
 RECENT_USAGE = "agent.monitoring.usage.recent"

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from agent.core.command_plan import Command, run_plan
 from agent.core.errors import CommandFailed, SlipwayError, TransientError
-from agent.core.files import write_atomically
+from agent.core.files import list_written_files, write_atomically
 from agent.core.process import run
 from agent.core.wait import Backoff, poll_until, retry_with_backoff
 from agent.definitions import query as definitions
@@ -21,11 +21,10 @@ from agent.guests import power
 from agent.guests.driver import load_driver
 from agent.guests.start_order import StartSequence, read_start_metadata
 from agent.node import config, hypervisor
+from agent.node.guest_lock import lock_guest
 
 # Holds a marker file for each guest that was running when the node was shut down.
 RESUME_DIR = Path("/var/lib/slipway/ran")
-# A hidden file is a marker that is still being written.
-MARKERS = "[!.]*"
 # libvirt starts VMs only if this file is missing, and then creates it.
 AUTOSTARTED = Path("/run/libvirt/qemu/autostarted")
 UNIT = "slipway-resume.service"
@@ -126,7 +125,7 @@ def start_previously_running_guests(ran: Path = RESUME_DIR, tries: Backoff = STA
     sequence = StartSequence()
 
     def attempt() -> None:
-        waiting = {path.name for path in ran.glob(MARKERS)}
+        waiting = {path.name for path in list_written_files(ran)}
         gone = (
             waiting & list_running_guests() | waiting - definitions.read_local_definitions().keys()
         )
@@ -143,10 +142,10 @@ def start_previously_running_guests(ran: Path = RESUME_DIR, tries: Backoff = STA
 
     try:
         # New markers may appear meanwhile, and systemd does not restart a running unit.
-        while any(ran.glob(MARKERS)):
+        while list_written_files(ran):
             retry_with_backoff(attempt, TransientError, log_retry, tries)
     except TransientError:
-        for path in ran.glob(MARKERS):
+        for path in list_written_files(ran):
             path.unlink()
         raise
     finally:
@@ -167,12 +166,24 @@ def defer_autostart(ran: Path = RESUME_DIR) -> None:
 def schedule_guest_restart(stopped: Path, ran: Path = RESUME_DIR) -> None:
     """Have systemd start the guests that have a marker in `stopped`. Raises CommandFailed."""
     if move_resume_markers(stopped, ran):
-        run(["systemctl", "start", "--no-block", UNIT])
+        _start_unit()
+
+
+def schedule_guest_start(keys: Collection[str]) -> None:
+    """Have systemd start these guests, and retry those that fail. Raises CommandFailed, OSError."""
+    for key in keys:
+        write_atomically(RESUME_DIR / key, "")
+    if keys:
+        _start_unit()
+
+
+def _start_unit() -> None:
+    run(["systemctl", "start", "--no-block", UNIT])
 
 
 def move_resume_markers(source: Path, target: Path) -> bool:
     """Move the markers of guests that must start again. Return whether there were any."""
-    paths = list(source.glob(MARKERS))
+    paths = list_written_files(source)
     for path in paths:
         # A rename would fail between /run and /var.
         write_atomically(target / path.name, "")
@@ -183,8 +194,11 @@ def move_resume_markers(source: Path, target: Path) -> bool:
 def _start(one: str) -> str:
     """Start a guest. Return the error message, or an empty string on success."""
     log.info("starting %s, which ran when the node was shut down", format_guest_key(one))
+    kind, name = parse_guest_key(one)
     try:
-        run_plan(power.plan_local_start(*parse_guest_key(one)), undo=False)
+        # A busy guest must not delay the others, and is retried with those that failed.
+        with lock_guest(name, f"{kind} start", timeout=0):
+            run_plan(power.plan_local_start(kind, name), undo=False)
     except SlipwayError as error:
         return error.message
     return ""

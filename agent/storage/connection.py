@@ -17,7 +17,7 @@ from agent.storage import activation, plan, reachability, registry, states
 from agent.storage.images import VmImageDirectoryMount
 from agent.storage.model import Drbd, Nfs, SharedGroup, SharedLvm, Storage, format_location
 from agent.storage.mounts import is_mounted, is_unmounted_share
-from agent.storage.users import load_users
+from agent.storage.users import load_users, start_waiting_containers
 
 
 class StorageUnreachableError(SlipwayError):
@@ -27,7 +27,7 @@ class StorageUnreachableError(SlipwayError):
 
 
 def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Plan:
-    """Activate the storage, and start the autostart VMs that have disks on it.
+    """Activate the storage, and start the autostart guests that have disks on it.
 
     Raises SlipwayError.
     """
@@ -47,6 +47,8 @@ def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Pl
     was_used = state.active and not is_unmounted_share(name, storage)
     done += apply_plan(plan.plan_connect(name, storage, state, server), dry_run=dry_run)
     if not was_used:
+        if not dry_run:
+            start_waiting_containers(name, storage)
         done += apply_plan(_starts(name, storage), dry_run=dry_run)
     return done
 

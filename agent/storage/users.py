@@ -1,4 +1,4 @@
-"""How storages ask which guests use them, without knowing what a guest is."""
+"""How storages ask which guests use them, and start them, without knowing what a guest is."""
 
 from __future__ import annotations
 
@@ -32,3 +32,8 @@ def load_users() -> StorageUsers:
     """Return the registered handler."""
     found: StorageUsers = import_module(features.STORAGE_USERS).USERS
     return found
+
+
+def start_waiting_containers(name: str, storage: Storage) -> None:
+    """Start the autostart containers that LXC could not start at boot without this storage."""
+    import_module(features.LATE_STORAGES).start_containers_on_storage(name, storage)

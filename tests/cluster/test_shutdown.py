@@ -106,3 +106,20 @@ def test_no_write_is_lost_and_all_run_again(lab: Laboratory, host: Host) -> None
         assert (
             node.run(["debugfs", "-R", "cat writes", DISK.format(name)]).stdout == "first\nlast\n"
         )
+
+
+def test_after_a_power_cut_a_container_starts_with_its_late_storage(
+    lab: Laboratory, host: Host
+) -> None:
+    node = lab.nodes[1]
+    node.run(["slipway", "storage", "add", "directory", "late", "--path", "/srv/late"])
+    Containers(host.ssh, "late").create("waits", "--disk", "1G", "--start-at-boot")
+    node.run(["mv", "/srv/late", "/srv/away"])
+    node.power_off()
+    node.boot()
+    # This waits until LXC has tried its containers.
+    node.run(["systemctl", "start", "lxc.service"], check=False)
+    wait_running(node)
+    node.run(["mv", "--no-target-directory", "/srv/away", "/srv/late"])
+    node.run(["slipway", "storage", "wait", "--once"])
+    wait_running(node, "waits")

@@ -9,26 +9,20 @@ from functools import partial
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.core.errors import SlipwayError
-from agent.core.files import write_atomically
 from agent.definitions import query as definitions
-from agent.definitions.disk_dependencies import list_containers_on_storage
 from agent.definitions.disk_locations import is_storage_used_by_vm
-from agent.definitions.keys import definition_copy_path, make_guest_key
+from agent.definitions.keys import definition_copy_path
 from agent.definitions.lxc.query import describe_storage
 from agent.definitions.lxc.record import parse_metadata
-from agent.guests.shutdown import schedule_guest_restart
 from agent.ha.mirrors import publish_mirror, reconcile_constraints
 from agent.node.drbd import read_offers
 from agent.storage import connection
 from agent.storage.drbd import creation, device, peers
 from agent.storage.drbd.plan import Peer
-from agent.storage.drbd.state import RUNTIME, is_usable, list_mirrors, read_state
+from agent.storage.drbd.state import is_usable, list_mirrors, read_state
 from agent.storage.management.local import lock_files
 from agent.storage.model import Drbd
 from agent.storage.states import list_connected_without_pool
-
-# It has the markers of the guests that could not start at boot.
-WAITING = RUNTIME / "waiting"
 
 
 def reconcile_mirrors() -> list[str]:
@@ -60,22 +54,9 @@ def _reconcile_mirror(name: str) -> str:
         state = device.advance(name, mirror, peer)
     if not was_connected and is_usable(mirror):
         connection.connect_all()
-        _start_containers(name, mirror)
     publish_mirror(name, is_usable=name in list_connected_without_pool())
     # The health checks report a mirror that is degraded.
     return "" if state.is_serving or state.is_resyncing else "this node cannot use it yet"
-
-
-def _list_containers(name: str, mirror: Drbd) -> set[str]:
-    return {make_guest_key("container", x) for x in list_containers_on_storage(name, mirror)}
-
-
-def _start_containers(name: str, mirror: Drbd) -> None:
-    """LXC has tried long before. The storage's connection has started the VMs."""
-    own = definitions.list_autostart_guests() - definitions.list_ha_markers()
-    for key in own & _list_containers(name, mirror):
-        write_atomically(WAITING / key, "")
-    schedule_guest_restart(WAITING)
 
 
 def constrain_guests() -> None:

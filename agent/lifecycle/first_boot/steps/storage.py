@@ -7,7 +7,7 @@ from pathlib import Path
 
 from agent.core.files import write_atomically
 from agent.core.template import render
-from agent.guests.late_pools import start_guests_on_pool
+from agent.guests.late_storages import start_guests_on_pool
 from agent.lifecycle.first_boot.steps.pools import LocalPoolsStep
 from agent.node import hypervisor
 from agent.node.config import ZFS_POOL

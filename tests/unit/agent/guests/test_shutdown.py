@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import ExitStack
+from contextvars import Context
 from pathlib import Path
 
 import pytest
@@ -15,6 +17,7 @@ from agent.core.process import run
 from agent.core.wait import Backoff
 from agent.guests import shutdown
 from agent.node import config, hypervisor
+from agent.node.guest_lock import lock_guest
 from tests.lab import button_guest
 from tests.unit.agent.own_node import define, libvirt, own_folders
 
@@ -87,6 +90,20 @@ def test_a_guest_that_arrives_while_others_start_is_started_too(
     monkeypatch.setattr(shutdown, "run_plan", and_one_arrives)
     shutdown.start_previously_running_guests()
     assert hypervisor.list_active_vms().keys() == {"web", "db", "off"}
+
+
+def test_a_guest_does_not_start_while_a_command_changes_it(disk: Path) -> None:
+    shutdown.shut_down_local_guests(AMPLE)
+    running, command, other_caller = [], ExitStack(), Context()
+    other_caller.run(command.enter_context, lock_guest("web", "disk move"))
+
+    def sleep(seconds: float) -> None:
+        running.append(set(hypervisor.list_active_vms()))
+        other_caller.run(command.close)
+
+    shutdown.start_previously_running_guests(tries=Backoff(1, 1, sleep=sleep))
+    assert running == [{"db"}]
+    assert hypervisor.list_active_vms().keys() == {"web", "db"}
 
 
 def test_a_marker_that_is_being_written_is_left_to_its_writer(disk: Path) -> None:

@@ -1,4 +1,4 @@
-"""Which guests start after a data pool was attached late, with libvirt's own daemon."""
+"""Which guests start after a storage became available late, with libvirt's own daemon."""
 
 from pathlib import Path
 
@@ -6,12 +6,15 @@ import pytest
 
 from agent.core.files import write_atomically
 from agent.core.process import run
+from agent.definitions.lxc.query import describe_storage
 from agent.definitions.lxc.record import ContainerMetadata, with_disks
-from agent.guests.late_pools import start_guests_on_pool
+from agent.definitions.query import HA_MARKER_DIR
+from agent.guests.late_storages import start_guests_on_pool
 from agent.guests.shutdown import RESUME_DIR, UNIT
 from agent.node.storage import Directory, LvmThin, Zfs
+from agent.storage import connection, registry
 from agent.storage.data_pools import DATA_POOLS
-from tests.unit.agent.own_node import define, libvirt, own_folders, stand_in
+from tests.unit.agent.own_node import define, libvirt, mount, own_folders, stand_in
 
 DISK = "<disk type='{}' device='disk'><source {}/><target dev='vda'/></disk>"
 FOLDER, ELSEWHERE = Directory(path=DATA_POOLS / "late"), Directory(path=Path("/srv"))
@@ -49,3 +52,39 @@ def test_only_the_autostart_guests_of_the_pool_start(pool, vm_pool, disk, tmp_pa
         start_guests_on_pool("late", pool, vm_pool)
         assert {path.name for path in RESUME_DIR.iterdir()} == {"vm-waits", "container-waits"}
         assert Path("/run/slipway/called").read_text() == f"start --no-block {UNIT}\n"
+
+
+@pytest.fixture
+def waiting(tmp_path):
+    """The storage `late` is not connected, and the container `waits` has its disk there."""
+    with own_folders(tmp_path), libvirt():
+        stand_in("systemctl", 'echo "$@" >>/run/slipway/called')
+        registry.save("late", FOLDER, "")
+        define_container("waits", describe_storage("late", FOLDER), 1)
+        yield
+
+
+def test_a_connected_storage_starts_its_autostart_containers_once(waiting):
+    storage = describe_storage("late", FOLDER)
+    define_container("manual", storage, 0)
+    define_container("stopped", ELSEWHERE, 1)
+    define_container("managed", storage, 1)
+    write_atomically(HA_MARKER_DIR / "container-managed", "")
+    write_atomically(Path("/var/lib/lxc/damaged/config"), "lxc.start.auto = 1\n")
+    write_atomically(Path("/var/lib/lxc/damaged/slipway.json"), "{")
+
+    connection.connect_storage("late", FOLDER, dry_run=True)
+    assert not RESUME_DIR.exists()
+    assert connection.connect_all() == {}
+    assert [path.name for path in RESUME_DIR.iterdir()] == ["container-waits"]
+    run(["virsh", "pool-destroy", "late"])
+    assert connection.connect_all() == {}
+    assert Path("/run/slipway/called").read_text().count(f"start --no-block {UNIT}\n") == 1
+
+
+def test_a_storage_is_connected_although_no_start_can_be_recorded(waiting, capsys):
+    RESUME_DIR.mkdir(parents=True)
+    mount("tmpfs", RESUME_DIR, "tmpfs", options="nr_inodes=1")
+    assert connection.connect_all() == {}
+    assert connection.list_inactive_storages() == ()
+    assert "were not started: [Errno 28] No space left" in capsys.readouterr().err

@@ -1,0 +1,64 @@
+"""Starts the guests of a storage that became available after libvirt and LXC had tried them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from agent.core.errors import SlipwayError
+from agent.core.files import write_atomically
+from agent.core.progress import warn
+from agent.definitions import query as definitions
+from agent.definitions.disk_locations import is_storage_used_by_vm
+from agent.definitions.guest_model.container import ContainerConfig
+from agent.definitions.keys import make_guest_key
+from agent.definitions.lxc import query as containers
+from agent.definitions.lxc.model import ContainerStorage
+from agent.guests.shutdown import schedule_guest_start
+from agent.node import hypervisor
+from agent.node.storage import GuestStorage
+from agent.storage.model import Storage
+
+# It has a file for each storage whose containers were scheduled since the node booted.
+SCHEDULED = Path("/run/slipway/scheduled-storages")
+
+
+def start_guests_on_pool(name: str, pool: GuestStorage, vm_pool: GuestStorage) -> None:
+    """Have systemd start a data pool's autostart guests. libvirt knows it as `vm_pool`."""
+    vms = (
+        make_guest_key("vm", vm.name)
+        for vm in hypervisor.list_domain_definitions()
+        if vm.autostart and is_storage_used_by_vm(name, vm_pool, vm.xml)
+    )
+    _schedule([*vms, *_list_autostart_containers(pool)])
+
+
+def start_containers_on_storage(name: str, storage: Storage) -> None:
+    """Have systemd start the autostart containers of a storage, once in each boot.
+
+    A later reconnection must not start those that a user has stopped since.
+    """
+    recorded = containers.describe_storage(name, storage)
+    if recorded is None or (SCHEDULED / name).exists():
+        return
+    try:
+        _schedule(_list_autostart_containers(recorded))
+        write_atomically(SCHEDULED / name, "")
+    except (SlipwayError, OSError) as error:
+        # The storage is connected nevertheless.
+        warn(f"the autostart containers on the storage {name} were not started: {error}")
+
+
+def _list_autostart_containers(storage: ContainerStorage) -> Iterator[str]:
+    for name in containers.list_containers():
+        # One damaged container must not keep the others off.
+        with suppress(SlipwayError, OSError, UnicodeError):
+            text = containers.read_configuration(name)
+            disks = containers.find_metadata(name, text).disks
+            if ContainerConfig(text).starts_at_boot and any(x.storage == storage for x in disks):
+                yield make_guest_key("container", name)
+
+
+def _schedule(keys: Iterable[str]) -> None:
+    schedule_guest_start(set(keys) - definitions.list_ha_markers())
