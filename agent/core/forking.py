@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import gc
 import os
+import select
 import signal
 import traceback
 from collections.abc import Callable, Collection
@@ -46,3 +47,15 @@ def signal_when_readable(descriptor: int, number: int | None) -> None:
     fcntl.fcntl(descriptor, fcntl.F_SETSIG, number or 0)
     flags = fcntl.fcntl(descriptor, fcntl.F_GETFL) & ~os.O_ASYNC
     fcntl.fcntl(descriptor, fcntl.F_SETFL, flags | (os.O_ASYNC if number else 0))
+
+
+def die_when_readable(descriptor: int, *, whole_group: bool = False) -> None:
+    """Have this process killed as soon as a pipe or socket has data or is closed."""
+    signal_when_readable(descriptor, signal.SIGKILL)
+    victim = -os.getpgrp() if whole_group else os.getpid()
+    fcntl.fcntl(descriptor, fcntl.F_SETOWN, victim)
+    # The kernel does not signal what has already happened.
+    readable = select.poll()
+    readable.register(descriptor, select.POLLIN)
+    if readable.poll(0):
+        os.kill(victim, signal.SIGKILL)

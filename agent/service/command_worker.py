@@ -6,7 +6,6 @@ import fcntl
 import io
 import marshal
 import os
-import select
 import signal
 import socket
 import sys
@@ -19,7 +18,7 @@ from functools import partial
 from typing import Any
 
 from agent.core.foreground import TERMINAL_OWNER
-from agent.core.forking import signal_when_readable
+from agent.core.forking import die_when_readable, signal_when_readable
 from agent.service.impersonation import become
 from agent.service.launcher import thin_client
 
@@ -89,11 +88,7 @@ def _open_stream(number: int, mode: str, encoding: str, errors: str) -> io.TextI
 
 def _die_with_client(connection: socket.socket) -> None:
     """The client sends nothing more, so the connection becomes readable only if it is killed."""
-    signal_when_readable(connection.fileno(), signal.SIGKILL)
-    closed = select.poll()
-    closed.register(connection, select.POLLIN)
-    if closed.poll(0):
-        signal.raise_signal(signal.SIGKILL)
+    die_when_readable(connection.fileno())
 
 
 def _run_in_client(connection: socket.socket, argv: list[str]) -> int:

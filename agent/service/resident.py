@@ -18,7 +18,7 @@ from functools import partial
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
-from agent.core.forking import signal_when_readable, start_child
+from agent.core.forking import die_when_readable, start_child
 from agent.core.socket_activation import report_readiness, take_sockets
 from agent.service.command_worker import serve_command
 from agent.service.launcher import thin_client
@@ -93,7 +93,7 @@ def _start_server(sockets: list[socket.socket]) -> int:
     watched, _ = os.pipe()
 
     def serve() -> None:
-        signal_when_readable(watched, signal.SIGKILL)
+        die_when_readable(watched)
         serve_operations(sockets)
 
     pid = start_child(serve, keep=[watched, *(each.fileno() for each in sockets)])

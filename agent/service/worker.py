@@ -16,7 +16,7 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 
-from agent.core.forking import start_child
+from agent.core.forking import die_when_readable, start_child
 from agent.runtime.dispatch.protocol import KEEPALIVE_SECONDS
 
 # The work's argument sends bytes to the client.
@@ -68,8 +68,17 @@ async def start_worker(
 ) -> AsyncIterator[Worker]:
     """Run `work` in a child process, which is killed after the block unless it `must_finish`."""
     ours, theirs = socket.socketpair()
-    with theirs:
-        pid = start_child(partial(work, theirs), keep=[theirs.fileno()])
+    reading, writing = os.pipe()
+    watched, held = open(reading, "rb", buffering=0), open(writing, "wb", buffering=0)
+
+    def run_work() -> None:
+        if not must_finish:
+            # A service that is killed cannot end its workers, and systemd spares them.
+            die_when_readable(reading, whole_group=True)
+        work(theirs)
+
+    with theirs, watched:
+        pid = start_child(run_work, keep=[theirs.fileno(), reading])
     reaped = _reap_when_ended(pid)
     try:
         reader, writer = await asyncio.open_unix_connection(sock=ours)
@@ -82,6 +91,7 @@ async def start_worker(
             for kill in (os.killpg, os.kill):
                 with suppress(ProcessLookupError):
                     kill(pid, signal.SIGKILL)
+        held.close()
 
 
 def send_unless_gone(channel: socket.socket, data: bytes) -> None:

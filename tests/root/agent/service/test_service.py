@@ -2,6 +2,7 @@
 
 import json
 import os
+import select
 import signal
 import threading
 from contextlib import ExitStack, contextmanager
@@ -241,7 +242,8 @@ def test_a_task_survives_its_client_and_a_restart_of_the_service(service, monkey
     assert read_audit_log() == [("done", "nobody", "slipway sample copy")]
 
 
-def test_a_querys_worker_ends_when_its_client_disconnects(service):
+@pytest.mark.parametrize("lost", ["client", "service"])
+def test_a_querys_worker_ends_with_its_client_or_the_service(service, lost):
     def list_workers():
         pid = service.process.pid
         return Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
@@ -252,8 +254,16 @@ def test_a_querys_worker_ends_when_its_client_disconnects(service):
     with connect_as(0) as connection:
         head = f"POST /v1/operations/task.log HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}"
         connection.sendall(f"{head}\r\n\r\n{body}".encode())
-        wait_for(list_workers, "a worker")
-    wait_for(lambda: not list_workers(), "the worker to end")
+        with connection.makefile("rb") as lines:
+            assert any(line.startswith(b'{"message') for line in lines)
+        (pid,) = list_workers()
+        worker = os.pidfd_open(int(pid))
+        if lost == "service":
+            service.stop()
+            service.start()
+    wait_for(lambda: select.select([worker], [], [], 0)[0], "the worker to end")
+    os.close(worker)
+    wait_for(lambda: not list_workers(), "the worker to be reaped")
     assert main(["task", "cancel", task_id]) == 0
 
 
