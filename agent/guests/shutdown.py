@@ -193,7 +193,7 @@ def move_resume_markers(source: Path, target: Path) -> bool:
 
 def _start(one: str) -> str:
     """Start a guest. Return the error message, or an empty string on success."""
-    log.info("starting %s, which ran when the node was shut down", format_guest_key(one))
+    log.info("starting %s", format_guest_key(one))
     kind, name = parse_guest_key(one)
     try:
         # A busy guest must not delay the others, and is retried with those that failed.
