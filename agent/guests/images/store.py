@@ -18,7 +18,7 @@ from typing import Literal
 
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.files import temporary_path
+from agent.core.files import list_written_files, temporary_path
 from agent.core.process import run
 from agent.core.progress import warn
 from agent.guests.images.formats import ImageError, inspect_image, is_iso, read_format
@@ -92,7 +92,7 @@ def list_images(storage: str = "") -> tuple[StoredImage, ...]:
 def list_importable_files() -> list[Path]:
     """Return the stored archives, and the backups that Proxmox VE has written to the storages."""
     folders = (x / y for x in select_folders("").values() for y in (ARCHIVE_FOLDER, "dump"))
-    paths = (path for folder in folders for path in folder.glob("[!.]*"))
+    paths = (path for folder in folders for path in list_written_files(folder))
     return sorted(path for path in paths if classify_name(path.name) == "archive")
 
 
