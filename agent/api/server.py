@@ -143,7 +143,8 @@ class ApiServer(LimitedTlsServer):
         if version:
             self.config.ssl = certificate.load_context()
         else:
-            await run_in_worker(cockpit.create_missing_certificate)
+            # Cockpit does not recover from a certificate whose key is missing.
+            await run_in_worker(cockpit.create_missing_certificate, must_finish=True)
 
 
 def serve() -> None:

@@ -43,6 +43,7 @@ async def set_interim_interval(params: samples.EchoParameters):
 
 def main(folder, descriptor):
     cockpit.FOLDER, runner.SYSTEMD_MARKER, runner.run = folder / "certificates", folder, start_unit
+    cockpit.CHECKER = str(folder / "checker")
     files.DURABLE, files.VOLATILE = folder / "durable", folder / "volatile"
     event_log.FOLDER, runtime.FOLDER = folder / "history", folder / "inventory"
     corosync_conf.read_corosync_conf.__defaults__ = (folder / "standalone",) * 2

@@ -6,7 +6,7 @@ import socket
 import ssl
 import subprocess
 import sys
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -40,6 +40,7 @@ def create_certificate(folder, name):
 class Server:
     folder: Path
     port: int
+    process: subprocess.Popen
 
     def client(self, user="alice"):
         trusted = str(self.folder / "certificates/0-self-signed.cert")
@@ -76,9 +77,8 @@ def read_until_closed(connection):
     return data
 
 
-@pytest.fixture(scope="module")
-def server(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("server")
+@contextmanager
+def run_server(folder):
     create_certificate(folder, "0-self-signed")
     with socket.create_server(("127.0.0.1", 0)) as listener, (folder / "log").open("w") as log:
         argv = [sys.executable, "-m", server_process.__name__, folder, str(listener.fileno())]
@@ -86,10 +86,16 @@ def server(tmp_path_factory):
             port = listener.getsockname()[1]
             listener.close()
             try:
-                yield Server(folder, port)
+                yield Server(folder, port, process)
             finally:
                 process.terminate()
     assert "Traceback" not in (folder / "log").read_text(), (folder / "log").read_text()
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory):
+    with run_server(tmp_path_factory.mktemp("server")) as running:
+        yield running
 
 
 @pytest.fixture(autouse=True)
@@ -211,3 +217,18 @@ def test_a_new_certificate_is_served_and_a_damaged_one_is_not(server):
     wait_for(lambda: server.read_certificate() == second, "the new certificate")
     (folder / "50-slipway.cert").unlink()
     wait_for(lambda: server.read_certificate() == first, "the first certificate")
+
+
+def test_the_creation_of_a_certificate_survives_a_killed_server(tmp_path):
+    gate, checker = tmp_path / "gate", tmp_path / "checker"
+    os.mkfifo(gate)
+    checker.write_text(f"#!/bin/sh\ncd {tmp_path}\n{{ touch begun; read x; }} <gate\ntouch done\n")
+    checker.chmod(0o755)
+    with gate.open("r+b", buffering=0) as release, run_server(tmp_path) as server:
+        server.read_certificate()
+        (tmp_path / "certificates/0-self-signed.cert").unlink()
+        wait_for((tmp_path / "begun").exists, "the checker to begin")
+        server.process.kill()
+        server.process.wait()
+        release.write(b"\n")
+        wait_for((tmp_path / "done").exists, "the checker to finish")
