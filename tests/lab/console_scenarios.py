@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from selenium.common.exceptions import TimeoutException
 from selenium.webdriver.common.by import By
 from selenium.webdriver.support import expected_conditions
 from selenium.webdriver.support.select import Select
@@ -41,9 +42,14 @@ def browser(host: Host) -> Iterator[Browser]:
 
 
 def wait_for(browser: Browser, selector: str) -> None:
-    WebDriverWait(browser.driver, LIMIT).until(
-        lambda driver: driver.find_elements(By.CSS_SELECTOR, selector), f"there is no {selector}"
-    )
+    """Wait for an element. A page that stays blank explains itself only in the browser's log."""
+    try:
+        WebDriverWait(browser.driver, LIMIT).until(
+            lambda driver: driver.find_elements(By.CSS_SELECTOR, selector)
+        )
+    except TimeoutException:
+        log = "\n".join(entry["message"] for entry in browser.driver.get_log("browser"))
+        pytest.fail(f"{browser.driver.current_url} has no {selector}. The browser's log:\n{log}")
 
 
 def open_machines(browser: Browser, place: str = "", what: str = "#create-new-vm") -> None:
