@@ -12,7 +12,8 @@ from xml.sax.saxutils import escape
 from agent.core.errors import TransientError
 from agent.node.hypervisor import connect, describe_pool
 
-POOL = "<pool type='dir'><name>{}</name><target><path>{}</path></target></pool>"
+POOL = "<pool type='dir'><name>{}</name>{}<target><path>{}</path></target></pool>"
+KEEP_COW = "<features><cow state='yes'/></features>"
 VOLUME = (
     "<volume><name>{}</name><capacity>{}</capacity><target><format type='raw'/>"
     "<permissions><mode>0600</mode></permissions></target></volume>"
@@ -46,14 +47,11 @@ def write_file_via_libvirt(uri: str, path: Path, content: bytes) -> None:
 @contextmanager
 def _pool_at(connection: Any, folder: Path) -> Iterator[Any]:
     """libvirt writes files only in pools, and allows only one pool for a folder."""
-    import libvirt
-
     known = connection.listAllStoragePools()
     pool = next((each for each in known if describe_pool(each).path == str(folder)), None)
     was_active = pool is not None and pool.isActive()
     if pool is None:
-        xml = POOL.format(f"slipway-{secrets.token_hex(6)}", escape(str(folder)))
-        pool = connection.storagePoolCreateXML(xml, libvirt.VIR_STORAGE_POOL_CREATE_WITH_BUILD)
+        pool = _create_pool(connection, folder)
     elif was_active:
         pool.refresh(0)
     else:
@@ -64,3 +62,19 @@ def _pool_at(connection: Any, folder: Path) -> Iterator[Any]:
         if not was_active:
             # It stops the pool, and deletes no file.
             pool.destroy()
+
+
+def _create_pool(connection: Any, folder: Path) -> Any:
+    """Create a transient pool, and its folder if that is missing."""
+    import libvirt
+
+    def create(features: str) -> Any:
+        xml = POOL.format(f"slipway-{secrets.token_hex(6)}", features, escape(str(folder)))
+        return connection.storagePoolCreateXML(xml, libvirt.VIR_STORAGE_POOL_CREATE_WITH_BUILD)
+
+    # By default, libvirt turns off copy-on-write in the folder, and with it btrfs's checksums. On
+    # any other file system, it rejects the request to keep them.
+    try:
+        return create(KEEP_COW)
+    except libvirt.libvirtError:
+        return create("")
