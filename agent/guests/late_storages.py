@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from pathlib import Path
 
 from agent.core.errors import SlipwayError
-from agent.core.files import write_atomically
 from agent.core.progress import warn
 from agent.definitions import query as definitions
 from agent.definitions.disk_locations import is_storage_used_by_vm
@@ -19,9 +17,6 @@ from agent.guests.shutdown import schedule_guest_start
 from agent.node import hypervisor
 from agent.node.storage import GuestStorage
 from agent.storage.model import Storage
-
-# It has a file for each storage whose containers were scheduled since the node booted.
-SCHEDULED = Path("/run/slipway/scheduled-storages")
 
 
 def start_guests_on_pool(name: str, pool: GuestStorage, vm_pool: GuestStorage) -> None:
@@ -35,16 +30,12 @@ def start_guests_on_pool(name: str, pool: GuestStorage, vm_pool: GuestStorage) -
 
 
 def start_containers_on_storage(name: str, storage: Storage) -> None:
-    """Have systemd start the autostart containers of a storage, once in each boot.
-
-    A later reconnection must not start those that a user has stopped since.
-    """
+    """Have systemd start the autostart containers of a storage."""
     recorded = containers.describe_storage(name, storage)
-    if recorded is None or (SCHEDULED / name).exists():
+    if recorded is None:
         return
     try:
         _schedule(_list_autostart_containers(recorded))
-        write_atomically(SCHEDULED / name, "")
     except (SlipwayError, OSError) as error:
         # The storage is connected nevertheless.
         warn(f"the autostart containers on the storage {name} were not started: {error}")

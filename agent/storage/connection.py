@@ -27,9 +27,10 @@ class StorageUnreachableError(SlipwayError):
 
 
 def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Plan:
-    """Activate the storage, and start the autostart guests that have disks on it.
+    """Activate the storage. The first time in a boot, also start its autostart guests.
 
-    Raises SlipwayError.
+    A reconnection must not start those that a user has stopped since. libvirt deactivates a pool
+    whose refresh fails, and every RBD pool when it restarts. Raises SlipwayError.
     """
     server = reachability.find_reachable_server(storage)
     if server is None:
@@ -44,12 +45,16 @@ def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Pl
             VmImageDirectoryMount(MOUNTS / name, storage).commands(), dry_run=dry_run
         )
     state = read_pool_state(name)
-    was_used = state.active and not is_unmounted_share(name, storage)
+    is_active = state.active and not is_unmounted_share(name, storage)
+    # Read first, because `connect_all` in another process marks the storage once it is active.
+    was_used = is_active or states.is_used_since_boot(name)
     done += apply_plan(plan.plan_connect(name, storage, state, server), dry_run=dry_run)
     if not was_used:
         if not dry_run:
             start_waiting_containers(name, storage)
         done += apply_plan(_starts(name, storage), dry_run=dry_run)
+    if not dry_run:
+        states.mark_used_since_boot(name)
     return done
 
 
@@ -150,6 +155,9 @@ def force_disconnect(name: str, storage: Storage, *, dry_run: bool = False) -> P
 def connect_all() -> dict[str, str]:
     """Try to connect every inactive storage, and return the error of each that failed."""
     waiting, failed = list_inactive_storages(), {}
+    # libvirt activates local pools by itself.
+    for name in registry.load().keys() - waiting:
+        states.mark_used_since_boot(name)
     for name in waiting:
         try:
             connect_storage(name, registry.load()[name])

@@ -5,11 +5,13 @@ from __future__ import annotations
 from pathlib import Path
 
 from agent.core.command_plan import Command, plan_replace_file
-from agent.core.files import list_written_files
+from agent.core.files import list_written_files, write_atomically
 from agent.node import hypervisor
 
 # libvirt's hook searches this directory for the storage type that it has to prepare.
 CONNECTED = Path("/run/slipway/connected-storages")
+# It has a file for each storage that has been active since the node booted.
+USED = Path("/run/slipway/used-storages")
 
 
 def read_storage_states() -> dict[str, bool]:
@@ -20,6 +22,17 @@ def read_storage_states() -> dict[str, bool]:
 def list_connected_without_pool() -> frozenset[str]:
     """Return the names of the connected storages that have no libvirt pool."""
     return frozenset(path.name for path in list_written_files(CONNECTED))
+
+
+def is_used_since_boot(name: str) -> bool:
+    """Return whether the storage has been active since the node booted."""
+    return (USED / name).exists()
+
+
+def mark_used_since_boot(name: str) -> None:
+    """Record that the storage is active, so that a reconnection starts no guests."""
+    if not is_used_since_boot(name):
+        write_atomically(USED / name, "")
 
 
 def plan_mark_connected(name: str, kind: str) -> Command:

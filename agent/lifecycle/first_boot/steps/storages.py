@@ -42,8 +42,6 @@ class NetworkStorageStep(Step):
         connection.connect_all()
 
     def prove(self) -> str:
-        if not connection.list_inactive_storages():
-            return ""
         failed = connection.connect_all()
         if failed:
             self.systemd.bring_up((RETRY_UNIT,))

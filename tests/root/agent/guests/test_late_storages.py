@@ -11,7 +11,9 @@ from agent.definitions.lxc.record import ContainerMetadata, with_disks
 from agent.definitions.query import HA_MARKER_DIR
 from agent.guests.late_storages import start_guests_on_pool
 from agent.guests.shutdown import RESUME_DIR, UNIT
-from agent.node.storage import Directory, LvmThin, Zfs
+from agent.lifecycle.first_boot.steps.storages import NetworkStorageStep
+from agent.node.storage import Directory, LvmThin, Zfs, pool_xml
+from agent.node.systemd import Systemd
 from agent.storage import connection, registry
 from agent.storage.data_pools import DATA_POOLS
 from tests.unit.agent.own_node import define, libvirt, mount, own_folders, stand_in
@@ -80,6 +82,29 @@ def test_a_connected_storage_starts_its_autostart_containers_once(waiting):
     run(["virsh", "pool-destroy", "late"])
     assert connection.connect_all() == {}
     assert Path("/run/slipway/called").read_text().count(f"start --no-block {UNIT}\n") == 1
+
+
+@pytest.mark.parametrize("by_libvirt", [False, True], ids=["by the agent", "by libvirt"])
+def test_a_reconnection_starts_no_guest_that_was_stopped(waiting, by_libvirt):
+    """The pool was activated during the boot, and is deactivated by a failed refresh."""
+    write_atomically(FOLDER.path / "disk", "\0" * 512)
+    if by_libvirt:
+        run(["virsh", "pool-define", "/dev/stdin"], input=pool_xml("late", FOLDER, ""))
+        run(["virsh", "pool-start", "late"])
+    assert NetworkStorageStep(Systemd()).prove() == ""
+    define("stopped", FILE)
+    run(["virsh", "autostart", "stopped"])
+    define_container("stopped", describe_storage("late", FOLDER), 1)
+    away = FOLDER.path.rename(FOLDER.path.with_name("away"))
+    run(["virsh", "pool-refresh", "late"], check=False)
+    away.rename(FOLDER.path)
+    assert connection.list_inactive_storages() == ("late",)
+
+    assert connection.connect_all() == {}
+    state = run(["virsh", "domstate", "stopped"]).stdout.strip()
+    run(["virsh", "destroy", "stopped"], check=False)
+    assert state == "shut off" and not (RESUME_DIR / "container-stopped").exists()
+    assert connection.list_inactive_storages() == ()
 
 
 def test_a_storage_is_connected_although_no_start_can_be_recorded(waiting, capsys):

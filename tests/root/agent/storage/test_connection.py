@@ -13,7 +13,7 @@ from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.node import hypervisor
 from agent.node.storage import MOUNTS, Directory
-from agent.storage import connection, plan, registry, usage
+from agent.storage import connection, plan, registry, states, usage
 from agent.storage.model import Lvm, Nfs, ThinPool
 from agent.storage.thin import ThinUsage
 from tests.accidents.tools import Accident, slipway
@@ -136,7 +136,9 @@ def test_guests_that_waited_for_their_storage_start(
     define("elsewhere")
     for name in ("web", "elsewhere"):
         run(["virsh", "autostart", name])
+    # As after a boot without the storage.
     run(["virsh", "pool-destroy", "disks"])
+    (states.USED / "disks").unlink()
     print(
         *connection.connect_storage("disks", registry.load()["disks"], dry_run=True).commands,
         sep="\n",

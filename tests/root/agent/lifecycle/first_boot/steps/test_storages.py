@@ -15,7 +15,7 @@ from agent.core.operation import Plan
 from agent.lifecycle.first_boot.steps.storages import RETRY_UNIT, NetworkStorageStep
 from agent.node import hypervisor
 from agent.node.systemd import Systemd
-from agent.storage import connection, reachability, registry
+from agent.storage import connection, reachability, registry, states
 from agent.storage.model import Nfs
 
 NAS = Nfs(server="192.0.2.9", export="/guests")
@@ -43,6 +43,7 @@ class Node:
         monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: tuple(self.guests))
         monkeypatch.setattr(reachability, "_answers", lambda _host, _port: self.answers)
         monkeypatch.setattr(connection, "apply_plan", self.execute)
+        monkeypatch.setattr(states, "USED", folder / "used")
         for name in ("load", "save", "delete_storage_config"):
             inside = partial(getattr(registry, name), folder=folder)
             monkeypatch.setattr(registry, name, inside)
