@@ -47,9 +47,11 @@ class Recorder:
         reports = self.reports[test]
         reports.append(report)
         if report.failed or report.when == "teardown":
-            now, seconds = datetime.now(UTC), round(sum(each.duration for each in reports))
-            result = Result(test, *judge(reports), self.commit, f"{now:%FT%RZ}", seconds)
-            write_results(self.top, read_results(self.top) | {test: result})
+            self.record(test, *judge(reports), round(sum(each.duration for each in reports)))
+
+    def record(self, test, outcome, reason, seconds):
+        result = Result(test, outcome, reason, self.commit, f"{datetime.now(UTC):%FT%RZ}", seconds)
+        write_results(self.top, read_results(self.top) | {test: result})
 
 
 def pytest_sessionstart(session):

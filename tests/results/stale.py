@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.results.recording import LONG
+from tests.results.recording import LONG, Recorder
 from tests.results.store import FAILED, NOT_RUN, PASSED, Result, read_results, write_results
 
 EVERY_TEST = ("-m", f"{LONG} or not {LONG}")
@@ -49,7 +49,11 @@ class Collector:
     """A module is divided by the parameters of its shared fixtures, such as a disk layout."""
 
     def __init__(self):
-        self.batches = defaultdict(Batch)
+        self.batches, self.skipped_modules = defaultdict(Batch), set()
+
+    def pytest_collectreport(self, report):
+        if report.skipped:
+            self.skipped_modules.add(report.nodeid)
 
     def pytest_collection_finish(self, session):
         for item in session.items:
@@ -67,17 +71,33 @@ def collect_batches(top, paths):
     """Return the batches below these paths. The results file gets their tests, and loses others."""
     collector = Collector()
     with redirect_stdout(io.StringIO()) as output:
-        if pytest.main(["--collect-only", "-qq", *EVERY_TEST, *map(str, paths)], [collector]):
-            sys.exit(f"{output.getvalue()}the tests could not be collected")
+        status = pytest.main(["--collect-only", "-qq", *EVERY_TEST, *map(str, paths)], [collector])
+    if status not in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED):
+        sys.exit(f"{output.getvalue()}the tests could not be collected")
     batches = collector.batches.values()
     present = {test for batch in batches for test in batch.tests}
     results = {test: Result(test) for batch in batches for test in batch.long}
     for test, result in read_results(top).items():
-        module = top / test.partition("::")[0]
-        if test in present or not any(module.is_relative_to(path.resolve()) for path in paths):
+        module = test.partition("::")[0]
+        is_selected = any((top / module).is_relative_to(path.resolve()) for path in paths)
+        if test in present or module in collector.skipped_modules or not is_selected:
             results[test] = result
     write_results(top, results)
     return [batch for batch in batches if batch.long]
+
+
+def run_batch(top, batch):
+    """Return pytest's status. If it is killed, the first test without a new result has failed."""
+    print(f"running {len(batch.tests)} tests from {batch.tests[0]}", flush=True)
+    before, recorder = read_results(top), Recorder(top)
+    argv = [sys.executable, "-m", "pytest", "-p", "tests.build", "-v", *EVERY_TEST]
+    status = subprocess.run([*argv, *batch.tests], check=False).returncode
+    if status < 0:
+        print(reason := f"pytest was killed by signal {-status}")
+        after = read_results(top)
+        if test := next((each for each in batch.long if after[each] == before[each]), None):
+            recorder.record(test, FAILED, reason, before[test].seconds)
+    return status
 
 
 def run_batches(top, batches, seconds):
@@ -85,9 +105,7 @@ def run_batches(top, batches, seconds):
     results, end, statuses = read_results(top), time.monotonic() + seconds, []
     for batch in sorted(batches, key=lambda each: each.rank(results)):
         if batch.estimate_seconds(results) < end - time.monotonic():
-            print(f"running {len(batch.tests)} tests from {batch.tests[0]}", flush=True)
-            argv = [sys.executable, "-m", "pytest", "-p", "tests.build", "-v", *EVERY_TEST]
-            statuses.append(subprocess.run([*argv, *batch.tests], check=False).returncode)
+            statuses.append(run_batch(top, batch))
     results = read_results(top).values()
     passed = sum(each.outcome == PASSED for each in results)
     print(f"{len(statuses)} of {len(batches)} batches ran", end="; ")

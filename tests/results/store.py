@@ -2,6 +2,7 @@
 
 import csv
 import io
+import sys
 from dataclasses import astuple, dataclass, fields
 from pathlib import Path
 
@@ -24,10 +25,19 @@ class Result:
 
 
 def read_results(top):
-    """Return the results by the tests' IDs."""
+    """Return the results by the tests' IDs. Exit if a line is damaged, as after a merge."""
     path = top / RESULTS
-    rows = csv.DictReader(path.read_text().splitlines() if path.exists() else (), delimiter="\t")
-    return {row["test"]: Result(**row | {"seconds": int(row["seconds"])}) for row in rows}
+    lines = path.read_text("utf-8-sig").splitlines() if path.exists() else ()
+    rows, results = csv.DictReader(lines, delimiter="\t"), {}
+    for row in rows:
+        try:
+            result = Result(**row | {"seconds": int(row["seconds"])})
+        except (KeyError, TypeError, ValueError):
+            result = None
+        if result is None or result.outcome not in (PASSED, FAILED, SKIPPED, NOT_RUN):
+            sys.exit(f"{RESULTS}:{rows.line_num}: this line is not a test's result")
+        results[result.test] = result
+    return results
 
 
 def write_results(top, results):

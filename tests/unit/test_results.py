@@ -36,6 +36,12 @@ def test_second(node): assert node
 @pytest.mark.matrix(minutes=61)
 def test_soak(): pass
 """
+KILLED = """import os, pytest
+pytestmark = pytest.mark.matrix
+def test_before(): pass
+def test_killed(): os.kill(os.getpid(), 9)
+def test_after(): pass
+"""
 
 
 @pytest.fixture
@@ -88,12 +94,41 @@ def test_the_stalest_batches_that_fit_run_with_their_earlier_steps(project):
     assert done.stdout.endswith("4 of 6 batches ran; 5 of 7 long tests have passed\n")
 
 
-def test_a_module_that_cannot_be_imported_loses_no_result(project):
-    (project / "tests/test_a.py").write_text("import absent\n")
+@pytest.mark.parametrize(
+    ("source", "status"),
+    [("import absent", 1), ("import pytest; pytest.importorskip('absent')", 0)],
+)
+def test_a_module_that_cannot_be_imported_loses_no_result(project, source, status):
+    (project / "tests/test_a.py").write_text(source)
     write_results(project, known := {"tests/test_a.py::test": Result("tests/test_a.py::test")})
     done = run_module(project, "tests.results.stale", "--stale")
-    assert done.status == 1 and "absent" in done.stderr
+    assert done.status == status and ("absent" in done.stderr) == bool(status)
     assert read_results(project) == known
+
+
+def test_a_test_that_is_killed_has_failed(project):
+    (project / "tests/test_a.py").write_text(KILLED)
+    tests = [f"tests/test_a.py::test_{name}" for name in ("before", "killed", "after")]
+    write_results(project, {test: Result(test, "passed", time="2001") for test in tests})
+    done = run_module(project, "tests.results.stale", "--stale")
+    assert done.status == 1 and "pytest was killed by signal 9" in done.stdout
+    found = [read_results(project)[test] for test in tests]
+    assert [(each.outcome, each.time == "2001") for each in found] == [
+        ("passed", False),
+        ("failed", False),
+        ("passed", True),
+    ]
+
+
+@pytest.mark.parametrize("line", ["<<<<<<< HEAD", "b\tpased\t\t\t\t1", "b\tpassed\t\t\t\t1\tmore"])
+def test_a_damaged_line_is_named(project, line):
+    write_results(project, known := {"a": Result("a")})
+    text = (project / RESULTS).read_text()
+    (project / RESULTS).write_text(text, "utf-8-sig", newline="\r\n")
+    assert read_results(project) == known
+    (project / RESULTS).write_text(f"{text}{line}\n")
+    with pytest.raises(SystemExit, match="latest.tsv:3: "):
+        read_results(project)
 
 
 def test_both_firmwares_are_listed_whichever_this_commit_installs(project):
