@@ -22,8 +22,10 @@ from installer.report.webhook_payload import NodeIdentity
 from installer.session.host import LiveHost
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.answers.servers import AnswerServer, reply, serving
+from tests.unit.installer.plan import member_samples
 from tests.unit.installer.plan.network.machines import STATIC, nic
 from tests.unit.installer.plan.storage.machines import disk, machine
+from tests.unit.installer.plan.test_ceph import ENTRY, TANK
 
 NODE = NodeIdentity("0123456789abcdef0123456789abcdef", {})
 
@@ -209,3 +211,16 @@ def test_an_expired_token_stops_the_installation_if_the_clock_is_synchronized(
     start.run_installer_flow(unattended=True)
     assert any("the join token expired at 1970" in event.text for event in run.events)
     assert ("installed" in run.texts()) != synchronized
+
+
+def test_the_medium_must_have_the_layers_that_a_node_needs():
+    def list_files(*data):
+        return engine.required_medium_files(member_samples.plan(member_samples.answer(*data)))
+
+    layers = {medium.CEPH_IMAGE, medium.ZFS_IMAGE, medium.ZFS_CEPH_IMAGE}
+    assert layers & set(list_files(TANK)) == {medium.ZFS_IMAGE}
+    assert layers & set(list_files(ENTRY)) == {medium.CEPH_IMAGE}
+    assert layers <= set(list_files(TANK, ENTRY))
+    manifest = medium.MediumManifest(version="1", kernel_version="6", files={})
+    with pytest.raises(SlipwayError, match="built without Ceph"):
+        manifest.require(list_files(ENTRY))

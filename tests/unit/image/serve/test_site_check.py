@@ -107,3 +107,10 @@ def test_a_made_up_machine_fits_its_table(tmp_path: Path, match: str, told: str,
     more = f'[[machines]]\nname = "a"\nmatch.{match}\nanswer.wipe = "{{{{ {told} }}}}"\n'
     (problem, *_) = found(tmp_path, more)
     assert f'machines[0].answer.wipe: "{text}" is given' in problem
+
+
+def test_the_sections_of_the_configuration_are_below_answer(tmp_path):
+    server = '[[machines]]\nname = "db"\nmatch.serial = "S1"\nanswer.firewall.enabled = '
+    assert found(tmp_path, f"{server}true") == []
+    (problem,) = found(tmp_path, f"{server}[]")
+    assert problem.startswith("answer.firewall.enabled = [] -> machines[0].answer.firewall.enabled")

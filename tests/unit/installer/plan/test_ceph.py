@@ -12,7 +12,6 @@ from agent.node import ceph
 from image.core.stack_source import find_stack_file, read_stack_source
 from installer.answers.problems import AnswerError
 from installer.core import medium
-from installer.engine import required_medium_files
 from installer.plan.formatting import format_installation_plan
 from installer.plan.model import InstallationPlan, UnpackImage, WriteCephConfig
 from installer.plan.stack import check_answer_fits_stack
@@ -74,7 +73,6 @@ def test_a_node_gets_only_the_layers_that_it_needs(data, layers):
     made = plan(answer(*data))
     images = [action.image for action in select(made, UnpackImage)]
     assert images == [medium.NODE_IMAGE, *layers, medium.TEMPLATE_IMAGE]
-    assert set(layers) <= set(required_medium_files(made))
 
 
 def test_a_reinstallation_leaves_an_unselected_ceph_disk_alone():
@@ -148,10 +146,7 @@ def test_too_little_memory_and_too_small_a_disk_are_refused():
         plan(answer(ENTRY), disk("sdb", 3.9))
 
 
-def test_a_medium_without_the_layer_is_refused():
-    manifest = medium.MediumManifest(version="1", kernel_version="6", files={})
-    with pytest.raises(SlipwayError, match="built without Ceph"):
-        manifest.require(required_medium_files(plan(answer(ENTRY))))
+def test_a_stack_without_the_hypervisor_is_refused():
     stack = read_stack_source(find_stack_file("kvm-ha")).stack
     roles = tuple(role for role in stack.roles if role.name != "hypervisor")
     with pytest.raises(SlipwayError, match="needs the role hypervisor"):

@@ -15,7 +15,6 @@ from installer.answers.load import load_answer
 from installer.plan.model import WriteSecret
 from installer.plan.planner import check_answer, collect_secrets, make_plan
 from installer.session.draft import draft_from_answer
-from tests.unit.image.serve.samples import found
 from tests.unit.installer.answers.files import MINIMAL_TOML, errors_of_text, load
 from tests.unit.installer.plan.network.machines import lease, nic
 from tests.unit.installer.plan.storage.machines import disk, machine
@@ -112,13 +111,6 @@ def test_a_storage_needs_a_name_of_its_own(name):
     nfs = 'type = "nfs"\nserver = "192.0.2.9"\nexport = "/a"\n'
     with pytest.raises(SlipwayError, match="already has this name"):
         check_answer(answer_with(f'[[storage]]\nname = "nas"\n{nfs}[storages.{name}]\n{nfs}'))
-
-
-def test_a_site_file_has_them_below_answer(tmp_path):
-    server = '[[machines]]\nname = "db"\nmatch.serial = "S1"\nanswer.firewall.enabled = '
-    assert found(tmp_path, f"{server}true") == []
-    (problem,) = found(tmp_path, f"{server}[]")
-    assert problem.startswith("answer.firewall.enabled = [] -> machines[0].answer.firewall.enabled")
 
 
 def test_an_answer_file_has_a_table_for_every_section():
