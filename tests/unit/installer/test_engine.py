@@ -23,9 +23,9 @@ from installer.session.host import LiveHost
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.answers.servers import AnswerServer, reply, serving
 from tests.unit.installer.plan import member_samples
+from tests.unit.installer.plan.member_samples import ENTRY, TANK
 from tests.unit.installer.plan.network.machines import STATIC, nic
 from tests.unit.installer.plan.storage.machines import disk, machine
-from tests.unit.installer.plan.test_ceph import ENTRY, TANK
 
 NODE = NodeIdentity("0123456789abcdef0123456789abcdef", {})
 

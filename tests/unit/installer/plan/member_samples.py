@@ -7,6 +7,9 @@ from tests.unit.installer.plan.kit_samples import form
 from tests.unit.installer.plan.network.machines import nic
 from tests.unit.installer.plan.storage.machines import disk, machine
 
+ENTRY = {"layout": "ceph", "disk-list": ["sdb"]}
+TANK = {"name": "tank", "layout": "zfs", "disk-list": ["sdc"], "zfs": {"raid": "raid0"}}
+
 
 def answer(*data, **tables):
     own = {

@@ -20,11 +20,9 @@ from installer.plan.validation import validate_answer
 from installer.session.draft import draft_from_answer, validate_draft
 from tests.unit.installer.plan.cluster_samples import node_config
 from tests.unit.installer.plan.kit_samples import NOW, form, list_nodes, select
-from tests.unit.installer.plan.member_samples import answer, plan
+from tests.unit.installer.plan.member_samples import ENTRY, TANK, answer, plan
 from tests.unit.installer.plan.storage.machines import content, disk
 
-ENTRY = {"layout": "ceph", "disk-list": ["sdb"]}
-TANK = {"name": "tank", "layout": "zfs", "disk-list": ["sdc"], "zfs": {"raid": "raid0"}}
 NFS = {"type": "nfs", "server": "nas.example.org", "export": "/guests"}
 
 
