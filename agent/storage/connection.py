@@ -155,7 +155,7 @@ def force_disconnect(name: str, storage: Storage, *, dry_run: bool = False) -> P
 def connect_all() -> dict[str, str]:
     """Try to connect every inactive storage, and return the error of each that failed."""
     waiting, failed = list_inactive_storages(), {}
-    # libvirt activates local pools by itself.
+    # libvirt activates local pools automatically at boot, without `connect_storage`.
     for name in registry.load().keys() - waiting:
         states.mark_used_since_boot(name)
     for name in waiting:
