@@ -7,11 +7,20 @@ from pathlib import Path
 import pytest
 
 from image.serve.load_site import SiteError, load_site
+from image.serve.site_check import find_site_problems
 from tests.serve.process import ANSWER
-from tests.unit.image.serve.samples import found
+from tests.unit.image.serve.site import site
 
 DB = '[[machines]]\nname = "db{0}"\nmatch.serial = "S{0}"\n'
 DELL = '[[groups]]\nname = "{}"\nmatch.identity = {{ "/dmi/system/name" = "PowerEdge*" }}\n'
+
+
+def found(folder: Path, more: str = "", answer: str = ANSWER) -> list[str]:
+    """Each problem, with the line of the site file that it names."""
+    loaded = site(folder, more, answer=answer)
+    lines = loaded.path.read_text().splitlines()
+    told = [line.split(":", 3) for line in loaded.document.lines(find_site_problems(loaded))]
+    return [f"{lines[int(number) - 1]} ->{message}" for _, number, _, message in told]
 
 
 @pytest.mark.parametrize(
