@@ -119,6 +119,8 @@ def main():
     parser.add_argument("--minutes", type=int, default=math.inf, metavar="N")
     parser.add_argument("paths", nargs="*", type=Path, default=[Path("tests")], metavar="PATH")
     options, top = parser.parse_args(), Path.cwd()
+    if options.minutes < 0:
+        parser.error("--minutes cannot be negative")
     batches = collect_batches(top, options.paths)
     return 0 if run_batches(top, batches, options.minutes * 60) else 1
 

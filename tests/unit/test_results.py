@@ -106,6 +106,13 @@ def test_a_module_that_cannot_be_imported_loses_no_result(project, source, statu
     assert read_results(project) == known
 
 
+@pytest.mark.parametrize(("minutes", "status"), [(0, 0), (-1, 2)])
+def test_only_negative_minutes_are_rejected(project, minutes, status):
+    write_results(project, {})
+    done = run_module(project, "tests.results.stale", "--stale", f"--minutes={minutes}")
+    assert done.status == status and ("cannot be negative" in done.stderr) == bool(status)
+
+
 def test_a_test_that_is_killed_has_failed(project):
     (project / "tests/test_a.py").write_text(KILLED)
     tests = [f"tests/test_a.py::test_{name}" for name in ("before", "killed", "after")]
