@@ -39,15 +39,15 @@ def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Pl
             reason = "this node is not known to have the mirror's current data yet"
         raise StorageUnreachableError(reason, where=f"storage {name}")
     _check_single_use(name, storage)
+    state = read_pool_state(name)
+    is_active = state.active and not is_unmounted_share(name, storage)
+    # Read first, because `connect_all` in another process marks the storage once it is active.
+    was_used = is_active or states.is_used_since_boot(name)
     done = Plan()
     if isinstance(storage, LvmThin):
         done += apply_plan(
             VmImageDirectoryMount(MOUNTS / name, storage).commands(), dry_run=dry_run
         )
-    state = read_pool_state(name)
-    is_active = state.active and not is_unmounted_share(name, storage)
-    # Read first, because `connect_all` in another process marks the storage once it is active.
-    was_used = is_active or states.is_used_since_boot(name)
     done += apply_plan(plan.plan_connect(name, storage, state, server), dry_run=dry_run)
     if not was_used:
         if not dry_run:

@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 from agent.node.storage import MOUNTS
-from agent.storage.model import MountedShare, Storage
+from agent.storage.model import MountedShare, Storage, ThinPool
 
 TABLE = Path("/proc/self/mounts")
 
@@ -52,7 +52,7 @@ def is_mounted(name: str, table: Path = TABLE) -> bool:
 
 
 def is_unmounted_share(name: str, storage: Storage | None, table: Path = TABLE) -> bool:
-    """Return whether a share is unmounted. After a boot, libvirt mistakes its empty mount point for
-    the pool.
+    """Return whether a share, or the file system of a thin pool, is unmounted. After a boot,
+    libvirt mistakes its empty mount point for the pool.
     """
-    return isinstance(storage, MountedShare) and not is_mounted(name, table)
+    return isinstance(storage, MountedShare | ThinPool) and not is_mounted(name, table)

@@ -74,6 +74,9 @@ def _plan_start_pool(
     yield Command(("virsh", "pool-define", "/dev/stdin"), input=xml)
     if not state.active:
         yield Command(("virsh", "pool-start", name))
+    elif isinstance(storage, LvmThin) and not state.mounted:
+        # libvirt has listed the empty mount point, over which the file system is mounted now.
+        yield Command(("virsh", "pool-refresh", name))
     # With autostart, libvirtd would block on a server that is down, and no guest would start.
     if not isinstance(storage, RemoteStorage):
         yield Command(("virsh", "pool-autostart", name))
@@ -93,12 +96,11 @@ def plan_disconnect(name: str, storage: StorageKind, state: PoolState) -> Iterat
         yield Command(("virsh", "pool-destroy", name))
     if state.defined:
         yield Command(("virsh", "pool-undefine", name))
+    if isinstance(storage, LvmThin):
+        yield from _delete_mount_unit(name, is_mounted=state.mounted)
     # Such a pool mounts its file system itself, and has unmounted it.
-    if state.mounted and not (state.active and storage.POOL == "netfs"):
-        if isinstance(storage, LvmThin):
-            yield from _delete_mount_unit(name)
-        else:
-            yield Command(("umount", str(MOUNTS / name)))
+    elif state.mounted and not (state.active and storage.POOL == "netfs"):
+        yield Command(("umount", str(MOUNTS / name)))
     if secret_xml(name, storage):
         yield Command(("virsh", "secret-undefine", secret_id(name)), may_fail=True)
 
@@ -109,11 +111,14 @@ def plan_forced_unmount(name: str) -> Command:
     return Command(("umount", *options, str(MOUNTS / name)))
 
 
-def _delete_mount_unit(name: str) -> Iterator[Command]:
-    """Disable and delete the mount unit of a thin pool's file system."""
+def _delete_mount_unit(name: str, *, is_mounted: bool) -> Iterator[Command]:
+    """Delete the mount unit of a thin pool's file system, or every boot would wait for its disk.
+
+    There is no unit if the storage's creation has failed.
+    """
     unit = mount_unit_name(MOUNTS / name)
-    yield Command(("systemctl", "disable", "--now", unit))
-    yield Command(("rm", str(UNITS / unit)))
+    yield Command(("systemctl", "disable", "--now", unit), may_fail=not is_mounted)
+    yield states.plan_delete_files(UNITS / unit)
 
 
 def secret_xml(name: str, storage: StorageKind) -> str:

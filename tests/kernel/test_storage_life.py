@@ -10,7 +10,7 @@ import pytest
 from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.node.storage import MOUNTS
-from agent.storage import thin
+from agent.storage import connection, states, thin
 from agent.storage.images import POOL_PATH
 from tests.kernel import HOST, KERNEL, OTHER_HOST, SAN_WWIDS
 from tests.kernel.contents import MIB, Blocks, Files, qemu_io
@@ -103,6 +103,33 @@ def test_a_storage_grows_onto_a_blank_disk_only(storage, capsys):
     sh(f"wipefs --all {disk}")
     slipway(f"storage grow {storage} --disk {disk}")
     assert before < 1024 * MIB and read_sizes(storage)[0] > 1700 * MIB
+
+
+@pytest.mark.matrix
+def test_a_thin_pool_that_is_missing_at_boot_is_inactive_until_it_returns(capsys):
+    add_storage("local")
+    sh(f"vgcreate fast {take_disk()}; lvcreate --yes --type thin-pool --size 512M --name data fast")
+    slipway("storage add lvm-thin fast --volume-group fast --thin-pool data")
+    Vms().create("late", "fast")
+    sh("virsh autostart late")
+    # As after a boot without the group: libvirt has started the pool on the empty mount point.
+    folder = MOUNTS / "fast"
+    sh(f"virsh pool-destroy fast; umount {folder}; vgrename fast missing; virsh pool-start fast")
+    (states.USED / "fast").unlink()
+    slipway("vm disk add late 8M --storage fast", status=1)
+    assert "the storage fast is not active" in capsys.readouterr().err
+    assert not any(folder.iterdir())
+    assert 'Volume group "fast" not found' in connection.connect_all()["fast"]
+
+    sh("vgrename missing fast; udevadm settle")
+    assert "fast" not in connection.connect_all()
+    assert sh("virsh domstate late") == "running"
+    assert "late" in sh("virsh vol-list fast")
+    sh("virsh destroy late")
+    Vms().check("late", "fast")
+    slipway("vm delete late")
+    slipway("storage delete fast")
+    sh(f"umount {folder}; vgremove --yes fast")
 
 
 def test_the_node_releases_and_ignores_the_volume_group_inside_a_zvol():

@@ -172,10 +172,11 @@ def test_a_share_that_is_only_a_folder_is_mounted_below_its_pool() -> None:
     ]
 
 
-def test_only_a_share_is_taken_for_its_folder(tmp_path: Path) -> None:
+def test_only_what_the_node_mounts_is_taken_for_its_folder(tmp_path: Path) -> None:
     table = tmp_path / "mounts"
     table.write_text("proc /proc proc rw 0 0\n")
     assert is_unmounted_share("share", STORAGES["share"], table)
+    assert is_unmounted_share("thin", STORAGES["thin"], table)
     assert not is_unmounted_share("nas", STORAGES["nas"], table)
     table.write_text("//nas/guests /var/lib/slipway/storages/share cifs rw 0 0\n")
     assert not is_unmounted_share("share", STORAGES["share"], table)
@@ -283,7 +284,8 @@ def test_a_server_that_listens_answers() -> None:
     assert reachability.find_reachable_server(san) is None
 
 
-def test_a_thin_pool_gives_its_mount_up(tmp_path: Path) -> None:
+@pytest.mark.parametrize("mounted", [True, False])
+def test_a_thin_pool_gives_its_mount_up(tmp_path: Path, mounted: bool) -> None:
     with own_folders(tmp_path):
         install("systemctl")
         unit = mount_unit_name(MOUNTS / "thin")
@@ -291,8 +293,9 @@ def test_a_thin_pool_gives_its_mount_up(tmp_path: Path) -> None:
         apply_plan(
             [command("systemctl", "daemon-reload"), command("systemctl", "enable", "--now", unit)]
         )
-        apply_plan(plan.plan_disconnect("thin", STORAGES["thin"], PoolState(mounted=True)))
+        apply_plan(plan.plan_disconnect("thin", STORAGES["thin"], PoolState(mounted=mounted)))
         assert list(ACTIVE.iterdir()) == [] and not list(UNITS.rglob(f"*{unit}"))
+        apply_plan(plan.plan_disconnect("thin", STORAGES["thin"], PoolState()))
 
 
 def test_ceph_is_asked_as_its_own_first_client_unless_another_is_named() -> None:
