@@ -13,6 +13,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.network import csync2
 from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker.guard import write_cib_with_quorum_check
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import COPY_REQUESTS
 from agent.core.errors import TransientError
@@ -100,9 +101,11 @@ class SyncExecutor:
             batch = list(group)
             if changes := [each for each in batch if isinstance(each, WriteClaim | DeleteClaim)]:
                 self._commit(changes, seen)
-            else:
-                for action in batch:
-                    self.do(action)
+                continue
+            if deleted := {each.guest for each in batch if isinstance(each, DeleteCopy)}:
+                self._confirm_unclaimed(deleted - parse_claims(seen).keys())
+            for action in batch:
+                self.do(action)
 
     def do(self, action: SyncAction) -> None:
         """Execute one action.
@@ -143,6 +146,17 @@ class SyncExecutor:
                 )
             case UndefineVm(guest=name):
                 self._undefine(name)
+
+    def _confirm_unclaimed(self, keys: set[str]) -> None:
+        """Raise TransientError unless the majority has no claims of these guests either.
+
+        A partition can revert the deletion of a claim. The owner repeats it only if it still has
+        the copy, and would otherwise keep the guest listed as missing.
+        """
+        if keys:
+            claims = parse_claims(write_cib_with_quorum_check(self.shared.texts))
+            if claimed := keys & claims.keys():
+                raise ClaimConflictError(claimed)
 
     def _commit(self, actions: Sequence[WriteClaim | DeleteClaim], seen: Mapping[str, str]) -> None:
         written = {each.guest: each.claim for each in actions if isinstance(each, WriteClaim)}

@@ -29,6 +29,10 @@ lxc.rootfs.path = dir:/srv
 """
 # Definitions are looked at every two minutes at least.
 SYNCED_SECONDS = 300.0
+# On a busy node, the quorum may be lost between the queries of the status and of the records.
+FREEZE_STATUS = """crm_mon --output-as=xml --one-shot >/root/status
+printf '#!/bin/sh\\ncat /root/status' | install /dev/stdin /root/crm_mon
+mount --bind /root/crm_mon /usr/sbin/crm_mon"""
 
 
 def uuid_of(node: Node, name: str = "web") -> str:
@@ -214,6 +218,25 @@ def test_a_machine_that_is_undefined_leaves_no_copies(members: Members) -> None:
             return not path.exists() or None
 
         wait_until(gone, SYNCED_SECONDS, "its copy to go", where=node.name)
+
+
+def test_a_deletion_that_a_partition_has_reverted_is_repeated(lab, members):
+    first, second, _ = members
+    define(second, domain("lost"))
+    wait_for_owner(first, "lost", second.name)
+    second.run(["sh", "-ec", FREEZE_STATUS])
+    lab.switch.cut(second.number, connected=False)
+    second.run(["virsh", "undefine", "lost"])
+    # The first deletes the claim before Corosync has noticed the cut, and the second finds none.
+    for _ in range(2):
+        second.run(["slipway", "guest", "sync"], check=False)
+    second.run(["umount", "--lazy", "/usr/sbin/crm_mon"])
+    assert 'name="slipway-guest-vm-lost"' not in second.run(["cibadmin", "--query"]).stdout
+    # After a write, the majority's CIB replaces the minority's.
+    define(first, domain("later"))
+    wait_for_owner(first, "later", first.name)
+    lab.switch.cut(second.number, connected=True)
+    wait_for_owner(first, "lost", "")
 
 
 def test_a_container_does_not_start_from_a_copy(members: Members) -> None:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import os
 import time
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
 
+from agent.cluster.pacemaker import guard
 from agent.core.errors import TransientError
 from agent.definitions import archive, query, sync
 from agent.definitions.keys import OwnershipClaim, hash_definition, parse_claims
@@ -75,6 +77,19 @@ def test_a_claim_replaces_the_one_before_and_is_withdrawn(executor: SyncExecutor
     assert set(executor.shared.texts()) == {"guest-vm-web"}
     executor.do(DeleteClaim(WEB))
     assert executor.shared.texts() == {}
+
+
+@pytest.mark.parametrize("truth", ["no quorum", "claimed", "unclaimed"])
+def test_an_unclaimed_copy_is_deleted_only_if_the_majority_agrees(executor, monkeypatch, truth):
+    if truth == "claimed":
+        executor.do(WriteClaim(WEB, OwnershipClaim("node1", (hash_definition(TEXT),), 1)))
+    executor.do(CopyDefinition(WEB, hash_definition(TEXT)))
+    membership = guard.Membership(5, quorate=truth != "no quorum")
+    monkeypatch.setattr(guard, "read_membership", lambda: membership)
+    monkeypatch.setattr(guard, "_read_cib_state", lambda: (True, 5))
+    with nullcontext() if truth == "unclaimed" else pytest.raises(TransientError):
+        executor.run([DeleteCopy(WEB)], {})
+    assert (executor.folder / "vm-web.xml").exists() is (truth != "unclaimed")
 
 
 def test_asking_for_copies(executor: SyncExecutor) -> None:
