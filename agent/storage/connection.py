@@ -45,9 +45,8 @@ def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Pl
     was_used = is_active or states.is_used_since_boot(name)
     done = Plan()
     if isinstance(storage, LvmThin):
-        done += apply_plan(
-            VmImageDirectoryMount(MOUNTS / name, storage).commands(), dry_run=dry_run
-        )
+        images = VmImageDirectoryMount(MOUNTS / name, storage)
+        done += apply_plan([*images.plan_activation(), *images.commands()], dry_run=dry_run)
     done += apply_plan(plan.plan_connect(name, storage, state, server), dry_run=dry_run)
     if not was_used:
         if not dry_run:

@@ -77,6 +77,14 @@ class VmImageDirectoryMount:
                 return (_make_dataset(f"{dataset}/{VOLUME}", self.path),)
         return ()
 
+    def plan_activation(self) -> Iterator[Command]:
+        """Plan to activate an existing thin volume before it is mounted.
+
+        If the pool has lost a disk, this fails at once. The mount unit would wait for 90 seconds.
+        """
+        if isinstance(self.storage, LvmThin) and self.missing() and self._made():
+            yield Command(("lvchange", "--activate", "y", f"{self.storage.volume_group}/{VOLUME}"))
+
     def _made(self) -> bool:
         match self.storage:
             case LvmThin(volume_group=group):

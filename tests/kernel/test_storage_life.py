@@ -108,7 +108,8 @@ def test_a_storage_grows_onto_a_blank_disk_only(storage, capsys):
 @pytest.mark.matrix
 def test_a_thin_pool_that_is_missing_at_boot_is_inactive_until_it_returns(capsys):
     add_storage("local")
-    sh(f"vgcreate fast {take_disk()}; lvcreate --yes --type thin-pool --size 512M --name data fast")
+    sh(f"vgcreate fast {take_disk()} {(second := take_disk())}")
+    sh("lvcreate --yes --type thin-pool --size 1200M --name data fast")
     slipway("storage add lvm-thin fast --volume-group fast --thin-pool data")
     Vms().create("late", "fast")
     sh("virsh autostart late")
@@ -121,7 +122,12 @@ def test_a_thin_pool_that_is_missing_at_boot_is_inactive_until_it_returns(capsys
     assert not any(folder.iterdir())
     assert 'Volume group "fast" not found' in connection.connect_all()["fast"]
 
-    sh("vgrename missing fast; udevadm settle")
+    # With one of its two disks, it must fail before the mount unit, which would wait for it.
+    sh("vgrename missing fast; udevadm settle; vgchange --activate n fast")
+    sh(f"head -c 4K {second} >/run/label; dd if=/dev/zero of={second} bs=4K count=1 conv=fsync")
+    assert "Refusing activation of partial LV" in connection.connect_all()["fast"]
+
+    sh(f"dd if=/run/label of={second} conv=fsync; udevadm settle")
     assert "fast" not in connection.connect_all()
     assert sh("virsh domstate late") == "running"
     assert "late" in sh("virsh vol-list fast")
