@@ -55,7 +55,6 @@ PROVEN = {
     "agent/node/disk/query.py": "reads the table",
     "agent/node/disk/install_marker.py": "only the mark's own partition gets another name",
     "agent/storage/images.py": "a volume that has the name of an unfinished one",
-    "agent/storage/plan.py": "units with Slipway's name",
     "agent/storage/states.py": "files that are generated when a storage is connected",
     "agent/storage/volumes/btrfs.py": "`_delete_argv` is the words alone",
     "agent/storage/volumes/ext4_images.py": "mkfs formats an image that was just created",
