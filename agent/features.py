@@ -16,6 +16,7 @@ OPERATIONS = (
     "agent.backup.operations",
     "agent.backup.replacement.operations",
     "agent.backup.repository.operations",
+    "agent.backup.restore.operations",
     "agent.backup.transfer.operations",
     "agent.bmc.operations",
     "agent.cluster.operations",

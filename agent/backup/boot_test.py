@@ -10,7 +10,8 @@ from typing import Annotated
 
 from pydantic import Field
 
-from agent.backup import executor, files
+from agent.backup import files
+from agent.backup.restore import executor
 from agent.backup.model import TEST_COPY_PATTERN, Backup
 from agent.backup.options import FROM_REPOSITORY, TIME
 from agent.backup.repository import access, editing, restore_tests

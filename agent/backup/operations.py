@@ -11,15 +11,12 @@ from typing import Annotated
 
 from pydantic import Field, PositiveInt
 
-from agent.access.model import NEW_POOL, PoolName
 from agent.access.scopes import SHARED, GuestsScope, ListScope, Visibility
 from agent.backup import disaster_recovery, executor, failures, schedule, status
 from agent.backup.folders import resolve_backup_target
 from agent.backup.job_references import check_schedule_references
-from agent.backup.lookup import find_own_backup
-from agent.backup.model import DEFAULT_RETENTION, KEEP_ALL, KINDS, BackupKind, list_all_backups
-from agent.backup.options import FROM, KEEP, KIND, TIME, TO
-from agent.backup.permissions import RestoreScope
+from agent.backup.model import DEFAULT_RETENTION, KEEP_ALL, BackupKind, list_all_backups
+from agent.backup.options import FROM, KEEP, KIND, NAMED_TARGET, TO
 from agent.backup.plan import plan_delete_backup
 from agent.backup.repository import access, editing, settings_backup, snapshots
 from agent.backup.section import SECTION, BackupJob
@@ -35,19 +32,11 @@ from agent.core.obstacle import describe_error_with_remedy
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import report_output, warn
 from agent.core.request_fields import OPEN, Open, Option, Restriction
-from agent.definitions.identity import GuestId, identify
-from agent.definitions.keys import make_guest_key
-from agent.definitions.lxc.model import MIN_DISK_BYTES
 from agent.definitions.owner import locate_guest
-from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
-from agent.guests.vm.model import NewName
 from agent.runtime.dispatch import router
 
 # A listing spends this long on checking backups. The next one continues the work.
 COUNTING_SECONDS = 20
-
-
-NAMED_TARGET = Restriction("a directory as the backup target", lambda target: "/" in target)
 
 
 class BackupRequest(ChangeRequest):
@@ -79,33 +68,6 @@ class BackupRequest(ChangeRequest):
         OPEN,
         Option("notes for a guest's backup", "GUEST=TEXT"),
     ] = {}
-
-
-class RestoreRequest(ChangeRequest):
-    """A backup to restore. The defaults are the newest one, its name, and the node's storage.
-
-    Attributes:
-        disk_storages: Other storages for single disks of a VM, by their targets.
-        size_bytes: The size of a container's root disk.
-        volume_prefix: A VM's volumes are named PREFIX-0 and so on.
-    """
-
-    guest: Open[str]
-    target: Annotated[str, NAMED_TARGET, FROM]
-    time: Annotated[str | None, OPEN, TIME] = None
-    name: Annotated[
-        str | None, OPEN, Option("name of the restored guest", "NAME", "as", dest="name")
-    ] = None
-    storage: Annotated[
-        str | None, OPEN, Option("storage for its disks; default: the node's own", "STORAGE")
-    ] = None
-    number: Annotated[GuestNumber | None, OPEN, NEW_NUMBER] = None
-    pool: Annotated[PoolName | None, OPEN, NEW_POOL] = None
-    disk_storages: Open[dict[str, str]] = {}
-    volume_prefix: Open[NewName | None] = None
-    size_bytes: Open[
-        Annotated[int, Field(ge=MIN_DISK_BYTES, lt=1 << 60, multiple_of=512)] | None
-    ] = None
 
 
 class DeleteRequest(ChangeRequest):
@@ -301,55 +263,6 @@ def _record_result(target: str, tried: Sequence[str], failed: Mapping[str, str])
     """Record the result for `slipway problems`, if a schedule uses this backup target."""
     if target in {each.place for each in schedule.list_local_schedules().values()}:
         failures.record_results(target, tried, failed)
-
-
-@operation(
-    "backup.restore", role=Role.ADMINISTRATOR, changes=True, task=True, scope=RestoreScope("vm")
-)
-def restore_backup(request: RestoreRequest) -> Plan:
-    """Restore a guest; it is not started."""
-    if request.name and request.name != request.guest:
-        guests = (identify(make_guest_key(kind, request.guest)) for kind in KINDS)
-        guest = next((each for each in guests if each.identity), None)
-        own = guest and find_own_backup(request.target, guest, request.time)
-        # An existing guest may have had another name at that time.
-        if own and own.guest != request.guest:
-            request = request.model_copy(update={"guest": own.guest, "time": own.time})
-    return restore_guest(request)
-
-
-def restore_guest(request: RestoreRequest, replaces: GuestId | None = None) -> Plan:
-    """Restore a backup, in the place of a guest that has been deleted for it, if one is given."""
-    name = request.name or request.guest
-    changes = executor.RestoreChanges(
-        request.disk_storages,
-        request.size_bytes,
-        replaces=replaces,
-        volume_prefix=request.volume_prefix,
-    )
-    if access.is_repository(request.target):
-        restic = access.open_repository(request.target)
-        return transfer.restore_guest(
-            restic,
-            editing.find_readable_backup(restic, request.guest, request.time),
-            name,
-            request.storage,
-            dry_run=request.dry_run,
-            number=request.number,
-            pool=request.pool,
-            changes=changes,
-        )
-    return executor.restore_guest(
-        request.guest,
-        resolve_backup_target(request.target),
-        request.time,
-        name,
-        request.storage,
-        dry_run=request.dry_run,
-        number=request.number,
-        pool=request.pool,
-        changes=changes,
-    )
 
 
 # The executor finds only the caller's own backups.

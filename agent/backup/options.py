@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from agent.core.request_fields import Option
+from agent.core.request_fields import Option, Restriction
 
 TARGET_HELP = "backup target: a repository, a directory, or the name of a storage"
 
@@ -13,6 +13,7 @@ def _positive(text: str) -> int:
     return int(text)
 
 
+NAMED_TARGET = Restriction("a directory as the backup target", lambda target: "/" in target)
 TO = Option(TARGET_HELP, "TARGET", "to", dest="place")
 FROM = Option(TARGET_HELP, "TARGET", "from", dest="place")
 FROM_REPOSITORY = Option("name of the repository", "REPOSITORY", "from", dest="place")

@@ -10,6 +10,7 @@ from pathlib import Path
 from pydantic import SecretStr
 
 from agent.backup import operations
+from agent.backup.restore import operations as restore_operations
 from agent.backup.replacement.operations import ReplaceRequest, replace_guest
 from agent.backup.status import GuestBackupStatus
 from agent.commands import backup_contents, backup_jobs, backup_repository
@@ -130,7 +131,7 @@ def _add_restore(actions: Subcommands) -> None:
         help="size of a container's root disk, such as 16G; default: as saved, or larger if its "
         "files need that",
     )
-    add_request_options(parser, operations.RestoreRequest)
+    add_request_options(parser, restore_operations.RestoreRequest)
     add_dry_run_option(parser)
     add_no_wait_option(parser)
     set_handler(
@@ -319,9 +320,9 @@ def restore_guest(options: argparse.Namespace) -> int:
         raise SlipwayError("--disk-storage names two storages for one disk", code=ErrorCode.INVALID)
     size = parse_size(size, MIN_DISK_BYTES) if size else None
     request = read_request(
-        operations.RestoreRequest, options, disk_storages=dict(pairs), size_bytes=size
+        restore_operations.RestoreRequest, options, disk_storages=dict(pairs), size_bytes=size
     )
-    return call_change(options, operations.restore_backup, request)
+    return call_change(options, restore_operations.restore_backup, request)
 
 
 def restore_over_guest(options: argparse.Namespace) -> int:

@@ -15,8 +15,8 @@ from agent.backup.holding import hold_backups
 from agent.backup.labels import BackupLabel, read_label
 from agent.backup.lookup import find_own_backup
 from agent.backup.model import KINDS, NamedBackup
-from agent.backup.operations import NAMED_TARGET, RestoreRequest, restore_backup, restore_guest
-from agent.backup.options import FROM
+from agent.backup.restore.operations import RestoreRequest, restore_backup, restore_guest
+from agent.backup.options import FROM, NAMED_TARGET
 from agent.backup.replacement.steps import Step, plan_replacement
 from agent.backup.repository import access, editing
 from agent.cluster.names import local_node_name

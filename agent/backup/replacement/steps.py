@@ -6,7 +6,7 @@ from typing import Any
 
 from agent.access.rights import read_rights
 from agent.backup.labels import BackupLabel, read_backup_flags
-from agent.backup.operations import RestoreRequest, restore_backup
+from agent.backup.restore.operations import RestoreRequest, restore_backup
 from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest, Operation, Request

@@ -13,6 +13,7 @@ import pytest
 
 from agent.__main__ import main
 from agent.backup import executor, plan
+from agent.backup.restore import executor as restoring
 from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed
 from agent.core.process import run
@@ -69,7 +70,7 @@ def test_backup_and_restore_preserve_a_tree(root, tmp_path, capsys, seed):
     before = describe_tree(root)
     assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     remove_containers(root.parent)
-    executor.restore_guest("mail", tmp_path, None, "mail")
+    restoring.restore_guest("mail", tmp_path, None, "mail")
     assert describe_tree(root) == before
     # A backup of another test may hold the node's backup lock.
     assert [line for line in capsys.readouterr().err.splitlines() if "waiting" not in line] == []

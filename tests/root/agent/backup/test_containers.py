@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from agent.backup import executor, model
+from agent.backup.restore import executor as restoring
 from agent.backup.checksums import write_checksums
 from agent.core.errors import SlipwayError
 from agent.core.process import run
@@ -32,7 +33,7 @@ def test_a_lost_container_comes_back_with_all_that_belongs_to_its_files(
     assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     assert files(mail) == before and leftovers(disks) == []
     remove(disks)
-    executor.restore_guest("mail", tmp_path, None, "mail")
+    restoring.restore_guest("mail", tmp_path, None, "mail")
     assert files(mail) == before
     assert (LXC_DIR / "mail/config").read_text() == configuration
     assert ContainerMetadata.model_validate_json((LXC_DIR / "mail/slipway.json").read_text()) == (
@@ -55,7 +56,7 @@ def test_a_container_comes_back_to_another_kind_of_storage(
     write_checksums(path.parent)
     with config.PATH.open("a") as settings:
         settings.write(f'[data_pools.fast]\nkind = "directory"\npath = "{disks}"\n')
-    executor.restore_guest("mail", tmp_path, None, "mail", asked)
+    restoring.restore_guest("mail", tmp_path, None, "mail", asked)
     assert files(mail) == before
     assert query.read_container("mail").record.storage == Directory(path=disks)
 
@@ -106,15 +107,15 @@ def test_nothing_is_restored_over_a_container(mail: Path, tmp_path: Path) -> Non
     (mail / "letter").write_text("newer than the backup")
     before = files(mail)
     with pytest.raises(SlipwayError, match="a guest named mail already exists"):
-        executor.restore_guest("mail", tmp_path, None, "mail")
+        restoring.restore_guest("mail", tmp_path, None, "mail")
     # A container that others made.
     (LXC_DIR / "mail/slipway.json").unlink()
     with pytest.raises(SlipwayError, match="named mail already exists"):
-        executor.restore_guest("mail", tmp_path, None, "mail")
+        restoring.restore_guest("mail", tmp_path, None, "mail")
     # Only the disk is left, as where it was replicated to.
     shutil.rmtree(LXC_DIR / "mail")
     with pytest.raises(SlipwayError):
-        executor.restore_guest("mail", tmp_path, None, "mail")
+        restoring.restore_guest("mail", tmp_path, None, "mail")
     assert files(mail) == before
     assert not (LXC_DIR / "mail").exists()
 
@@ -140,7 +141,7 @@ def test_a_backup_that_others_changed_makes_nobody_root(
     record = (backup / "slipway.json").read_text()
     (backup / "slipway.json").write_text(record.replace(str(disks), "/etc"))
     write_checksums(backup)
-    executor.restore_guest("mail", tmp_path, None, "mail")
+    restoring.restore_guest("mail", tmp_path, None, "mail")
     made = (LXC_DIR / "mail/config").read_text()
     assert hook not in made and root not in made and "phys" not in made
     assert all(line in made for line in more)
@@ -153,13 +154,13 @@ def test_a_damaged_definition_is_reported_as_damage(mail: Path, tmp_path: Path) 
     (record,) = tmp_path.glob("container/mail/*/slipway.json")
     record.write_text(record.read_text()[:20])
     with pytest.raises(SlipwayError, match="the backup is damaged"):
-        executor.restore_guest("mail", tmp_path, None, "post")
+        restoring.restore_guest("mail", tmp_path, None, "post")
 
 
 def test_a_copy_needs_a_valid_name(mail: Path, tmp_path: Path) -> None:
     assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     with pytest.raises(SlipwayError, match="name"):
-        executor.restore_guest("mail", tmp_path, None, "post_1")
+        restoring.restore_guest("mail", tmp_path, None, "post_1")
 
 
 def test_what_would_be_done_is_only_told(
@@ -173,11 +174,11 @@ def test_what_would_be_done_is_only_told(
     assert sorted(tmp_path.rglob("*")) == before
     remove(disks)
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(executor, "check_name_free", lambda *_: None)
-        patched.setattr(executor, "find_guests", lambda _identity: {})
+        patched.setattr(restoring, "check_name_free", lambda *_: None)
+        patched.setattr(restoring, "find_guests", lambda _identity: {})
         patched.setattr(executor.local_daemons, "is_cluster_configured", lambda: True)
         print(
-            *executor.restore_guest("mail", tmp_path, None, "mail", dry_run=True).commands, sep="\n"
+            *restoring.restore_guest("mail", tmp_path, None, "mail", dry_run=True).commands, sep="\n"
         )
     assert capsys.readouterr().out.endswith("\nsystemctl start slipway-guests.service || true\n")
     assert not mail.exists()

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from agent.backup import executor, local_guests
+from agent.backup.restore import executor as restoring
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.corosync_conf import READER
@@ -120,9 +121,9 @@ def test_what_is_no_name_or_of_a_later_version_is_refused(tmp_path: Path) -> Non
     backup = tmp_path / "vm/old/20260101T000000Z"
     backup.mkdir(parents=True)
     with pytest.raises(SlipwayError, match=re.escape(problem.partition(": ")[2])):
-        executor.restore_guest("old", tmp_path, None, "../x")
+        restoring.restore_guest("old", tmp_path, None, "../x")
     (backup / schema_version.KEY).write_text("2")
     with pytest.raises(SlipwayError, match="stored as version"):
         print(
-            *executor.restore_guest("old", tmp_path, None, "old", dry_run=True).commands, sep="\n"
+            *restoring.restore_guest("old", tmp_path, None, "old", dry_run=True).commands, sep="\n"
         )

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from agent.backup import executor, files
+from agent.backup.restore import executor as restoring
 from agent.backup.checksums import write_checksums
 from agent.backup.files import UnsafeBackupError
 from agent.core.errors import SlipwayError
@@ -59,7 +60,7 @@ def made(tmp_path):
 
 
 def restore(made):
-    executor.restore_guest("web", made.parents[2], None, "web")
+    restoring.restore_guest("web", made.parents[2], None, "web")
 
 
 @pytest.mark.parametrize("legacy", [False, True])

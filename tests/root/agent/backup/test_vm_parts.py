@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from agent.backup import executor
+from agent.backup.restore import executor as restoring
 from agent.backup import files as backup_files
 from agent.backup import local_guests, virtnbd
 from agent.backup.checksums import write_checksums
@@ -54,8 +55,8 @@ def test_a_vm_keeps_its_firmware_state_password_and_autostart(tmp_path, capsys):
     assert failed == ()
     print(*planned.commands, sep="\n")
     lose_node()
-    print(*executor.restore_guest("win", tmp_path, None, "win", dry_run=True).commands, sep="\n")
-    executor.restore_guest("win", tmp_path, None, "win")
+    print(*restoring.restore_guest("win", tmp_path, None, "win", dry_run=True).commands, sep="\n")
+    restoring.restore_guest("win", tmp_path, None, "win")
     vm = read_vm("win")
     assert firmware.read_state(vm) == STATE and vm.uuid == uuid
     assert "passwd='hunter22'" in vm.xml and "listen='0.0.0.0'" in vm.xml
@@ -73,7 +74,7 @@ def test_a_vm_without_disks_is_backed_up_and_restored(tmp_path):
     run(["virsh", "autostart", "netboot"])
     back_up("netboot", tmp_path)
     lose_node()
-    executor.restore_guest("netboot", tmp_path, None, "netboot")
+    restoring.restore_guest("netboot", tmp_path, None, "netboot")
     assert firmware.read_state(read_vm("netboot")) == STATE
     assert [each.autostart for each in hypervisor.list_domain_definitions()] == [True]
 
@@ -84,7 +85,7 @@ def test_a_copy_gets_the_saved_state_and_the_original_keeps_its_own(tmp_path):
     back_up("win", tmp_path)
     newer = dict.fromkeys(STATE, b"newer")
     firmware.write_state(read_vm("win"), newer)
-    executor.restore_guest("win", tmp_path, None, "copy")
+    restoring.restore_guest("win", tmp_path, None, "copy")
     assert firmware.read_state(read_vm("copy")) == STATE
     assert firmware.read_state(read_vm("win")) == newer
     assert [each.name for each in hypervisor.list_domain_definitions() if each.autostart] == ["win"]
@@ -100,11 +101,11 @@ def test_state_that_a_removed_vm_left_is_replaced_unless_the_restore_fails(tmp_p
     stored.write_text(vm.xml.replace("tpm-crb", "no-such-model"))
     write_checksums(made)
     with pytest.raises(SlipwayError, match="virsh"):
-        executor.restore_guest("win", tmp_path, None, "win")
+        restoring.restore_guest("win", tmp_path, None, "win")
     assert firmware.read_state(vm) == newer
     stored.write_text(vm.xml)
     write_checksums(made)
-    executor.restore_guest("win", tmp_path, None, "win")
+    restoring.restore_guest("win", tmp_path, None, "win")
     assert firmware.read_state(vm) == STATE
 
 
@@ -112,7 +113,7 @@ def test_the_state_of_a_renamed_vm_is_not_overwritten(tmp_path):
     define_windows()
     back_up("win", tmp_path)
     run(["virsh", "domrename", "win", "renamed"])
-    executor.restore_guest("win", tmp_path, None, "win")
+    restoring.restore_guest("win", tmp_path, None, "win")
     old, new = (Vm(hypervisor.read_definition(name)) for name in ("renamed", "win"))
     assert set(firmware.state_files(old).values()).isdisjoint(firmware.state_files(new).values())
 
@@ -122,7 +123,7 @@ def test_a_backup_of_an_earlier_release_restores_what_it_has(tmp_path, capsys, n
     define_windows()
     make_legacy(back_up("win", tmp_path))
     lose_node()
-    executor.restore_guest("win", tmp_path, None, name)
+    restoring.restore_guest("win", tmp_path, None, name)
     assert firmware.read_state(read_vm(name)) == {firmware.VARIABLES: b"boot entries"}
     assert "0.0.0.0" not in read_vm(name).xml
     warnings = capsys.readouterr().err
@@ -134,7 +135,7 @@ def test_a_uefi_vm_that_never_started_is_restored_and_the_tools_warning_shown(tm
     back_up("new", tmp_path)
     assert capsys.readouterr().err.startswith("warning: new: Failed to copy [/var/lib/libvirt/")
     lose_node()
-    executor.restore_guest("new", tmp_path, None, "new")
+    restoring.restore_guest("new", tmp_path, None, "new")
     assert "has no UEFI variables" in capsys.readouterr().err and read_vm("new").name == "new"
 
 
@@ -163,7 +164,7 @@ def test_small_media_and_boot_files_are_restored_and_large_media_ejected(tmp_pat
     define("cloud", DISK + drives, f"<kernel>{kernel}</kernel>")
     back_up("cloud", tmp_path)
     lose_node()
-    executor.restore_guest("cloud", tmp_path, None, "cloud")
+    restoring.restore_guest("cloud", tmp_path, None, "cloud")
     vm = read_vm("cloud")
     files = {
         part.name: part.source.path for part in vm.parts_of(DeviceKind.MEDIA, DeviceKind.HOST_FILE)
@@ -189,7 +190,7 @@ def test_a_lun_is_restored_as_a_disk_of_its_own(tmp_path):
     finally:
         run(["losetup", "--detach", device])
     run(["cmp", made / "sda.copy.data", data])
-    executor.restore_guest("db", tmp_path, None, "copy")
+    restoring.restore_guest("db", tmp_path, None, "copy")
     assert device not in read_vm("copy").xml
     run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", IMAGES / "copy-sda.qcow2", data])
 
@@ -220,7 +221,7 @@ def stopped_under_ha(monkeypatch, tmp_path):
 def test_a_stopped_ha_vm_keeps_its_firmware_state(stopped_under_ha, tmp_path):
     back_up("win", tmp_path)
     corosync_conf.PATH.unlink()
-    executor.restore_guest("win", tmp_path, None, "copy")
+    restoring.restore_guest("win", tmp_path, None, "copy")
     assert firmware.read_state(read_vm("copy")) == STATE
 
 

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from agent.backup import definition, executor, local_guests, plan, vms
+from agent.backup.restore import executor as restoring
 from agent.backup.model import list_all_backups
 from agent.core.errors import SlipwayError
 from agent.core.process import run
@@ -88,7 +89,7 @@ def machines() -> list[str]:
 
 
 def test_a_lost_machine_comes_back_with_all_its_disks(lost: Path) -> None:
-    executor.restore_guest("web", lost, None, "web")
+    restoring.restore_guest("web", lost, None, "web")
     assert machines() == ["web"]
     listed = run(["virsh", "domblklist", "web"]).stdout
     for target in DISKS:
@@ -105,13 +106,13 @@ def test_a_backup_with_a_changed_byte_is_not_restored(lost: Path, tmp_path: Path
     with data.open("r+b") as file:
         os.pwrite(file.fileno(), b"x", 4 << 20)
     with pytest.raises(SlipwayError, match="does not match its checksum"):
-        executor.restore_guest("web", tmp_path, None, "web")
+        restoring.restore_guest("web", tmp_path, None, "web")
     assert machines() == [] and images() == []
 
 
 def test_disks_come_back_to_the_storage_that_is_asked_for(lost: Path) -> None:
     tank = DISKS["vdb"][1].parent
-    executor.restore_guest("web", lost, None, "web", "tank")
+    restoring.restore_guest("web", lost, None, "web", "tank")
     listed = run(["virsh", "domblklist", "web"]).stdout
     for target in DISKS:
         disk = tank / f"web-{target}.qcow2"
@@ -150,7 +151,7 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
     disk.unlink()
     raw.unlink()
     monkeypatch.setattr(local_guests, "_claims", dict)
-    executor.restore_guest("db", tmp_path, None, "db")
+    restoring.restore_guest("db", tmp_path, None, "db")
     for target in ("vda", "vdb"):
         new = IMAGES / f"db-{target}.qcow2"
         run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", new, tmp_path / "db"])
@@ -164,12 +165,12 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
 def test_a_machine_that_is_there_is_not_restored_over(lost: Path) -> None:
     define("web")
     with pytest.raises(SlipwayError, match="a guest named web already exists"):
-        executor.restore_guest("web", lost, None, "web")
+        restoring.restore_guest("web", lost, None, "web")
     # Only its disk is left, under the name that a restored one would get.
     run(["virsh", "undefine", "web"])
     left = IMAGES / "web-vdb.qcow2"
     left.write_text("the only copy")
-    executor.restore_guest("web", lost, None, "web")
+    restoring.restore_guest("web", lost, None, "web")
     assert "/web-vdb-2.qcow2" in run(["virsh", "domblklist", "web"]).stdout
     assert left.read_text() == "the only copy"
 
@@ -205,7 +206,7 @@ def test_firmware_finds_its_variables_again(tmp_path: Path) -> None:
     run(["virsh", "undefine", "efi", "--nvram"])
     assert not variables.exists()
     disk.unlink()
-    executor.restore_guest("efi", tmp_path, None, "efi")
+    restoring.restore_guest("efi", tmp_path, None, "efi")
     assert variables.read_text() == "boot this"
     run(["virsh", "undefine", "efi", "--nvram"])
     run(["umount", tmp_path])

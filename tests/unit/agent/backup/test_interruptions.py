@@ -14,6 +14,7 @@ from types import SimpleNamespace
 import pytest
 
 from agent.backup import executor, vms
+from agent.backup.restore import executor as restoring
 from agent.core import process
 from agent.core.errors import SlipwayError
 from agent.core.process import sh
@@ -116,7 +117,7 @@ class Node:
         return False
 
     def restore(self):
-        executor.restore_guest("web", self.place, None, "web")
+        restoring.restore_guest("web", self.place, None, "web")
 
     def disks(self):
         """What they say, by their names."""

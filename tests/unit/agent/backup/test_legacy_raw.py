@@ -12,6 +12,7 @@ import lz4.frame
 import pytest
 
 from agent.backup import executor, legacy_raw, plan, vms
+from agent.backup.restore import executor as restoring
 from agent.core.process import run
 from agent.node.hypervisor import Pool
 from agent.storage.volumes.query import NodeStorages
@@ -101,7 +102,7 @@ def test_who_restores_is_told_what_is_not_in_the_backup(
     pools = {x: Pool(x, "dir", True, str(tmp_path), 0, 0) for x in ("local", "tank")}
     monkeypatch.setattr(vms, "read_storages", lambda: NodeStorages(pools, {}))
     print(
-        *executor.restore_guest("old", tmp_path, None, "old", "tank", dry_run=True).commands,
+        *restoring.restore_guest("old", tmp_path, None, "old", "tank", dry_run=True).commands,
         sep="\n",
     )
     said = capsys.readouterr()

@@ -12,7 +12,9 @@ from agent.api.backups import restore_steps
 from agent.api.errors import ApiError
 from agent.api.guests import find_guest
 from agent.api.tasks import start_task
-from agent.backup import executor, operations, schedule
+from agent.backup import operations, schedule
+from agent.backup.restore import operations as restore_operations
+from agent.backup.restore import executor as restoring
 from agent.backup.labels import BackupLabel
 from agent.backup.replacement.operations import ReplaceRequest, replace_guest
 from agent.core.caller import Caller, Role, acting_as
@@ -162,7 +164,7 @@ def test_a_protected_guest_is_not_replaced(api):
 
 def test_a_failure_after_the_deletion_names_the_command_that_restores_the_guest(api, monkeypatch):
     api.finish(api.post(DUMP, vmid=MAIL, storage="files"))
-    restore_guest = executor.restore_guest
+    restore_guest = restoring.restore_guest
 
     def restore_only_copies(guest, place, time, name, *more, **options):
         if name == guest:
@@ -170,7 +172,7 @@ def test_a_failure_after_the_deletion_names_the_command_that_restores_the_guest(
         return restore_guest(guest, place, time, name, *more, **options)
 
     with monkeypatch.context() as patch, acting_as(ADMINISTRATOR):
-        patch.setattr(executor, "restore_guest", restore_only_copies)
+        patch.setattr(restoring, "restore_guest", restore_only_copies)
         with pytest.raises(SlipwayError, match="mail was deleted.*No space") as failure:
             call(replace_guest, ReplaceRequest(guest="mail", target="files"))
     assert list(LXC_DIR.iterdir()) == []
@@ -243,8 +245,8 @@ def test_a_pools_user_reaches_only_the_pools_backups(api):
     named = {"guest": "mail", "target": "local", "time": folder.name}
     for caller, operation, request in (
         (office, operations.delete_backup, operations.DeleteRequest(**named)),
-        (office, operations.restore_backup, operations.RestoreRequest(**named, pool="office")),
-        (shop, operations.restore_backup, operations.RestoreRequest(**named, pool="office")),
+        (office, restore_operations.restore_backup, restore_operations.RestoreRequest(**named, pool="office")),
+        (shop, restore_operations.restore_backup, restore_operations.RestoreRequest(**named, pool="office")),
         (shop, operations.create_backups, operations.BackupRequest(target="local", all=True)),
         (
             shop,

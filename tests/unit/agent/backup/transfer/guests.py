@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from agent.backup import operations
+from agent.backup.restore import operations as restore_operations
 from agent.backup.transfer import operations as contents
 from agent.backup.transfer import saving
 from agent.core.process import run
@@ -46,8 +47,8 @@ def back_up(name, target="vault"):
 
 
 def restore(guest, name=None, target="vault", **options):
-    request = operations.RestoreRequest(guest=guest, target=target, name=name, **options)
-    return operations.restore_backup(request)
+    request = restore_operations.RestoreRequest(guest=guest, target=target, name=name, **options)
+    return restore_operations.restore_backup(request)
 
 
 def list_times(target="vault"):

@@ -1,0 +1,1 @@
+"""Restores guests from directories and repositories."""
