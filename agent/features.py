@@ -54,6 +54,7 @@ OPERATIONS = (
     "agent.ha.operations",
     "agent.ha.placement.operations",
     "agent.ha.replication.operations",
+    "agent.ha.transfers.room",
     "agent.importing.operations",
     "agent.lifecycle.adoption.operations",
     "agent.lifecycle.balancing.operations",

@@ -50,17 +50,19 @@ class Space:
     Attributes:
         compresses: Any amount of data may fit.
         growth: The bytes by which it grows automatically.
+        preallocates: Each volume takes its full size at once, so running guests need no reserve.
     """
 
     total: int
     free: int
     compresses: bool = False
     growth: int = 0
+    preallocates: bool = False
 
     @property
     def reserve(self) -> int:
         """The bytes that only running guests may use."""
-        return min(MAX_RESERVE_BYTES, self.total // RESERVE_DIVISOR)
+        return 0 if self.preallocates else min(MAX_RESERVE_BYTES, self.total // RESERVE_DIVISOR)
 
     @property
     def spare(self) -> int:
@@ -76,11 +78,13 @@ class Space:
 class Destination:
     """A storage that is written to.
 
-    `measure` returns None if its space is allocated in advance, or unknown.
+    `measure` returns None if its space is allocated in advance, or unknown. During a write, it is
+    called at most every `shortest_pause` seconds.
     """
 
     name: str
     measure: Callable[[], Space | None]
+    shortest_pause: float = SHORTEST_PAUSE
 
     @classmethod
     def at(cls, folder: Path) -> Destination:
@@ -101,7 +105,7 @@ class Destination:
                 size = estimate()
         if not space.can_hold(size):
             reason = f"only {_format(space.spare)} are free beyond the reserve"
-            if size and space.spare > 0:
+            if size and (space.spare > 0 or not estimate):
                 reason = f"at least {_format(size)} are needed, but {reason}"
             raise self._make_error(reason, space)
 
@@ -125,11 +129,11 @@ class Destination:
         reached: list[Space] = []
 
         def watch() -> None:
-            pause = SHORTEST_PAUSE
+            pause = self.shortest_pause
             while not ended.wait(pause):
                 began, space = time.monotonic(), self._try_to_measure()
                 safe = space.spare / FASTEST_BYTES_PER_SECOND if space else LONGEST_PAUSE
-                pause = max(min(safe, LONGEST_PAUSE), SHORTEST_PAUSE, time.monotonic() - began)
+                pause = max(min(safe, LONGEST_PAUSE), self.shortest_pause, time.monotonic() - began)
                 with lock:
                     if space and space.spare < 0 and not ended.is_set():
                         reached.append(space)
@@ -193,6 +197,13 @@ def _measure_thin(pool: thin.ThinUsage) -> Space:
     unwritten = re.findall(r"(?m)^(?:Dirty|Writeback): +(\d+)", Path("/proc/meminfo").read_text())
     cached = sum(map(int, unwritten)) << 10
     return Space(pool.data, pool.data - pool.data_used - cached, growth=pool.growth)
+
+
+def measure_volume_group(group: str) -> Space:
+    """Measure an LVM volume group, for its thick volumes. Raises SlipwayError."""
+    fields = ("--noheadings", "--units", "b", "--nosuffix", "--options", "vg_size,vg_free")
+    total, free = map(int, run(["vgs", *fields, group], timeout=QUERY_SECONDS).stdout.split())
+    return Space(total, free, preallocates=True)
 
 
 def measure_dataset(dataset: str) -> Space:
