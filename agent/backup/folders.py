@@ -8,6 +8,7 @@ from agent.backup import files
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.node import hypervisor
 from agent.storage import registry
+from agent.storage.mounts import check_mounted
 from agent.storage.reachability import check_share_answers
 
 # The backup directory on a storage, beside the disks.
@@ -18,6 +19,7 @@ def resolve_backup_target(word: str) -> Path:
     """Return the directory of a backup target: a path or a storage name. Raises SlipwayError."""
     if word.startswith("/"):
         check_share_answers(word)
+        check_mounted(Path(word))
         if not Path(word).is_dir():
             raise SlipwayError(
                 "the backup directory does not exist", where=word, code=ErrorCode.NOT_FOUND
@@ -34,6 +36,7 @@ def resolve_backup_target(word: str) -> Path:
         raise SlipwayError(
             "the storage is not mounted", where=f"storage {word}", code=ErrorCode.UNAVAILABLE
         )
+    check_mounted(root)
     files.check_inside_target(root / BACKUP_DIR_NAME, root)
     return root / BACKUP_DIR_NAME
 

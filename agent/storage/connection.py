@@ -11,12 +11,12 @@ from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.node import hypervisor
-from agent.node.storage import MOUNTS, LvmThin
+from agent.node.storage import MOUNTS, Directory, LvmThin
 from agent.node.systemd import Systemd
 from agent.storage import activation, plan, reachability, registry, states
 from agent.storage.images import VmImageDirectoryMount
 from agent.storage.model import Drbd, Nfs, SharedGroup, SharedLvm, Storage, format_location
-from agent.storage.mounts import is_mounted, is_unmounted_share
+from agent.storage.mounts import check_mounted, is_mounted, is_unmounted_share
 from agent.storage.users import load_users, start_waiting_containers
 
 
@@ -38,6 +38,8 @@ def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Pl
         if isinstance(storage, Drbd):
             reason = "this node is not known to have the mirror's current data yet"
         raise StorageUnreachableError(reason, where=f"storage {name}")
+    if isinstance(storage, Directory):
+        check_mounted(storage.path, "path")
     _check_single_use(name, storage)
     state = read_pool_state(name)
     is_active = state.active and not is_unmounted_share(name, storage)

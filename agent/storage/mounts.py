@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import json
 import re
+from collections.abc import Iterator
 from pathlib import Path
 
-from agent.node.storage import MOUNTS
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.process import run
+from agent.node.storage import MOUNTS, Directory
 from agent.storage.model import MountedShare, Storage, ThinPool
 
 TABLE = Path("/proc/self/mounts")
+UNIT_DIR = Path("/etc/systemd/system")
 
 
 def read_mount_sources(table: Path = TABLE) -> dict[Path, str]:
@@ -52,7 +57,45 @@ def is_mounted(name: str, table: Path = TABLE) -> bool:
 
 
 def is_unmounted_share(name: str, storage: Storage | None, table: Path = TABLE) -> bool:
-    """Return whether a share, or the file system of a thin pool, is unmounted. After a boot,
-    libvirt mistakes its empty mount point for the pool.
+    """Return whether a share, or the file system of a thin pool or a directory, is unmounted.
+    After a boot, libvirt mistakes its empty mount point for the pool.
     """
+    if isinstance(storage, Directory):
+        return find_unmounted_point(storage.path, table) is not None
     return isinstance(storage, MountedShare | ThinPool) and not is_mounted(name, table)
+
+
+def check_mounted(path: Path, field: str = "") -> None:
+    """Raise SlipwayError if a write to a path would go to an empty mount point."""
+    if point := find_unmounted_point(path.resolve()):
+        raise SlipwayError(
+            f"{point} is not mounted",
+            where=str(path),
+            hint="Mount it. If it is no longer used, remove its line in /etc/fstab or its unit.",
+            code=ErrorCode.UNAVAILABLE,
+            field=field,
+        )
+
+
+def find_unmounted_point(path: Path, table: Path = TABLE) -> Path | None:
+    """Return the mount point of the file system that should hold a path, if it is not mounted.
+
+    The path's links are not followed, because that could wait for a server that is down.
+    """
+    mounted = {Path("/"), *read_mount_sources(table)}
+    expected = {each.resolve() for each in _list_declared_points() if each not in mounted}
+    for each in (path, *path.parents):
+        if each in mounted:
+            break
+        if each in expected or each.parent == MOUNTS:
+            return each
+    return None
+
+
+def _list_declared_points() -> Iterator[Path]:
+    """Yield the mount points in fstab and in the administrator's mount units."""
+    said = run(["findmnt", "--fstab", "--json", "--output", "TARGET"], check=False).stdout
+    words = [row["target"] or "" for row in json.loads(said or "{}").get("filesystems", ())]
+    for unit in filter(Path.is_file, UNIT_DIR.glob("*.mount")):
+        words += re.findall(r"(?m)^\s*Where\s*=\s*(.*\S)", unit.read_text(errors="replace"))
+    yield from (Path(word) for word in words if word.startswith("/"))

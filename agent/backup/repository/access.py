@@ -14,6 +14,7 @@ from agent.configuration import read_section
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import write_atomically
 from agent.core.template import render
+from agent.storage.mounts import check_mounted
 
 RUNTIME_DIR = Path("/run/slipway/repositories")
 SYSTEM_CERTIFICATES = Path("/etc/ssl/certs/ca-certificates.crt")
@@ -78,6 +79,7 @@ def make_options(*repositories: Repository) -> tuple[str, ...]:
 def _find_directory(settings: Repository) -> Path:
     if settings.storage:
         return resolve_backup_target(settings.storage) / settings.location.partition("/")[2]
+    check_mounted(Path(settings.location), "settings.location")
     return Path(settings.location)
 
 

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import re
 import secrets
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 
 from pydantic import SecretStr
@@ -25,11 +24,7 @@ from agent.configuration import change_section
 from agent.configuration.values import parse_value
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan
-from agent.core.process import run
 from agent.core.progress import warn
-from agent.node.storage import MOUNTS
-
-FSTAB, UNIT_DIR = Path("/etc/fstab"), Path("/etc/systemd/system")
 
 
 class AddedRepository(Plan):
@@ -142,15 +137,6 @@ def delete_entry(name: str, *, dry_run: bool = False) -> Plan:
 
 
 def _check_new_directory(path: Path, *, is_on_storage: bool) -> None:
-    """Only the creation needs this: restic never writes where the repository's files are absent."""
-    for point in _list_mount_points():
-        if path.resolve().is_relative_to(point) and not point.is_mount() and not is_on_storage:
-            raise SlipwayError(
-                "the file system is not mounted",
-                where=str(point),
-                code=ErrorCode.UNAVAILABLE,
-                field="settings.location",
-            )
     if not is_on_storage and not path.parent.is_dir():
         raise SlipwayError(
             "the directory does not exist",
@@ -165,12 +151,3 @@ def _check_new_directory(path: Path, *, is_on_storage: bool) -> None:
             code=ErrorCode.CONFLICT,
             field="settings.location",
         )
-
-
-def _list_mount_points() -> Iterator[Path]:
-    argv = ["findmnt", "--fstab", f"--tab-file={FSTAB}", "--list", "--noheadings", "-o", "TARGET"]
-    words = run(argv, check=False).stdout.splitlines()
-    for unit in filter(Path.is_file, UNIT_DIR.glob("*.mount")):
-        words += re.findall(r"(?m)^Where=(.+)$", unit.read_text())
-    yield from (Path(word.strip()) for word in words if word.startswith("/"))
-    yield from MOUNTS.glob("*")

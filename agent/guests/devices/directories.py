@@ -7,7 +7,6 @@ setuid root for the node's users.
 
 from __future__ import annotations
 
-import json
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -23,7 +22,7 @@ from agent.node import config
 from agent.node.hypervisor import read_directory_pools
 from agent.node.storage import MOUNTS, Directory
 from agent.storage import registry
-from agent.storage.mounts import find_mount, read_mount_sources
+from agent.storage.mounts import find_mount, find_unmounted_point, read_mount_sources
 
 SYSTEM_DIRECTORIES = tuple(
     map(Path, "/boot /dev /etc /proc /root /run /sys /usr /var/cache /var/lib /var/spool".split())
@@ -60,16 +59,10 @@ def find_directory(name: str) -> Path:
         raise _refuse(path, "the directory has the node's own files, or guests' disks", hint)
     if any(path.relative_to(each).parts[0].startswith(STORAGE_CONTENTS) for each in holders):
         raise _refuse(path, "the directory has a storage's disks, images or backups", hint)
-    expected = (*(each for each in holders if each.parent == MOUNTS), *_list_fstab_targets())
-    for point in set(filter(path.is_relative_to, expected)) - read_mount_sources().keys():
+    if point := find_unmounted_point(path):
         # The guest would write to the empty mount point.
         raise _refuse(path, f"{point} is not mounted", code=ErrorCode.UNAVAILABLE)
     return path
-
-
-def _list_fstab_targets() -> list[Path]:
-    said = run(["findmnt", "--fstab", "--json", "--output", "TARGET"], check=False).stdout
-    return [Path(row["target"]) for row in json.loads(said or "{}").get("filesystems", ())]
 
 
 def _list_storage_folders() -> list[Path]:

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from agent.backup import disaster_recovery, schedule
-from agent.backup.repository import access, creation, section
+from agent.backup.repository import access, section
 from agent.configuration import paths
 from agent.core.process import run
 from agent.node.storage import Directory
@@ -62,7 +62,7 @@ def test_a_rejected_repository_changes_nothing(slipway, loopback, tmp_path, word
 
 def test_no_repository_is_created_below_an_empty_mount_point(slipway, tmp_path):
     (tmp_path / "usb").mkdir()
-    creation.FSTAB.write_text(f"LABEL=usb {tmp_path}/usb ext4 noauto 0 0\n")
+    Path("/etc/fstab").write_text(f"LABEL=usb {tmp_path}/usb ext4 noauto 0 0\n")
     assert "not mounted" in slipway.repository("add", "usb", tmp_path / "usb/vault", status=1)
 
 
