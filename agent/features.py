@@ -14,6 +14,7 @@ OPERATIONS = (
     "agent.backup.job_results",
     "agent.backup.name_problems",
     "agent.backup.operations",
+    "agent.backup.recovery_operations",
     "agent.backup.replacement.operations",
     "agent.backup.repository.operations",
     "agent.backup.restore.operations",

@@ -1,8 +1,8 @@
 """Disaster recovery: backs up the cluster's configuration beside the backups of its guests.
 
-The configuration contains secrets, so it is encrypted. Nodes have only the certificate, and the
-administrator keeps the key elsewhere. From a decrypted backup, Slipway prints the commands that the
-administrator runs on new nodes.
+The configuration contains secrets, so it is encrypted: by a repository, or for the backup
+certificate, whose key the administrator keeps elsewhere. From a decrypted backup, Slipway prints
+the commands that the administrator runs on new nodes.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from pydantic import ValidationError
 from agent.access.model import strip_identity
 from agent.access.references import read_definition
 from agent.access.section import SECTION as ACCESS
+from agent.access.sign_in.second_factors import files as second_factors
 from agent.backup import executor
 from agent.backup.files import check_inside_target
 from agent.backup.model import is_backup_name, make_backup_name
@@ -70,6 +71,7 @@ DEFINITIONS_DIR = Path("/var/lib/slipway/definitions")
 CONFIGURATION_NAME = "configuration.toml"
 REPOSITORIES_NAME = "repositories.toml"
 LOCAL_STATE_NAME = "local.json"
+SECOND_FACTORS_NAME = "second-factor"
 # These sections of the shared configuration are restored by their own commands.
 SEPARATE_SECTIONS = ("storages", "backup-jobs", REPOSITORIES.name)
 
@@ -106,8 +108,8 @@ def sync_encryption_certificate(texts: Mapping[str, str]) -> None:
 def _require_certificate() -> None:
     if not CERTIFICATE.exists():
         raise SlipwayError(
-            "no backup encryption certificate is configured",
-            hint="create a key pair (see docs/backup.md), then run: slipway backup key CERTIFICATE",
+            "the settings contain secrets, and no backup encryption certificate is configured",
+            hint="Back up to a repository, or run: slipway backup key CERTIFICATE",
             code=ErrorCode.CONFLICT,
         )
 
@@ -116,7 +118,18 @@ def write_encrypted_settings(path: Path) -> None:
     """Encrypt the configuration of this node and its cluster to a file. Raises SlipwayError."""
     _require_certificate()
     how = ("-binary", "-aes-256-gcm", "-outform", "DER", "-out", path, CERTIFICATE)
-    run(["openssl", "cms", "-encrypt", *how], input=_archive(_files()))
+    run(["openssl", "cms", "-encrypt", *how], input=archive_settings())
+
+
+def archive_settings() -> bytes:
+    """Return the configuration with its secrets as a tar archive. Raises SlipwayError."""
+    return _archive(_files())
+
+
+def list_saved_times(place: Path) -> list[str]:
+    """Return the times of this node's settings in a directory, oldest first."""
+    paths = (place / "cluster" / local_node_name()).glob(f"*{ARCHIVE_SUFFIX}")
+    return sorted(path.stem for path in paths if is_backup_name(path.stem))
 
 
 def back_up_configuration(place: Path, keep: int) -> Path:
@@ -125,9 +138,7 @@ def back_up_configuration(place: Path, keep: int) -> Path:
     folder = place / "cluster" / local_node_name()
     check_inside_target(folder, place)
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    before = sorted(
-        path.stem for path in folder.glob(f"*{ARCHIVE_SUFFIX}") if is_backup_name(path.stem)
-    )
+    before = list_saved_times(place)
     made = folder / f"{make_backup_name(datetime.now(UTC), before)}{ARCHIVE_SUFFIX}"
     # The name is random, so it cannot be a planted symbolic link that openssl would follow.
     partial = temporary_path(made)
@@ -146,6 +157,8 @@ def _files() -> dict[str, bytes]:
     found = {
         f"{path.parent.name}/{path.name}": path.read_bytes() for path in paths if path.is_file()
     }
+    for user, secret in second_factors.read_secrets().items():
+        found[f"{SECOND_FACTORS_NAME}/{user}"] = secret.encode()
     state = LocalState(node=local_node_name(), records=_read_local_schedules())
     if local_daemons.is_cluster_configured():
         found["cib.xml"] = run(["cibadmin", "--query"]).stdout.encode()
@@ -208,6 +221,7 @@ def build_recovery_commands(folder: Path, place: str) -> tuple[str, ...]:
         # This replaces the repository from which the guests are restored, which may be a copy.
         *_apply_configuration(folder / REPOSITORIES_NAME),
         *_schedules(texts),
+        *_second_factors(folder / SECOND_FACTORS_NAME),
         *_tokens(texts, folder),
     )
 
@@ -369,6 +383,12 @@ def _cluster(cib: ElementTree.Element, restorer: _GuestRestorer) -> Iterator[str
                 if one.max_restarts is not None:
                     options += ["--max-restarts", str(one.max_restarts)]
                 yield shlex.join(["slipway", "ha", "add", name, *options])
+
+
+def _second_factors(folder: Path) -> Iterator[str]:
+    if folder.is_dir():
+        yield "# on one node"
+        yield shlex.join(["slipway", "sign-in", "restore", str(folder)])
 
 
 def _tokens(texts: Mapping[str, str], folder: Path) -> Iterator[str]:

@@ -6,20 +6,20 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Annotated
 
 from pydantic import Field, PositiveInt
 
 from agent.access.scopes import SHARED, GuestsScope, ListScope, Visibility
-from agent.backup import disaster_recovery, executor, failures, schedule, status
+from agent.backup import executor, failures, schedule, status
 from agent.backup.folders import resolve_backup_target
 from agent.backup.job_references import check_schedule_references
 from agent.backup.model import DEFAULT_RETENTION, KEEP_ALL, BackupKind, list_all_backups
 from agent.backup.options import FROM, KEEP, KIND, NAMED_TARGET, TO
 from agent.backup.plan import plan_delete_backup
-from agent.backup.repository import access, editing, settings_backup, snapshots
+from agent.backup.repository import access, editing, snapshots
 from agent.backup.section import SECTION, BackupJob
+from agent.backup.settings import save_settings
 from agent.backup.transfer import executor as transfer
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
@@ -29,7 +29,7 @@ from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError, blaming
 from agent.core.lock import file_lock
 from agent.core.obstacle import describe_error_with_remedy
-from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
+from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
 from agent.core.progress import report_output, warn
 from agent.core.request_fields import OPEN, Open, Option, Restriction
 from agent.definitions.owner import locate_guest
@@ -56,10 +56,7 @@ class BackupRequest(ChangeRequest):
     cluster: Annotated[
         bool,
         Restriction("backing up the cluster's settings"),
-        Option(
-            "also back up the node's and the cluster's settings; --all implies this after "
-            "`slipway backup key`"
-        ),
+        Option("also back up the node's and the cluster's settings; --all implies this"),
     ] = False
     here: Annotated[bool, OPEN, Option("skip guests that belong to other nodes")] = False
     forward: Open[bool] = True
@@ -83,25 +80,6 @@ class TargetRequest(Request):
     """A backup target: a directory or a storage."""
 
     target: Annotated[str, FROM]
-
-
-class RecoveryRequest(TargetRequest):
-    """`folder` has the decrypted settings."""
-
-    folder: Path
-
-
-class ExtractionRequest(RecoveryRequest):
-    """`key` is the certificate's private key. The default `time` is that of the newest settings."""
-
-    key: Secret
-    time: str | None = None
-
-
-class CertificateRequest(Request):
-    """A certificate in PEM format. It is not logged, because the file may include its key."""
-
-    certificate: Secret
 
 
 class ScheduleRequest(ChangeRequest):
@@ -205,7 +183,7 @@ def _has_unused_retention(target: str, keep: int) -> bool:
 
 
 def _back_up_here(request: BackupRequest) -> Plan:
-    settings = request.cluster or (request.all and disaster_recovery.CERTIFICATE.exists())
+    settings = request.cluster or request.all
     own = executor.list_guests_to_back_up() if request.all or request.here else {}
     names = [name for name in request.guests if name in own or not request.here]
     names = sorted(own) if request.all else names
@@ -221,8 +199,7 @@ def _back_up_here(request: BackupRequest) -> Plan:
         failed = executor.back_up_guests(names, place, request.keep, notes=request.notes)
     _record_result(request.target, names, dict(line.split(": ", 1) for line in failed))
     if settings:
-        with uninterruptible():
-            disaster_recovery.back_up_configuration(place, request.keep)
+        failed += save_settings(request.target, request.keep, required=request.cluster)
     return _return_unless_failed(Plan(), failed)
 
 
@@ -235,7 +212,7 @@ def _back_up_to_repository(request: BackupRequest, names: list[str], *, settings
         failed = transfer.back_up_guests(names, restic, request.notes)
     _record_result(request.target, names, dict(line.split(": ", 1) for line in failed))
     if settings:
-        settings_backup.back_up_settings(restic)
+        failed += save_settings(request.target, request.keep, required=request.cluster)
     return _return_unless_failed(Plan(), failed)
 
 
@@ -304,29 +281,6 @@ def _keep_status(found: status.BackupStatus, visible: Visibility) -> object:
 def read_status(_request: Request) -> status.BackupStatus:
     """Return the backup status of each guest of this node."""
     return status.read_backup_status()
-
-
-@operation("backup.key", role=Role.ADMINISTRATOR, changes=True)
-def store_certificate(request: CertificateRequest) -> None:
-    """Store the certificate that encrypts backups of settings."""
-    disaster_recovery.set_backup_encryption_cert(request.certificate.get_secret_value())
-
-
-@operation("backup.recover.extract", role=Role.ADMINISTRATOR, changes=True)
-def extract_settings(request: ExtractionRequest) -> None:
-    """Decrypt the settings in a repository to a new directory."""
-    restic, key = access.open_repository(request.target), request.key.get_secret_value()
-    settings_backup.extract_settings(restic, key, request.time, request.folder)
-
-
-@operation("backup.recover", role=Role.ADMINISTRATOR, changes=False)
-def list_recovery_commands(request: RecoveryRequest) -> tuple[str, ...]:
-    """Return the commands for disaster recovery."""
-    if not request.folder.is_dir():
-        raise SlipwayError(
-            "the directory does not exist", where=str(request.folder), code=ErrorCode.NOT_FOUND
-        )
-    return disaster_recovery.build_recovery_commands(request.folder, request.target)
 
 
 @operation("backup.schedule.list", role=Role.VIEWER, changes=False)

@@ -10,8 +10,9 @@ from pathlib import Path
 from pydantic import SecretStr
 
 from agent.backup import operations
-from agent.backup.restore import operations as restore_operations
+from agent.backup import recovery_operations as recovery
 from agent.backup.replacement.operations import ReplaceRequest, replace_guest
+from agent.backup.restore import operations as restore_operations
 from agent.backup.status import GuestBackupStatus
 from agent.commands import backup_contents, backup_jobs, backup_repository
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
@@ -189,7 +190,8 @@ def _add_disaster_recovery(actions: Subcommands) -> None:
         "key",
         "set the certificate that encrypts backups of settings",
         "Set the certificate that encrypts backups of the node's and the cluster's settings, "
-        "which contain secrets. Keep its private key outside the cluster.",
+        "which contain secrets. A directory or a storage needs it to hold them; a repository "
+        "does not. Keep its private key outside the cluster.",
         "slipway backup key backup.crt",
     )
     parser.add_argument(
@@ -206,15 +208,16 @@ def _add_disaster_recovery(actions: Subcommands) -> None:
         "recover",
         "print the commands for disaster recovery",
         "Print the commands that restore the guests, storages, HA groups, replication jobs and "
-        "schedules of a lost cluster on new nodes. Nothing is run. With --key, the newest settings "
-        "in a repository are first decrypted to FOLDER, which must not exist.",
-        "slipway backup recover settings --from nas",
+        "schedules of a lost cluster on new nodes. Nothing is run. If FOLDER does not exist, the "
+        "newest settings in a repository are first decrypted to it. That needs --key if the lost "
+        "cluster had a backup certificate.",
+        "slipway backup recover found --from vault",
     )
     parser.add_argument(
         "folder", type=Path, metavar="FOLDER", help="directory with the decrypted settings"
     )
     backup_repository.add_key_option(parser)
-    parser.add_argument("--time", help="with --key, the time of the settings; default: the newest")
+    parser.add_argument("--time", help="time of the settings to decrypt; default: the newest")
     add_request_options(parser, operations.TargetRequest)
     add_node_option(parser)
     set_handler(parser, print_recovery_commands)
@@ -258,22 +261,25 @@ def _list_guests_of_unknown_state(options: argparse.Namespace) -> str:
 
 def set_encryption_certificate(options: argparse.Namespace) -> int:
     """Store the certificate that encrypts backups of settings."""
-    request = operations.CertificateRequest(
-        certificate=SecretStr(read_pem_file(options.certificate))
-    )
-    call_operation(options, operations.store_certificate, request)
+    request = recovery.CertificateRequest(certificate=SecretStr(read_pem_file(options.certificate)))
+    call_operation(options, recovery.store_certificate, request)
     return 0
 
 
 def print_recovery_commands(options: argparse.Namespace) -> int:
     """Print the commands for disaster recovery."""
-    if key := backup_repository.read_key(getattr(options, "key", None)):
-        extraction = operations.ExtractionRequest(
-            folder=options.folder.absolute(), target=options.place, key=key, time=options.time
-        )
-        call_operation(options, operations.extract_settings, extraction)
-    request = operations.RecoveryRequest(folder=options.folder.absolute(), target=options.place)
-    lines = call_operation(options, operations.list_recovery_commands, request)
+    folder, key = options.folder.absolute(), backup_repository.read_key(options.key)
+    request = recovery.RecoveryRequest(folder=folder, target=options.place)
+    extraction = recovery.ExtractionRequest(**dict(request), key=key, time=options.time)
+    if key or options.time:
+        call_operation(options, recovery.extract_settings, extraction)
+    try:
+        lines = call_operation(options, recovery.list_recovery_commands, request)
+    except SlipwayError as error:
+        if error.field != "folder":
+            raise
+        call_operation(options, recovery.extract_settings, extraction)
+        lines = call_operation(options, recovery.list_recovery_commands, request)
     print("\n".join(lines))
     return 0
 

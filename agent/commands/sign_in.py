@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import sys
+from pathlib import Path
 
 from agent.access.sign_in import operations
 from agent.access.sign_in.second_factors.operations import synchronize_secrets
@@ -75,6 +76,17 @@ def add_parser(commands: Subcommands) -> None:
 
     parser = add_command(
         actions,
+        "restore",
+        "restore TOTP secrets from a backup of the settings",
+        "Give all members the TOTP secrets of a lost cluster or node, so that the users' "
+        "authenticator apps work again. An account that has another secret keeps it.",
+        "slipway sign-in restore found/second-factor",
+    )
+    parser.add_argument("folder", type=Path, metavar="FOLDER", help="directory with the secrets")
+    set_handler(parser, restore_totp_secrets)
+
+    parser = add_command(
+        actions,
         "sync",
         INTERNAL,
         "Synchronize this node's TOTP secrets with the cluster. A service runs this.",
@@ -118,6 +130,14 @@ def show_accounts(options: argparse.Namespace) -> int:
 def share_totp_secret(options: argparse.Namespace) -> int:
     """Give an account's TOTP secret to all members."""
     call_operation(options, operations.share_account, operations.AccountRequest(user=options.user))
+    return 0
+
+
+def restore_totp_secrets(options: argparse.Namespace) -> int:
+    """Restore the TOTP secrets in a backup of the settings."""
+    request = operations.RestoreRequest(folder=options.folder.absolute())
+    for user in call_operation(options, operations.restore_accounts, request):
+        print(f"Restored the TOTP secret of {user}.")
     return 0
 
 

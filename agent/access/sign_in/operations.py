@@ -18,6 +18,8 @@ from agent.access.sign_in.second_factors.model import (
     Fingerprints,
     Removal,
     find_record,
+    is_account_file,
+    is_intact,
     take_fingerprints,
 )
 from agent.access.sign_in.second_factors.sync import synchronize
@@ -38,6 +40,12 @@ class AccountRequest(Request):
     """The name of a local or directory account."""
 
     user: AccountName
+
+
+class RestoreRequest(Request):
+    """A directory with a file for each account, as in a backup of the settings."""
+
+    folder: Path
 
 
 class NewSecondFactor(LenientModel):
@@ -112,6 +120,45 @@ def share_account(request: AccountRequest) -> None:
         if snapshot.cluster:
             members.publish_secret(snapshot.store, user)
     _notify_members()
+
+
+@operation("sign-in.restore", role=Role.ROOT, changes=True)
+def restore_accounts(request: RestoreRequest) -> tuple[str, ...]:
+    """Give all members the saved secrets of accounts that have none, and return those accounts."""
+    saved, restored = _read_saved_secrets(request.folder), []
+    with files.lock_secrets():
+        snapshot = store.read_snapshot(for_change=True)
+        _catch_up()
+        present = files.read_secrets()
+        for user, text in saved.items():
+            account = find_record(user).read(snapshot.store.texts()) if snapshot.cluster else None
+            own = take_fingerprints(present.get(user, text))
+            if (account and account.shared) or own.secret != take_fingerprints(text).secret:
+                warn(f"{user} has a second factor, which is kept")
+                continue
+            # An interrupted run may have written the file without sharing it.
+            if user not in present:
+                files.replace_secret(user, None, text)
+            if snapshot.cluster:
+                members.publish_secret(snapshot.store, user)
+            restored.append(user)
+    _notify_members()
+    return tuple(restored)
+
+
+def _read_saved_secrets(folder: Path) -> dict[str, str]:
+    paths = (x for x in sorted(folder.glob("*")) if x.is_file() and is_account_file(x.name))
+    texts = {path.name: path.read_text(errors="replace") for path in paths}
+    if not any(map(is_intact, texts.values())):
+        raise SlipwayError(
+            "the directory has no TOTP secrets",
+            where=str(folder),
+            hint="Name the directory second-factor in the decrypted settings.",
+            code=ErrorCode.NOT_FOUND,
+        )
+    for user in (user for user, text in texts.items() if not is_intact(text)):
+        warn(f"the saved second factor of {user} is damaged; run: slipway sign-in enrol {user}")
+    return {user: text for user, text in texts.items() if is_intact(text)}
 
 
 @operation("sign-in.remove", role=Role.ADMINISTRATOR, changes=True)

@@ -1,4 +1,8 @@
-"""The encrypted settings of a node and its cluster, as snapshots of a repository."""
+"""The settings of a node and its cluster, as snapshots of a repository.
+
+The repository's password protects them. If there is a backup certificate, they are also encrypted
+for that, so that no node can read them.
+"""
 
 from __future__ import annotations
 
@@ -15,22 +19,35 @@ from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.progress import report_note
 
 GROUP_PREFIX = "cluster/"
-FILE_NAME = f"settings{disaster_recovery.ARCHIVE_SUFFIX}"
+SEALED_NAME, PLAIN_NAME = f"settings{disaster_recovery.ARCHIVE_SUFFIX}", "settings.tar"
+# It marks a snapshot that has PLAIN_NAME.
+PLAIN_TAG = "plain"
 
 
 def back_up_settings(restic: Restic) -> None:
-    """Save the settings, encrypted for the backup certificate. Raises SlipwayError."""
+    """Save the settings. Raises SlipwayError."""
     restic.check_writable()
     group = GROUP_PREFIX + local_node_name()
-    with TemporaryDirectory() as folder:
-        disaster_recovery.write_encrypted_settings(Path(folder, FILE_NAME))
-        sealing.seal_password(restic)
+    with TemporaryDirectory(dir=keys.RAM_DIR) as folder:
+        if disaster_recovery.CERTIFICATE.exists():
+            disaster_recovery.write_encrypted_settings(Path(folder, SEALED_NAME))
+            sealing.seal_password(restic)
+            source = [SEALED_NAME]
+        else:
+            Path(folder, PLAIN_NAME).write_bytes(disaster_recovery.archive_settings())
+            source = [f"--tag={PLAIN_TAG}", PLAIN_NAME]
         time = snapshots.make_snapshot_name(restic, group)
         arguments = snapshots.make_backup_arguments(group, time, 1)
-        snapshots.create_snapshot(restic, [*arguments, FILE_NAME], cwd=Path(folder))
+        snapshots.create_snapshot(restic, [*arguments, *source], cwd=Path(folder))
 
 
-def extract_settings(restic: Restic, key: str, time: str | None, folder: Path) -> None:
+def list_saved_times(restic: Restic) -> list[str]:
+    """Return when this node's complete settings were saved. Raises SlipwayError."""
+    group = GROUP_PREFIX + local_node_name()
+    return [x.made for x in snapshots.list_snapshots(restic) if x.group == group and x.is_complete]
+
+
+def extract_settings(restic: Restic, key: str | None, time: str | None, folder: Path) -> None:
     """Decrypt the settings of this time, or the newest, to a new folder. Raises SlipwayError."""
     saved = [
         each
@@ -45,17 +62,7 @@ def extract_settings(restic: Restic, key: str, time: str | None, folder: Path) -
             code=ErrorCode.NOT_FOUND,
         )
     newest = matching[-1]
-    with TemporaryDirectory() as temporary:
-        encrypted = Path(temporary, FILE_NAME)
-        restic.run(
-            "dump", *restic.choose_reading_options(), f"--target={encrypted}", newest.id, FILE_NAME
-        )
-        try:
-            data = keys.decrypt_with_key(encrypted.read_bytes(), key)
-        except CommandFailed:
-            raise SlipwayError(
-                f"the key does not decrypt the settings from {newest.time}", code=ErrorCode.INVALID
-            ) from None
+    data = _read_archive(restic, newest, key)
     folder.mkdir(mode=0o700)
     try:
         with tarfile.open(fileobj=io.BytesIO(data)) as archive:
@@ -64,3 +71,28 @@ def extract_settings(restic: Restic, key: str, time: str | None, folder: Path) -
         raise SlipwayError(f"the backup of the settings is invalid: {error}") from None
     node = newest.group.removeprefix(GROUP_PREFIX)
     report_note(f"decrypted the settings that {node} saved at {newest.time} to {folder}")
+
+
+def _read_archive(restic: Restic, snapshot: snapshots.Snapshot, key: str | None) -> bytes:
+    if PLAIN_TAG in snapshot.tags:
+        return _read_file(restic, snapshot, PLAIN_NAME)
+    if key is None:
+        raise SlipwayError(
+            f"the settings from {snapshot.time} are encrypted for the backup certificate",
+            hint="Add --key with its private key, such as backup.key.",
+            code=ErrorCode.INVALID,
+        )
+    encrypted = _read_file(restic, snapshot, SEALED_NAME)
+    try:
+        return keys.decrypt_with_key(encrypted, key)
+    except CommandFailed:
+        raise SlipwayError(
+            f"the key does not decrypt the settings from {snapshot.time}", code=ErrorCode.INVALID
+        ) from None
+
+
+def _read_file(restic: Restic, snapshot: snapshots.Snapshot, name: str) -> bytes:
+    with TemporaryDirectory(dir=keys.RAM_DIR) as folder:
+        path = Path(folder, name)
+        restic.run("dump", *restic.choose_reading_options(), f"--target={path}", snapshot.id, name)
+        return path.read_bytes()
