@@ -53,7 +53,7 @@ def test_a_repository_is_managed_and_its_backup_restored(node: Node, page: Cockp
     page.fill(name="vault", kind="directory", location="/srv/vault", keep_daily="7")
     page.click("dialog-submit")
     page.shows("dialog-form", "needs a password or a backup certificate", LIMIT)
-    page.fill(password=SECRET)
+    page.fill(password=SECRET, again=SECRET)
     page.screenshot("repository-add")
     assert SECRET not in page.expand("dialog-form")
     submit(page, "Added the repository")

@@ -82,6 +82,7 @@ def list_storage_forms():
                 name="vault",
                 location="storage:nas/vault",
                 password="s3cret",
+                again="s3cret",
             ),
             use(
                 "repository-vault edit",

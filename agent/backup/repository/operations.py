@@ -174,7 +174,8 @@ def remove_repository(request: RepositoryRequest) -> Plan:
     if jobs := [name for name, job in read_section(JOBS).items() if job.to == request.name]:
         raise SlipwayError(
             f"these schedules back up to the repository {request.name}: {', '.join(jobs)}",
-            hint=f"Run: slipway backup job delete {jobs[0]}",
+            hint="First delete them, or give them another target: "
+            f"slipway backup job set {jobs[0]} --to TARGET",
             code=ErrorCode.CONFLICT,
         )
     plan = creation.delete_entry(request.name, dry_run=request.dry_run)

@@ -1,7 +1,7 @@
 /* The age of each guest's last backup. Guests that no job protects come first. */
 
 import { actionColumn, adminButton, formItem } from "../cluster/controls.js";
-import { guests, nodes } from "../core/cluster.js";
+import { findGuest, guests, nodes } from "../core/cluster.js";
 import { count, duration } from "../core/format.js";
 import { query } from "../core/store.js";
 import { backupForm } from "../guest/backups.js";
@@ -10,7 +10,7 @@ import { alert, card, failure, label, link, spinner } from "../widgets/basic.js"
 import { table } from "../widgets/table.js";
 import { backupJobForm, listChoices, queryJobs } from "./jobs.js";
 
-/** @typedef {Omit<GuestBackupStatus, "kind"> & { kind: string, name: string, node: string }} Row */
+/** @typedef {Omit<GuestBackupStatus, "kind"> & { kind: string, name: string, node: string, isOptional: boolean }} Row */
 
 /** @param {string} guest
  * @param {Result<"backup.schedule.list">} jobs
@@ -24,6 +24,20 @@ export const addToJobForm = (guest, jobs) => ({
     },
 });
 
+/** @param {{ kind: string, name: string }} guest
+ * @param {boolean} isOptional
+ * @returns {Form} */
+export const markOptionalForm = ({ kind, name }, isOptional) => ({
+    title: isOptional ? `Mark ${name} as needing no backup?` : `Mark ${name} as needing a backup?`, submit: "Mark", success: `Saved ${name}`,
+    text: isOptional ? `No alert will be raised although ${name} is in no backup job.` : `An alert will be raised while ${name} is in no backup job.`,
+    operation: kind === "vm" ? "vm.set" : "container.set", request: { name, backup_optional: isOptional },
+});
+
+/** @param {Row} row */
+function describeJobs({ schedules, isOptional }) {
+    return schedules.join(", ") || (isOptional ? "needs no backup" : label("orange", "in no job"));
+}
+
 /** @param {Row} row */
 function describeAge({ schedules, age, late, very_late: veryLate }) {
     if (age === null)
@@ -34,18 +48,24 @@ function describeAge({ schedules, age, late, very_late: veryLate }) {
 /** @param {Row} row */
 function listItems(row) {
     const jobs = queryJobs().value?.filter(one => !row.schedules.includes(one.name) && one.job.guests.length > 0) ?? [];
-    return [formItem("run", "Back up now", () => backupForm(row, offerOf(row))), jobs.length > 0 && formItem("add", "Add to a job", () => addToJobForm(row.name, jobs))];
+    const canMark = !row.schedules.length && !findGuest(row.kind, row.name)?.template;
+    return [
+        formItem("run", "Back up now", () => backupForm(row, offerOf(row))), jobs.length > 0 && formItem("add", "Add to a job", () => addToJobForm(row.name, jobs)),
+        canMark && formItem("mark", row.isOptional ? "Needs a backup" : "Needs no backup", () => markOptionalForm(row, !row.isOptional)),
+    ];
 }
 
 export function coverageTab() {
     const answers = nodes().map(({ name }) => ({ node: name, ...query("backup.status", {}, { node: name, seconds: 60 }) }));
     const places = new Map(guests().map(guest => [guest.id, guest.node]));
+    const optional = new Set(nodes().flatMap(({ name }) => query("backup.coverage", {}, { node: name, seconds: 60 }).value?.optional ?? []));
     /** @type {Row[]} */
     const rows = answers.flatMap(({ node, value }) => (value?.guests ?? []).map(
         row => ({ ...row, name: row.guest, node, kind: row.kind === "machine" ? "vm" : row.kind })))
+            .map(row => ({ ...row, isOptional: optional.has(`${row.kind}-${row.name}`) }))
             // The previous node of a guest may not have been asked again yet.
             .filter(row => (places.get(`${row.kind}-${row.name}`) ?? row.node) === row.node);
-    const unprotected = rows.filter(row => !row.schedules.length).length;
+    const unprotected = rows.filter(row => !row.schedules.length && !row.isOptional).length;
     /** @param {Row} row */
     const key = row => `coverage-${row.kind}-${row.name}`;
     return card(
@@ -58,7 +78,7 @@ export function coverageTab() {
             columns: [
                 { title: "Guest", cell: row => link(row.name, ["guests", row.kind, row.name, "backups"]), sort: row => row.name },
                 { title: "Node", cell: row => row.node, sort: row => row.node },
-                { title: "Jobs", cell: row => row.schedules.join(", ") || label("orange", "in no job"), sort: row => `${row.schedules.length} ${row.name}` },
+                { title: "Jobs", cell: describeJobs, sort: row => `${row.schedules.length + Number(row.isOptional)} ${row.name}` },
                 { title: "Last backup in a job's target", cell: describeAge, sort: row => row.age ?? Number.MAX_VALUE },
                 actionColumn(key, row => row.name, listItems),
             ],

@@ -65,26 +65,66 @@ function settingOptions(settings, secret) {
     return { ...given, ca_certificate: given.ca_certificate && "ca.crt", secret_file: secret && "-" };
 }
 
+function locationFields(kind, usual = "storage", location = undefined) {
+    const [place, ...login] = connectionFields(kind, {});
+    return [
+        {
+            name: "kind", label: "Type", type: "select", value: usual, required: true, half: true,
+            options: Object.entries(LOCATIONS).map(([value, { title }]) => ({ value, label: title })),
+        },
+        { ...place, value: kind === usual ? location : undefined, follow: true }, ...login,
+    ];
+}
+
+/* The nodes would use a mistyped password without complaint, until they are lost. */
+function passwordFields(password, more) {
+    return [
+        { name: "password", label: "Encryption password", type: "password", half: true, ...more },
+        {
+            name: "again", label: "Repeat the password", type: "password", half: true, required: Boolean(password),
+            validate: text => text !== password && "The passwords differ.",
+        },
+    ];
+}
+
+const describeCreation = ({ settings, secret, password }) => ["backup repository create", {
+    ...settingOptions(settings, secret), password_file: password && (secret ? "password.txt" : "-"), hide_password: !password,
+}];
+
+/** The first repository with its job.
+ * @param {string | undefined} storage A shared storage that holds files.
+ * @returns {Form} */
+export const setUpBackupsForm = storage => ({
+    title: "Set up backups", submit: "Set up", success: "Added the repository vault and the job nightly",
+    text: "This creates the encrypted repository vault, and the job nightly, which backs up all guests and the settings to it. " +
+        "Choose a location that would survive the loss of the guests' disks.",
+    fields: ({ kind, password }) => [
+        ...locationFields(kind, storage ? "storage" : "directory", storage && `storage:${storage}/vault`),
+        ...passwordFields(password, { required: true, help: "Keep it outside the cluster. If all nodes are lost, nothing can be restored without it." }),
+        { name: "calendar", label: "Schedule", value: "02:00", required: true, half: true, help: "A systemd calendar event, such as Sat 03:00." },
+    ],
+    steps({ kind: _kind, again: _again, secret, password, calendar, ...given }) {
+        const request = { name: "vault", settings: Object.fromEntries(Object.entries(given).filter(([, value]) => value)), secret, password };
+        return [
+            { operation: "backup.repository.add", request, command: describeCreation(request) },
+            { operation: "backup.schedule", request: { name: "nightly", calendar, target: "vault" }, command: ["backup job create"] },
+        ];
+    },
+});
+
 /* choices: { members, others }, the names of the nodes and of the other repositories. */
 export const addRepositoryForm = choices => ({
     title: "Add a backup repository", submit: "Add", success: "Added the repository", operation: "backup.repository.add",
-    fields: ({ kind, append_only: isAppendOnly }) => [
+    fields: ({ kind, password, append_only: isAppendOnly }) => [
         nameField(choices.others, { half: true }),
-        {
-            name: "kind", label: "Type", type: "select", value: "storage", required: true, half: true,
-            options: Object.entries(LOCATIONS).map(([value, { title }]) => ({ value, label: title })),
-        },
-        ...connectionFields(kind, {}),
-        {
-            name: "password", label: "Encryption password", type: "password",
+        ...locationFields(kind),
+        ...passwordFields(password, {
             help: "Keep it outside the cluster. If the cluster has a backup certificate, a new repository needs none: the certificate's key opens it.",
-        },
+        }),
         ...maintenanceFields(choices, {}, isAppendOnly),
     ],
-    request: (_values, { name, kind: _kind, secret, password, ...changed }) => ({ name, settings: toSettings(changed), secret, password }),
-    command: ({ settings, secret, password }) => ["backup repository create", {
-        ...settingOptions(settings, secret), password_file: password && (secret ? "password.txt" : "-"), hide_password: !password,
-    }],
+    request: (_values, { name, kind: _kind, again: _again, secret, password, ...changed }) => ({ name, settings: toSettings(changed), secret, password }),
+    command: describeCreation,
 });
 
 /* In the following forms, the first argument is an element of the result of backup.repository.list. */

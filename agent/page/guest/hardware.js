@@ -61,6 +61,7 @@ export const optionsForm = (guest, { metadata, start_at_boot: atBoot, hardware, 
         hardware && { name: "display", label: "Display", type: "select", options: [...new Set(["vnc", "spice", "none", hardware.display])], value: hardware.display, required: true, half: true },
         hardware && { name: "agent", label: "Channel for the QEMU guest agent", type: "checkbox", value: devices.agent },
         { name: "protected", label: "Protect the guest and its disks against deletion", type: "checkbox", value: metadata.protected },
+        { name: "backup_optional", label: "Needs no backup", type: "checkbox", value: metadata.backup_optional, help: "No alert is raised if the guest is in no backup job." },
     ],
     request: (_values, { boot, display, agent, ...common }) => ({ name: guest.name, ...common, ...hardware && { hardware: { boot, display }, devices: { agent } } }),
 });
@@ -116,7 +117,7 @@ function optionsCard(guest, settings) {
         ["Start at boot", guest.ha ? "HA decides" : yesNo(settings.start_at_boot)],
         metadata.start_order > 0 && ["Start order", `${metadata.start_order}, then ${metadata.start_delay} s delay`],
         hardware && ["Boot order", hardware.boot.join(", ") || "set for each device"], hardware && ["Display", hardware.display],
-        hardware && ["Guest agent", yesNo(devices.agent)], ["Protected", yesNo(metadata.protected)],
+        hardware && ["Guest agent", yesNo(devices.agent)], ["Protected", yesNo(metadata.protected)], metadata.backup_optional && ["Needs a backup", yesNo(false)],
     ]));
 }
 

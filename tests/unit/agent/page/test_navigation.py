@@ -68,6 +68,13 @@ def test_the_button_of_every_place_exists():
         ("Run: slipway ha enable", ["Failed\nUse ", "Enable HA"]),
         ("Run `slipway vm set db --cores 2`.", ["Failed\nUse ", "the hardware tab of db", "."]),
         ("Choose another with --bridge.", ["Failed\nChoose another with “Network”."]),
+        (
+            "Give a password, or first run: slipway backup key CERTIFICATE",
+            [
+                "Failed\nGive a password, or first run ",
+                {"command": "slipway backup key CERTIFICATE"},
+            ],
+        ),
         ("Wait. Or add --force.", ["Failed\nWait."]),
     ],
 )

@@ -1,5 +1,6 @@
 import { deleteBackupForm } from "../../../../../agent/page/storage/contents.js";
 import { deleteImageForm, downloadImageForm, uploadImageForm } from "../../../../../agent/page/storage/images.js";
+import { markOptionalForm } from "../../../../../agent/page/backups/coverage.js";
 import { editBackupForm, restoreBackupForm, testBackupForm } from "../../../../../agent/page/backups/repositories.js";
 import * as repository from "../../../../../agent/page/backups/repository-forms.js";
 import { addStorageForm, editStorageForm, removeStorageForm } from "../../../../../agent/page/storage/settings.js";
@@ -25,7 +26,7 @@ const STORAGES = [
 const CHOICES = { members: NODES, others: ["offsite"] };
 const REPOSITORIES = [
     { location: "storage:nas/vault", keep_daily: "7", copy_to: "offsite", verify_days: "0", test_vms: "web, db", test_days: "1", test_storage: "nas" },
-    { kind: "directory", location: "/srv/vault", password: "s3cret", maintenance_node: "node2" },
+    { kind: "directory", location: "/srv/vault", password: "s3cret", again: "s3cret", maintenance_node: "node2" },
     { kind: "sftp", location: "sftp://backup@192.0.2.5//srv/vault", host_key: "ssh-ed25519 AAAAC3Nz", secret: "s3cret" },
     { kind: "s3", location: "s3:https://192.0.2.5/vault", username: "key", secret: "s3cret", region: "eu", bandwidth_mib: "5" },
     { kind: "rest", location: "rest:https://192.0.2.5/vault", append_only: true },
@@ -35,11 +36,15 @@ const BACKUP = { ...PLACE, guest: "vm-web", name: "20270101T000000Z", created: 1
 
 export default [
     ...REPOSITORIES.map(input => [repository.addRepositoryForm, [CHOICES], { name: "vault", ...input }]),
+    [repository.setUpBackupsForm, ["nas"], { password: "s3cret", again: "s3cret" }],
+    [repository.setUpBackupsForm, [undefined], { location: "/srv/vault", password: "s3cret", again: "s3cret", calendar: "Sat 03:00" }],
     [repository.editRepositoryForm, [VAULT, CHOICES], { append_only: false, keep_last: "3", copy_to: "", secret: "s3cret" }],
     [repository.verifyRepositoryForm, [VAULT], {}],
     [repository.maintainRepositoryForm, [VAULT], {}],
     [repository.repairRepositoryForm, [VAULT], { delete_damaged: true }],
     [repository.removeRepositoryForm, [VAULT], {}],
+    [markOptionalForm, [{ kind: "vm", name: "web" }, true], {}],
+    [markOptionalForm, [{ kind: "container", name: "mail" }, false], {}],
     [testBackupForm, [BACKUP], {}],
     [editBackupForm, [BACKUP], { notes: "", protected: false }],
     [restoreBackupForm, [BACKUP, NODES, () => undefined, () => ({ names: ["shop"] }), true], { node: "node1", pool: "shop" }],
