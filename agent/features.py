@@ -11,6 +11,7 @@ OPERATIONS = (
     "agent.api.operations",
     "agent.api.spellings.operations",
     "agent.backup.boot_test",
+    "agent.backup.coverage",
     "agent.backup.job_results",
     "agent.backup.name_problems",
     "agent.backup.operations",

@@ -11,6 +11,7 @@ from pydantic import SecretStr
 
 from agent.backup import operations
 from agent.backup import recovery_operations as recovery
+from agent.backup.coverage import read_coverage
 from agent.backup.replacement.operations import ReplaceRequest, replace_guest
 from agent.backup.restore import operations as restore_operations
 from agent.backup.status import GuestBackupStatus
@@ -29,6 +30,7 @@ from agent.commands.output import (
     print_rows,
 )
 from agent.commands.parsers import (
+    INTERNAL,
     Subcommands,
     add_command_group,
     add_dry_run_option,
@@ -86,6 +88,12 @@ def add_parser(commands: Subcommands) -> None:
     add_json_option(parser)
     add_node_option(parser)
     set_handler(parser, show_backup_status)
+
+    description = (
+        "Print the guests that need no backup, and the age of the saved settings, as JSON."
+    )
+    parser = add_command(actions, "coverage", INTERNAL, description, "slipway backup coverage")
+    set_handler(parser, show_coverage)
 
 
 def _add_run(actions: Subcommands) -> None:
@@ -309,6 +317,12 @@ def show_backup_status(options: argparse.Namespace) -> int:
         print(result.model_dump_json(indent=2))
         return 0
     return print_rows("KIND,GUEST,AGE,JOBS,PROBLEMS", map(_format_status, result.guests), " ")
+
+
+def show_coverage(options: argparse.Namespace) -> int:
+    """Print the section of the node's report."""
+    print(call_operation(options, read_coverage, Request()).model_dump_json())
+    return 0
 
 
 def _format_status(row: GuestBackupStatus) -> tuple[str, ...]:

@@ -28,6 +28,7 @@ def describe_metadata(metadata: GuestMetadata) -> dict[str, str]:
         "Tags": ", ".join(metadata.tags),
         "Start order": f"{metadata.start_order}{delay}" if metadata.start_order else "",
         "Protected": "yes" if metadata.protected else "",
+        "Backup": "optional" if metadata.backup_optional else "",
         "Template": "yes" if metadata.template else "",
     }
     return {label: value for label, value in rows.items() if value}

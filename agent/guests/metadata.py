@@ -89,6 +89,9 @@ class MetadataRequest(ChangeRequest):
     protected: Annotated[
         bool | None, OPEN, Option("prevent the deletion of the guest and its disks")
     ] = None
+    backup_optional: Annotated[
+        bool | None, OPEN, Option("raise no alert if the guest is in no backup job")
+    ] = None
     spellings: Open[SpellingChanges] = {}
 
     def apply_metadata(self, definition: Definition) -> Definition:

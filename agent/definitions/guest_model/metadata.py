@@ -39,6 +39,7 @@ class GuestMetadata(LenientModel):
         shutdown_timeout: The seconds that it has to shut down with its node; 0 for the node's.
         protected: The guest and its disks cannot be deleted.
         template: The guest is only a source of clones, and cannot start.
+        backup_optional: No alert is raised if the guest is in no backup job.
     """
 
     tags: tuple[str, ...] = ()
@@ -48,6 +49,12 @@ class GuestMetadata(LenientModel):
     shutdown_timeout: int = 0
     protected: bool = False
     template: bool = False
+    backup_optional: bool = False
+
+    def for_clone(self) -> GuestMetadata:
+        """Return the metadata of a clone, which is an ordinary guest."""
+        marks = ("protected", "template", "backup_optional")
+        return self.model_copy(update=dict.fromkeys(marks, False))
 
 
 def read_metadata(definition: Vm | ContainerConfig) -> GuestMetadata:

@@ -145,7 +145,7 @@ def _make_clone_config(
         config = nics.without_nic(config, 0)
     for nic in (nic for nic in new.networks if nic.bridge):
         config = nics.with_nic(config, nic)
-    metadata = read_metadata(config).model_copy(update={"template": False, "protected": False})
+    metadata = read_metadata(config).for_clone()
     return with_disks(with_metadata(config, metadata).text, new.name, record)
 
 

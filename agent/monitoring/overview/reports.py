@@ -9,7 +9,7 @@ from __future__ import annotations
 import fcntl
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 
@@ -24,13 +24,15 @@ from agent.runtime.tasks.files import list_folders
 
 CACHE_DIR = Path("/run/slipway-overview")
 CACHE_SECONDS = 3.0
+LXC = Path("/var/lib/lxc")
 # The backup report is cached longer, because it reads directories on remote servers.
 BACKUP_CACHE_SECONDS = 300.0
 # It expires at once when a task begins or ends, and when guests or schedules come or go.
 BACKUP_INPUTS = (
     *list_folders(),
     get_digests_path(Watcher.GUESTS),
-    *map(Path, ("/etc/libvirt/qemu", "/var/lib/lxc", "/etc/systemd/system")),
+    LXC,
+    *map(Path, ("/etc/libvirt/qemu", "/etc/systemd/system")),
 )
 # Each command that changes something writes to the event log. The other reports expire then.
 CHANGE_INPUTS = (event_log.FOLDER, digests.FOLDER)
@@ -77,12 +79,16 @@ def read_cached_report(
 
 
 def _has_changed_since(moment: float, subject: ReportSubject) -> bool:
-    paths = (
-        BACKUP_INPUTS if subject == "backups" else (x for y in CHANGE_INPUTS for x in y.glob("*"))
-    )
     with suppress(FileNotFoundError):
-        return any(path.exists() and path.stat().st_mtime >= moment for path in paths)
+        return any(x.exists() and x.stat().st_mtime >= moment for x in _list_inputs(subject))
     return True
+
+
+def _list_inputs(subject: ReportSubject) -> Iterable[Path]:
+    if subject == "backups":
+        # A container's configuration says whether it needs a backup.
+        return *BACKUP_INPUTS, *LXC.glob("*/config")
+    return (path for folder in CHANGE_INPUTS for path in folder.glob("*"))
 
 
 def delete_cached_report(subject: ReportSubject) -> None:

@@ -53,6 +53,7 @@ SECTIONS: Mapping[ReportSubject, Mapping[str, Section]] = {
     },
     "backups": {
         "backups": _query("backup.status", "backup status --json"),
+        "coverage": _query("backup.coverage", "backup coverage"),
         "names": _query("guest.name-problems", "guest name-problems"),
     },
     "cluster": {

@@ -123,7 +123,7 @@ def plan_definition(
         new = with_cache_mode(new, target, direct=False)
     new = as_new_instance(new.as_clone(name, str(uuid4())))
     new = new.with_variables_at(firmware.get_default_nvram_path(new.uuid))
-    ordinary = read_metadata(new).model_copy(update={"template": False, "protected": False})
+    ordinary = read_metadata(new).for_clone()
     if description is not None:
         ordinary = ordinary.model_copy(update={"description": description})
     on_servers = [each for each in copies.values() if linked and each.new.source.protocol]

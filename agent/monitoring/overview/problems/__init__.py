@@ -8,6 +8,7 @@ from typing import Any
 from agent.cluster.pacemaker.corosync_conf import NO_CLUSTER
 from agent.core.obstacle import describe_error_with_remedy
 from agent.monitoring.overview.model import NodeReport, Overview, Problem
+from agent.monitoring.overview.problems.backups import evaluate_saved_settings
 from agent.monitoring.overview.problems.ceph import evaluate_ceph, list_covered_problems
 from agent.monitoring.overview.problems.cluster import evaluate_cluster
 from agent.monitoring.overview.problems.common import (
@@ -33,6 +34,7 @@ def find_problems(found: Overview) -> tuple[Problem, ...]:
         *_isolate(evaluate_upgrade(found), "upgrade"),
         *_isolate(evaluate_names(found), "names"),
         *_isolate(evaluate_placement(found), "placement"),
+        *_isolate(evaluate_saved_settings(found), "settings"),
         *evaluate_ceph(found),
     ]
     for name, answer in found.nodes.items():

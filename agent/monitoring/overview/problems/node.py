@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from datetime import timedelta
+from collections.abc import Iterator
 from typing import Any
 
 from pydantic import ValidationError
@@ -12,10 +11,10 @@ from agent.configuration.model import NodeStatus
 from agent.core.obstacle import describe_error_with_remedy
 from agent.monitoring.health.model import HealthReport
 from agent.monitoring.overview.model import AlertLevel, NodeReport, Problem
+from agent.monitoring.overview.problems.backups import evaluate_backups
 from agent.monitoring.overview.problems.common import (
     EVALUATION_FAILED_SUFFIX,
     classify_usage,
-    format_guest,
     get_section_value,
     parse_structured_error,
     problem_from_obstacle,
@@ -54,9 +53,7 @@ def evaluate_node(node: str, answer: NodeReport, state: str) -> Iterator[Problem
             todo="chronyc sources",
             node=node,
         )
-    backups = get_section_value(answer, "backups") or {}
-    yield from _evaluate_backups(node, backups.get("guests", ()))
-    yield from _evaluate_backup_targets(node, backups)
+    yield from evaluate_backups(node, answer)
     for storage in (get_section_value(answer, "storages") or {}).get("storages", ()):
         yield from _evaluate_storage(node, storage)
     yield from _evaluate_convergence(node, answer)
@@ -80,65 +77,6 @@ def _evaluate_convergence(node: str, answer: NodeReport) -> Iterator[Problem]:
             level="warning",
             what=f"{node}: the reconciler {name} does not succeed: {each['reason']}",
             todo=f"slipway reconcile run {name}",
-            node=node,
-        )
-
-
-def _evaluate_backups(node: str, rows: Sequence[dict[str, Any]]) -> Iterator[Problem]:
-    unscheduled = [row["guest"] for row in rows if not row["schedules"]]
-    if unscheduled:
-        what = f"{node}: no backup schedule includes {', '.join(unscheduled)}"
-        todo = "slipway backup job create nightly --on daily --to STORAGE"
-        yield Problem(name=f"{node}/unscheduled", level="info", what=what, todo=todo, node=node)
-    for row in rows:
-        failure = row.get("failure")
-        if row["schedules"] and (row["late"] or row["error"] or failure):
-            age = row["age"]
-            last = "none exists" if age is None else f"the latest is {timedelta(seconds=age)} old"
-            why = f"the last run failed: {failure}" if failure else row["error"] or last
-            yield Problem(
-                name=f"{row['kind']}/{row['guest']}/backup",
-                level="danger" if failure or row.get("very_late") else "warning",
-                what=f"{format_guest(row['kind'], row['guest'])} has no recent backup: {why}",
-                todo=f"journalctl -u slipway-backup-{row['schedules'][0]}",
-                node=node,
-            )
-
-
-def _evaluate_backup_targets(node: str, backups: dict[str, Any]) -> Iterator[Problem]:
-    for row in backups.get("repositories", ()):
-        name = row["name"]
-        if row["damage"]:
-            yield Problem(
-                name=f"repository/{name}/damage",
-                level="danger",
-                what=f"the backup repository {name} is damaged: {row['damage']}",
-                todo=f"slipway backup repository repair {name}",
-                node=node,
-            )
-        if row["error"]:
-            yield Problem(
-                name=f"repository/{name}/maintenance",
-                level="warning",
-                what=f"the backup repository {name} is not maintained: {row['error']}",
-                todo=f"slipway backup repository maintain {name}",
-                node=node,
-            )
-        for vm, error in row.get("failed_tests", {}).items():
-            yield Problem(
-                name=f"repository/{name}/restore-test/{vm}",
-                level="warning",
-                what=f"the restore test of {vm} from {name} has failed: {error}",
-                todo=f"slipway backup test {vm} --from {name}",
-                node=node,
-            )
-    if damaged := list(backups.get("damaged", {}).values()):
-        more = f" (and {len(damaged) - 1} more)" if damaged[1:] else ""
-        yield Problem(
-            name=f"{node}/damaged-backups",
-            level="danger",
-            what=f"{node}: {damaged[0]}{more}",
-            todo="slipway backup delete GUEST TIME --from TARGET",
             node=node,
         )
 

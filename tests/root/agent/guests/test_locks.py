@@ -93,6 +93,7 @@ UNLOCKED = {
         "ha show",
         "replicate show",
         "vm nic list",
+        "backup coverage",
         "backup extract",
         "backup files",
         "backup list",

@@ -49,8 +49,8 @@ def test_guests_that_nobody_backs_up_are_told() -> None:
 
 
 def test_the_longest_pause_of_a_week_counts() -> None:
-    assert status._pause("daily") == DAY
-    assert status._pause("Mon..Fri 22:30") == 3 * DAY
+    assert status.find_longest_interval("daily") == DAY
+    assert status.find_longest_interval("Mon..Fri 22:30") == 3 * DAY
 
 
 def test_late_is_who_has_missed_more_than_a_turn_and_no_backup_is_of_tomorrow() -> None:
@@ -81,4 +81,4 @@ def test_ages_are_those_in_the_places_of_the_schedules(tmp_path: Path, monkeypat
 
 
 def test_a_schedule_that_does_not_come_again_has_nobody_late() -> None:
-    assert status._pause("2099-01-01") == float("inf")
+    assert status.find_longest_interval("2099-01-01") == float("inf")

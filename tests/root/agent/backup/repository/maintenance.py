@@ -7,7 +7,7 @@ from datetime import datetime
 
 from agent.backup import operations
 from agent.core.operation import Request
-from agent.monitoring.overview.problems.node import _evaluate_backup_targets
+from agent.monitoring.overview.problems.backups import _evaluate_backup_targets
 from tests.root.agent.backup.repository.conftest import day, save
 
 VERIFY = ("backup", "verify", "--from", "vault")

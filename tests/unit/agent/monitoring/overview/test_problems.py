@@ -268,8 +268,23 @@ def test_a_guest_without_a_fresh_backup_is_a_problem() -> None:
     rows = {"backups": {"guests": [fresh, old, bare, older]}}
     assert said(overview(node2=node(**rows))) == [
         ("danger", "VM db has no recent backup: the latest is 3 days, 0:00:00 old"),
+        ("warning", "node2: no backup schedule includes mail"),
         ("warning", "VM web has no recent backup: the latest is 3 days, 0:00:00 old"),
-        ("info", "node2: no backup schedule includes mail"),
+    ]
+
+
+def test_the_saved_settings_of_one_member_suffice_but_no_failure_is_hidden() -> None:
+    def report(**changes: object) -> NodeReport:
+        row = {"job": "nightly", "target": "vault", "possible": True, "age": None, "late": True}
+        return node(coverage={"settings": [row | {"failure": "", "error": ""} | changes]})
+
+    fresh = report(age=60, late=False)
+    assert said(overview(node1=report(), node2=report())) == [
+        ("warning", "the settings have no recent backup: none exists")
+    ]
+    assert said(overview(node1=report(), node2=fresh)) == []
+    assert said(overview(node1=report(failure="no space"), node2=fresh)) == [
+        ("warning", "node1 could not save the settings to vault: no space")
     ]
 
 
