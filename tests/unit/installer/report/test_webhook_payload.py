@@ -154,7 +154,9 @@ def test_cpus_are_counted() -> None:
 def test_this_machine_can_be_asked() -> None:
     system = read_live_system_info()
     assert system.kernel.sysname == "Linux"
-    assert parse_cpu_info(system.cpuinfo)["cpus"] == os.cpu_count()
+    # lscpu also counts offline CPUs, such as the second threads of a host booted with nosmt.
+    present = list(Path("/sys/devices/system/cpu").glob("cpu[0-9]*"))
+    assert parse_cpu_info(system.cpuinfo)["cpus"] == len(present)
 
 
 def test_identity_of_a_tree(tmp_path: Path) -> None:
