@@ -24,7 +24,7 @@ from tests.places import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
-ADD, VERIFY, RECOVER, UNSEAL = blocks((TOP / "docs/backup-repositories.md").read_text())
+ADD, VERIFY, _, RECOVER, UNSEAL = blocks((TOP / "docs/backup-repositories.md").read_text())
 GUESTS = {"node1": "web", "node2": "db", "node3": "mail"}
 REPOSITORY = ("slipway", "backup", "repository")
 

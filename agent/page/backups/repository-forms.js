@@ -102,12 +102,13 @@ export const setUpBackupsForm = storage => ({
         ...locationFields(kind, storage ? "storage" : "directory", storage && `storage:${storage}/vault`),
         ...passwordFields(password, { required: true, help: "Keep it outside the cluster. If all nodes are lost, nothing can be restored without it." }),
         { name: "calendar", label: "Schedule", value: "02:00", required: true, half: true, help: "A systemd calendar event, such as Sat 03:00." },
+        { name: "keep", label: "Backups to keep per guest", type: "number", min: 1, value: 7, required: true, half: true },
     ],
-    steps({ kind: _kind, again: _again, secret, password, calendar, ...given }) {
+    steps({ kind: _kind, again: _again, secret, password, calendar, keep, ...given }) {
         const request = { name: "vault", settings: Object.fromEntries(Object.entries(given).filter(([, value]) => value)), secret, password };
         return [
             { operation: "backup.repository.add", request, command: describeCreation(request) },
-            { operation: "backup.schedule", request: { name: "nightly", calendar, target: "vault" }, command: ["backup job create"] },
+            { operation: "backup.schedule", request: { name: "nightly", calendar, target: "vault", keep }, command: ["backup job create"] },
         ];
     },
 });
