@@ -109,10 +109,13 @@ class Site:
         assert sum(name in running(node) for node in self.members) == 1
 
     def list_alerts(self):
-        """A fencing is meant to be reported for a day, and repeated restarts for an hour."""
+        """A fencing is meant to be reported for a day, and repeated restarts for an hour.
+
+        The site has no backup job, which is reported for whichever nodes have guests.
+        """
         done = self.members[0].run(["slipway", "problems", "--json"], check=False)
         names = {each["name"] for each in json.loads(done.stdout) if each["level"] != "info"}
-        return {name for name in names if not re.search("/fenced$|restarts/", name)}
+        return {name for name in names if not re.search("/(fenced|unscheduled)$|restarts/", name)}
 
 
 def add_member(site, number, mounts):
