@@ -122,6 +122,7 @@ def test_the_other_sections_are_applied_and_exported(members):
     assert tomllib.loads(text)["alerts"]["sender"] == "alerts@example.org"
     assert "hunter2" not in text + first.run(["cibadmin", "--query"]).stdout
     history = slipway(third, "config history").stdout
+    assert "change the alert setting sender" in history
     (third.root / "root/same.toml").write_text(text)
     slipway(third, "config apply /root/same.toml")
     assert slipway(third, "config history").stdout == history

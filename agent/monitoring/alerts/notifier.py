@@ -100,7 +100,7 @@ class Notifier:
                 texts, settings.derive_cluster_key()
             )
             if current_role == "all" and not synchronized:
-                settings.update_cluster(Cib(), lambda same: same, settings.derive_cluster_key())
+                settings.publish_own(Cib(), texts, settings.derive_cluster_key())
         chosen = settings.load()
         with _logging_failure("the alert settings cannot be applied"):
             self._apply(chosen)

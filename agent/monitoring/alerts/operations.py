@@ -5,29 +5,25 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 from functools import partial
-from pathlib import Path
 from typing import Any, Self
 
 from pydantic import Field, model_validator
 
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.names import local_node_name
+from agent.configuration import store
 from agent.core.caller import Role
-from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.lock import file_lock
+from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.model import LenientModel
-from agent.core.obstacle import describe_error_with_remedy
 from agent.core.operation import Request, Secret, operation
-from agent.core.progress import report_note, report_output
-from agent.monitoring.alerts import settings, spool, state
-from agent.monitoring.alerts.delivery import configure_mailer
+from agent.core.progress import report_output
+from agent.monitoring.alerts import section, settings, spool, state
 from agent.monitoring.alerts.model import ActiveAlert, Notification
 from agent.monitoring.alerts.notifier import build_channels
 from agent.monitoring.alerts.outbox import Outbox
 from agent.monitoring.alerts.settings import SECRET_FIELDS, AlertSettings
 
 SETTING_KEYS = tuple(name.replace("_", "-") for name in AlertSettings.model_fields)
-LOCK_PATH = Path("/run/slipway/alerts.lock")
 
 
 class AlertsStatus(LenientModel):
@@ -77,21 +73,17 @@ def read_alerts(_request: Request) -> AlertsStatus:
 
 @operation("alerts.set", role=Role.ADMINISTRATOR, changes=True)
 def save_setting(request: SettingRequest) -> None:
-    """Change one setting for the whole cluster."""
-    store = state.require_writable_store()
-    edit = partial(settings.replace_setting, name=request.field, value=_select_value(request))
-    with file_lock(LOCK_PATH):
-        if isinstance(store, LocalRecordStore):
-            changed = edit(settings.load())
-        else:
-            changed = settings.update_cluster(store, edit, settings.derive_cluster_key())
-        settings.save(changed)
-        try:
-            configure_mailer(changed)
-        except (SlipwayError, OSError) as error:
-            # slipway-watch retries.
-            reason = describe_error_with_remedy(error).what
-            report_note(f"slipway: dma is not configured yet: {reason}")
+    """Change one setting for the whole cluster, as a revision of the configuration."""
+    # Such a node would change only its own file, which the cluster's settings then replace.
+    if (
+        not isinstance(state.require_writable_store(), LocalRecordStore)
+        and not store.find_cluster()
+    ):
+        raise TransientError(
+            "this node has not finished joining its cluster",
+            hint="Repeat the command later, or run it on another member.",
+        )
+    section.change_setting(request.field, _select_value(request))
 
 
 def _select_value(request: SettingRequest) -> object:

@@ -1,14 +1,14 @@
 """The section `alerts` of the cluster's configuration: the notification settings.
 
-The value is kept where `slipway alerts set` keeps it: in the cluster's encrypted record, or on a
-standalone node in its settings file.
+The value is kept where slipway-watch and members with 0.4.0 read it: in the cluster's encrypted
+record, or on a standalone node in its settings file.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
 from copy import copy
+from pathlib import Path
 from typing import Any
 
 from pydantic import ConfigDict, SecretStr, create_model
@@ -16,15 +16,18 @@ from pydantic import ConfigDict, SecretStr, create_model
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.store.records import Transaction
 from agent.cluster.store.registry import ALERT_SETTINGS
-from agent.configuration import NodeFiles, ReleasedRecords, Section
+from agent.configuration import NodeFiles, ReleasedRecords, Section, change_section
 from agent.core.errors import SlipwayError
 from agent.core.lock import file_lock
 from agent.core.model import Model
+from agent.core.obstacle import describe_error_with_remedy
 from agent.core.operation import Secret
+from agent.core.progress import report_note
 from agent.monitoring.alerts import settings, state
 from agent.monitoring.alerts.delivery import configure_mailer
-from agent.monitoring.alerts.operations import LOCK_PATH
 from agent.monitoring.alerts.settings import SECRET_FIELDS, AlertSettings
+
+LOCK_PATH = Path("/run/slipway/alerts.lock")
 
 
 class _Table(Model):
@@ -71,9 +74,24 @@ def _write_file(table: Model) -> None:
 
 def _install(chosen: AlertSettings) -> None:
     settings.save(chosen)
-    # slipway-watch retries.
-    with suppress(SlipwayError, OSError):
+    try:
         configure_mailer(chosen)
+    except (SlipwayError, OSError) as error:
+        # slipway-watch retries.
+        reason = describe_error_with_remedy(error).what
+        report_note(f"slipway: dma is not configured yet: {reason}")
+
+
+def _refresh_file() -> None:
+    """Give this node's file the current settings, and none that is invalid."""
+    store = state.select_store()
+    with file_lock(LOCK_PATH):
+        own, errors = settings.load_settings_and_errors()
+        shared = None
+        if not isinstance(store, LocalRecordStore):
+            shared = settings.decrypt(store.texts(), settings.derive_cluster_key())
+        if errors or shared not in (None, own):
+            _install(shared or own)
 
 
 def check_alerts(_old: Model, new: Model) -> None:
@@ -84,14 +102,10 @@ def check_alerts(_old: Model, new: Model) -> None:
 def apply_alerts(_table: Model, _node: str) -> None:
     """Copy the cluster's settings to this node without waiting for slipway-watch to do it.
 
-    They are read again, because `slipway alerts set` may have changed them since.
+    They are read again, because a member with 0.4.0 changes them without a revision.
     """
-    store = state.select_store()
-    if not isinstance(store, LocalRecordStore):
-        with file_lock(LOCK_PATH):
-            shared = settings.decrypt(store.texts(), settings.derive_cluster_key())
-            if shared and shared != settings.load():
-                _install(shared)
+    if not isinstance(state.select_store(), LocalRecordStore):
+        _refresh_file()
 
 
 SECTION = Section[Model](
@@ -104,3 +118,14 @@ SECTION = Section[Model](
         _read_record, _write_record, NodeFiles(lambda: _make_table(settings.load()), _write_file)
     ),
 )
+
+
+def change_setting(name: str, value: object) -> None:
+    """Commit one field of `AlertSettings`, and apply it here. Raises SlipwayError or OSError."""
+
+    def edit(table: Model) -> Model:
+        return _make_table(settings.replace_setting(_make_settings(table), name, value))
+
+    change_section(SECTION, edit, summary=f"change the alert setting {name.replace('_', '-')}")
+    # The file can be invalid or out of date even if the section has not changed.
+    _refresh_file()

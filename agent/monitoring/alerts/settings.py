@@ -159,21 +159,12 @@ def publish(shared: RecordStore, settings: AlertSettings, key: Fernet) -> None:
     ALERT_SETTINGS.write(shared, encrypt(settings, key))
 
 
-def update_cluster(
-    shared: RecordStore,
-    change: Callable[[AlertSettings], AlertSettings],
-    key: Fernet,
-    path: Path = ALERTS,
-) -> AlertSettings:
-    """Change the cluster's settings without losing a concurrent change, and return the result.
+def publish_own(shared: RecordStore, seen: Mapping[str, str], key: Fernet) -> None:
+    """Give this node's settings to a cluster that had none in the records `seen`.
 
-    Where the cluster has none, this node's are the starting point. Raises SlipwayError, OSError.
+    A change that was committed since then is kept. Raises SlipwayError, OSError.
     """
-    while True:
-        texts = shared.texts()
-        changed = change(decrypt(texts, key) or load(path))
-        if ALERT_SETTINGS.compare_and_swap(shared, texts, encrypt(changed, key)):
-            return changed
+    ALERT_SETTINGS.compare_and_swap(shared, seen, encrypt(load(), key))
 
 
 def encrypt(settings: AlertSettings, key: Fernet) -> str:
