@@ -45,10 +45,10 @@ def serve_answer(
     token = tokens.check_token(db, bearer, "answer")
     machine = _identify(db, machines.read_machine(db, token.machine), facts)
     if _keeps_node(db, machine, facts):
-        machines.store_installer_host_report(db, machine, facts.identity)
-        machines.apply_transition(
-            db, machine, "found", UNKNOWN_NODE_MESSAGE.format(" and ".join(facts.nodes))
-        )
+        if facts.nodes:
+            machines.store_installer_host_report(db, machine, facts.identity)
+        disks = " and ".join(facts.nodes) or "its disks"
+        machines.apply_transition(db, machine, "found", UNKNOWN_NODE_MESSAGE.format(disks))
         return None
     matched = match.find_matching_site_entries(loaded.site, facts)
     machine = _admit(db, loaded, machine, token, facts)
@@ -120,15 +120,17 @@ def _check_repetition(
 
 
 def _keeps_node(db: sqlite3.Connection, machine: Machine, facts: MachineFacts) -> bool:
-    """Return whether the disks hold a node that this server does not know, and whose erasure
-    therefore cannot have been confirmed.
-    """
+    """Return whether the disks hold a node whose erasure has not been confirmed."""
+    is_installing = machine.state == "installing"
+    if is_installing and machines.count_installation_restarts(db, machine):
+        # Its answer permits erasing only what an installation has left unfinished.
+        return False
     found = frozenset(facts.nodes.values())
-    if machine.state not in ("seen", "approved"):
-        return bool(found) and machine.has_node
+    if not machine.erase_pending:
+        return bool(found) or machine.has_node
     known = list_installed_node_ids(machines.read_installer_host_report(db, machine))
     # Older installers do not tell which node they have made, and reports get lost.
-    return not found <= known and (bool(known) or not machines.was_reinstall_requested(db, machine))
+    return not found <= known and (bool(known) or is_installing)
 
 
 def _admit(

@@ -77,7 +77,7 @@ def render_answer(
         # If the interrupted installation did finish, its node is not erased, and boots.
         content |= {"wipe": "unfinished"}
         content["global"] = content.get("global", {}) | {"reboot-on-error": True}
-    elif machines.is_erase_confirmed(db, machine):
+    elif machine.erase_pending:
         content |= {"wipe": "selected"}
     content = _format_bmc_table(content, matched, bmc) | content
     if webhook:

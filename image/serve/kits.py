@@ -142,7 +142,8 @@ def _must_replace(db: sqlite3.Connection, group: Group, node: str, choice: KitCh
 def _is_any_installed(db: sqlite3.Connection, group: Group, nodes: Iterable[str]) -> bool:
     query = (
         "SELECT 1 FROM machines JOIN served ON served.machine = machines.id "
-        "WHERE fqdn GLOB ? AND boot = 'disk' AND site_group = ?"
+        "WHERE fqdn GLOB ? AND site_group = ? "
+        "AND (state = 'installing' OR (node IS NOT NULL AND NOT erase_pending))"
     )
     return any(db.execute(query, (f"{node}.*", group.name)).fetchone() for node in nodes)
 

@@ -19,7 +19,7 @@ from agent.core.server_identity import list_uuid_byte_order_variants
 from image.serve import states
 from image.serve.facts import MachineFacts
 from image.serve.report_parser import INSTALLED
-from image.serve.states import Boot, MachineStatus, State
+from image.serve.states import MachineStatus
 
 # Any client can invent MAC addresses, so the number of new machines is limited. The limit is far
 # above the size of a rack that is powered on at once.
@@ -39,12 +39,15 @@ class MachineNotFoundError(SlipwayError):
 
 
 @dataclass(frozen=True)
-class Machine:
-    """A machine's record. `site_machine` is the [[machines]] table that produced its answer."""
+class Machine(MachineStatus):
+    """A machine's record.
+
+    Attributes:
+        site_machine: The [[machines]] table that produced its answer.
+        node_reason: The `reason` that belongs to the state of its node.
+    """
 
     id: int
-    state: State
-    boot: Boot
     attempt: int
     site_machine: str | None
     fqdn: str | None
@@ -54,14 +57,15 @@ class Machine:
     step: str
     percent: int
     reason: str
+    node_reason: str
     seen_at: float
     changed_at: float
     address: str
 
     @property
     def standing(self) -> MachineStatus:
-        """Its state and boot target."""
-        return MachineStatus(self.state, self.boot)
+        """Its status alone."""
+        return MachineStatus(self.state, self.node, self.erase_pending)
 
     @property
     def name(self) -> str:
@@ -69,9 +73,14 @@ class Machine:
         return self.fqdn or self.site_machine or self.macs[0]
 
     @property
-    def has_node(self) -> bool:
-        """Whether there is a node on its disks, as far as is known."""
-        return self.boot == "disk" and self.state != "installing"
+    def key(self) -> str:
+        """Its value in a form. A choice is void once the state has changed."""
+        return f"{self.id} {self.state}"
+
+    @property
+    def exact_key(self) -> str:
+        """Its value in a confirmation, which is also void for another node or attempt."""
+        return f"{self.key} {self.attempt} {self.has_node:d}{self.erase_pending:d}"
 
     @property
     def stuck(self) -> bool:
@@ -88,8 +97,8 @@ class Machine:
 
 
 COLUMNS = """
-    SELECT id, state, boot, attempt, site_machine, fqdn, serial, uuid, step, percent, reason,
-        seen_at, changed_at, address,
+    SELECT id, state, node, erase_pending, attempt, site_machine, fqdn, serial, uuid, step,
+        percent, reason, node_reason, seen_at, changed_at, address,
         (SELECT group_concat(mac, ' ') FROM macs WHERE macs.machine = machines.id) AS macs
     FROM machines
 """
@@ -97,7 +106,16 @@ COLUMNS = """
 
 def _machine(row: sqlite3.Row) -> Machine:
     fields = dict(row)
-    return Machine(**{**fields, "macs": tuple((fields["macs"] or "").split())})
+    fields |= {
+        "macs": tuple((row["macs"] or "").split()),
+        "erase_pending": bool(row["erase_pending"]),
+    }
+    return Machine(**fields)
+
+
+def format_node_count(count: int) -> str:
+    """Return "1 node" or "2 nodes"."""
+    return f"{count} node{'s' * (count != 1)}"
 
 
 def read_machine(db: sqlite3.Connection, number: int) -> Machine:
@@ -171,8 +189,8 @@ def find_or_add(db: sqlite3.Connection, facts: MachineFacts, client: str) -> Mac
     _make_room(db)
     now = time.time()
     number = db.execute(
-        "INSERT INTO machines (state, boot, address, seen_at, changed_at) VALUES (?, ?, ?, ?, ?)",
-        (states.NEW.state, states.NEW.boot, client, now, now),
+        "INSERT INTO machines (state, address, seen_at, changed_at) VALUES (?, ?, ?, ?)",
+        (states.NEW.state, client, now, now),
     ).lastrowid
     assert number is not None
     machine = read_machine(db, number)
@@ -224,7 +242,13 @@ def store_installer_host_report(
 
 
 def merge_records(db: sqlite3.Connection, machine: Machine, other: Machine) -> None:
-    """Merge a duplicate record, which has never been installed, into the machine's record."""
+    """Merge a duplicate record into the machine's record.
+
+    The knowledge of a node is taken over, but not a consent to erase it.
+    """
+    db.execute(
+        "UPDATE machines SET node = coalesce(node, ?) WHERE id = ?", (other.node, machine.id)
+    )
     db.execute("UPDATE OR IGNORE macs SET machine = ? WHERE machine = ?", (machine.id, other.id))
     db.execute("DELETE FROM machines WHERE id = ?", (other.id,))
 
@@ -237,57 +261,53 @@ def delete_machine(db: sqlite3.Connection, machine: Machine) -> None:
 
 
 def apply_transition(
-    db: sqlite3.Connection, machine: Machine, what: states.Input, text: str
+    db: sqlite3.Connection, machine: Machine, what: states.Input, text: str, *, erase: bool = False
 ) -> Machine:
-    """Apply an input to the machine. Raises states.Refused."""
-    new = states.next_status(machine.standing, what)
+    """Apply an input to the machine, as `states.next_status` does. Raises states.Refused."""
+    new = states.next_status(machine.standing, what, erase=erase)
     if new == machine.standing:
         return machine
-    attempt = machine.attempt + (what == "retry")
-    # A new state resets the percentage, except that a failure keeps it.
-    percents = {"approved": 0, "installing": 0, "installed": INSTALLED, "ready": 100}
-    percent = percents.get(new.state, machine.percent)
-    reason = text if new.state == "failed" or what == "found" else ""
+    text = text[:TEXT_CHARACTERS]
+    reason = text if what in ("failed", "agent-failed", "restarted", "found") else ""
+    is_same_node = new.node == machine.node and what != "found"
+    node_reason = machine.node_reason if is_same_node else reason
     db.execute(
-        "UPDATE machines SET state = ?, boot = ?, attempt = ?, percent = ?, reason = ?, step = '', "
-        "changed_at = ? WHERE id = ?",
-        (new.state, new.boot, attempt, percent, reason, time.time(), machine.id),
+        "UPDATE machines SET node = ?, node_reason = ?, erase_pending = ?, changed_at = ? "
+        "WHERE id = ?",
+        (new.node, node_reason, new.erase_pending, time.time(), machine.id),
     )
+    if new.state != machine.state:
+        # A new state resets the percentage, except that a failure keeps it.
+        percents = {"approved": 0, "installing": 0, "installed": INSTALLED, "ready": 100}
+        db.execute(
+            "UPDATE machines SET state = ?, attempt = ?, percent = ?, reason = ?, step = '' "
+            "WHERE id = ?",
+            (
+                new.state,
+                machine.attempt + (what == "retry"),
+                percents.get(new.state, machine.percent),
+                node_reason if new.state == new.node and what in states.COMMANDS else reason,
+                machine.id,
+            ),
+        )
     moved = read_machine(db, machine.id)
-    add_event(db, moved, new.state, text)
+    add_event(db, moved, "news" if new.state == machine.state else new.state, text)
     return moved
-
-
-def record_erase_confirmation(db: sqlite3.Connection, machine: Machine, text: str) -> None:
-    """Record that the administrator confirmed erasing the machine's disks in this attempt."""
-    add_event(db, machine, "erase", text)
-
-
-def is_erase_confirmed(db: sqlite3.Connection, machine: Machine) -> bool:
-    """Return whether erasing the selected disks has been confirmed for this attempt."""
-    return bool(_count(db, machine, "erase"))
-
-
-def was_reinstall_requested(db: sqlite3.Connection, machine: Machine) -> bool:
-    """Return whether a reinstallation was requested while the machine was a node."""
-    found = db.execute(
-        "SELECT 1 FROM events WHERE machine = ? AND attempt < ? AND kind IN ('installed', 'ready')",
-        (machine.id, machine.attempt),
-    )
-    return is_erase_confirmed(db, machine) or found.fetchone() is not None
 
 
 def count_installation_restarts(db: sqlite3.Connection, machine: Machine) -> int:
     """Return how often this attempt's installation was interrupted and restarted."""
-    return _count(db, machine, "again")
-
-
-def _count(db: sqlite3.Connection, machine: Machine, kind: str) -> int:
     found = db.execute(
-        "SELECT count(*) FROM events WHERE machine = ? AND attempt = ? AND kind = ?",
-        (machine.id, machine.attempt, kind),
+        "SELECT count(*) FROM events WHERE machine = ? AND attempt = ? AND kind = 'again'",
+        (machine.id, machine.attempt),
     )
     return int(found.fetchone()[0])
+
+
+def is_newest_installation(db: sqlite3.Connection, machine: Machine, attempt: int) -> bool:
+    """Return whether the machine's newest answer was served in this attempt."""
+    found = db.execute("SELECT max(attempt) FROM served WHERE machine = ?", (machine.id,))
+    return bool(found.fetchone()[0] == attempt)
 
 
 def cancel_retry_if_attempt_reports(
@@ -296,7 +316,7 @@ def cancel_retry_if_attempt_reports(
     """Return the machine after a report from this attempt. If a retry was requested but the machine
     has not booted since, the report cancels the retry and the installation continues.
     """
-    if machine.state != "approved" or attempt != machine.attempt - 1:
+    if machine.state == "held" or attempt != machine.attempt - 1:
         return machine
     states_then = ",".join("?" * len(states.STATES))
     row = db.execute(
@@ -307,11 +327,11 @@ def cancel_retry_if_attempt_reports(
     asked = db.execute(
         "SELECT 1 FROM tokens WHERE machine = ? AND attempt = ?", (machine.id, machine.attempt)
     ).fetchone()
-    if asked or row is None or row["kind"] != states.INSTALLING.state:
+    if asked or row is None or row["kind"] != "installing":
         return machine
     db.execute(
-        "UPDATE machines SET state = ?, boot = ?, attempt = ?, changed_at = ? WHERE id = ?",
-        (states.INSTALLING.state, states.INSTALLING.boot, attempt, time.time(), machine.id),
+        "UPDATE machines SET state = 'installing', attempt = ?, changed_at = ? WHERE id = ?",
+        (attempt, time.time(), machine.id),
     )
     moved = read_machine(db, machine.id)
     add_event(db, moved, "news", "its installation goes on: it does not begin again")

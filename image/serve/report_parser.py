@@ -20,6 +20,13 @@ MILESTONES = {
     "image unpacked": 60,
     "installed": 70,
 }
+# The installer messages that are inputs for the state table.
+MESSAGE_REPORTS: dict[str, Report] = {
+    "plan made": "planned",
+    "disks ready": "erased",
+    "image unpacked": "erased",
+    "installed": "installed",
+}
 UNPACKING = (10, 60)
 # The step that encloses every change to a disk.
 INSTALLATION = ["installation"]
@@ -93,8 +100,7 @@ def _event(document: Mapping[str, Any]) -> MachineReport:
     text = _text(document.get("text"))
     match document.get("phase"):
         case "message":
-            report: Report | None = "installed" if text == "installed" else None
-            return MachineReport(text, step, MILESTONES.get(text, 0), report)
+            return MachineReport(text, step, MILESTONES.get(text, 0), MESSAGE_REPORTS.get(text))
         case "failure":
             return MachineReport(text, step, report="failed")
         case "progress":

@@ -8,7 +8,7 @@ import time
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
-from image.serve import kits, machines, report_parser, tokens
+from image.serve import kits, machines, report_parser, states, tokens
 from image.serve.answer_access import RequestDeniedError
 from image.serve.documents import parse_json
 from image.serve.facts import list_installed_node_ids
@@ -59,7 +59,11 @@ def apply_reports(
         machine = machines.cancel_retry_if_attempt_reports(
             db, machines.read_machine(db, token.machine), token.attempt
         )
-        if token.attempt == machine.attempt:
+        # A node runs and reports until it is erased, also after Install again was pressed.
+        if token.attempt == machine.attempt or (
+            item.report in states.AGENT_REPORTS
+            and machines.is_newest_installation(db, machine, token.attempt)
+        ):
             _apply(db, machine, item)
             if item.report == "ready":
                 kits.erase_node_cluster_secrets(db, machine, clusters)
@@ -85,7 +89,8 @@ def _apply(db: sqlite3.Connection, machine: Machine, item: MachineReport) -> Non
         machines.store_installer_host_report(db, moved, item.identity)
     if moved == machine and item.text:
         machines.add_event(db, machine, "news", item.text)
-    if item.step and moved.state != "failed":
+    is_set_aside = moved.has_node and moved.state in ("approved", "held")
+    if item.step and moved.state != "failed" and not is_set_aside:
         machines.store_progress(db, moved, item.step, item.percent)
 
 

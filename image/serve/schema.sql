@@ -3,7 +3,6 @@
 CREATE TABLE machines (
     id INTEGER PRIMARY KEY AUTOINCREMENT,
     state TEXT NOT NULL,
-    boot TEXT NOT NULL,
     -- Counts up with each time that it is sent to install again.
     attempt INTEGER NOT NULL DEFAULT 1,
     -- Its table in the site file, once it got an answer by it: one machine each.
@@ -17,7 +16,12 @@ CREATE TABLE machines (
     percent INTEGER NOT NULL DEFAULT 0,
     reason TEXT NOT NULL DEFAULT '',
     seen_at REAL NOT NULL,
-    changed_at REAL NOT NULL
+    changed_at REAL NOT NULL,
+    -- The last known state of the node on its disks, and the reason for it. NULL: there is none.
+    node TEXT,
+    node_reason TEXT NOT NULL DEFAULT '',
+    -- A user has confirmed that the next installation erases this node.
+    erase_pending INTEGER NOT NULL DEFAULT 0
 ) STRICT;
 
 -- Machines may share one: that of an adapter that people carry, or of management controllers.

@@ -1,25 +1,37 @@
-"""The state machine of a netboot client, as one table.
+"""The state machine of a netboot client. It is pure.
 
 The normal path is seen → approved → installing → installed → ready; failed and held branch off it.
-A machine's reports are never refused, even if they change nothing. An administrator's command is
-refused if the table has no transition for it.
+Two facts stand beside the state, and no change of state overwrites them: whether the disks hold a
+node, and whether its erasure is pending. A machine's reports are never refused, even if they
+change nothing. An administrator's command is refused if it does not apply.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal, get_args
 
 from agent.core.errors import SlipwayError
 
 State = Literal["seen", "approved", "installing", "installed", "ready", "failed", "held"]
 Boot = Literal["install", "disk", "hold"]
-Command = Literal["approve", "retry", "hold"]
-Report = Literal["answered", "restarted", "found", "installed", "failed", "agent-failed", "ready"]
+Command = Literal["approve", "retry", "hold", "keep"]
+Report = Literal[
+    "answered",
+    "planned",
+    "erased",
+    "restarted",
+    "found",
+    "installed",
+    "failed",
+    "agent-failed",
+    "ready",
+]
 Input = Command | Report
 
 STATES: tuple[State, ...] = get_args(State)
 COMMANDS: tuple[Command, ...] = get_args(Command)
+AGENT_REPORTS: tuple[Report, ...] = ("agent-failed", "ready")
 
 
 class TransitionRefusedError(SlipwayError):
@@ -28,63 +40,131 @@ class TransitionRefusedError(SlipwayError):
 
 @dataclass(frozen=True)
 class MachineStatus:
-    """A machine's state, and its boot target."""
+    """What decides a machine's next network boot.
+
+    Attributes:
+        node: The last known state of the node on its disks; None if there is none.
+        erase_pending: A user has confirmed that the next installation erases this node.
+    """
 
     state: State
-    boot: Boot
+    node: State | None
+    erase_pending: bool
+
+    @property
+    def has_node(self) -> bool:
+        """Whether there is a node on its disks, or may be one."""
+        return self.node is not None
+
+    @property
+    def keeps_node(self) -> bool:
+        """Whether it has a node that must not be erased."""
+        return self.has_node and not self.erase_pending
+
+    @property
+    def boot(self) -> Boot:
+        """Its boot target. After the answer is served, only Retry starts another attempt."""
+        if self.state == "approved":
+            return "install"
+        waits = self.state in ("seen", "held") or (self.state == "failed" and not self.has_node)
+        return "hold" if waits else "disk"
 
 
-NEW = MachineStatus("seen", "hold")
-APPROVED = MachineStatus("approved", "install")
-HELD = MachineStatus("held", "hold")
-# After the answer is served, the disks may have changed, so only Retry starts another attempt.
-INSTALLING = MachineStatus("installing", "disk")
-INSTALLED = MachineStatus("installed", "disk")
-READY = MachineStatus("ready", "disk")
-INSTALL_FAILED = MachineStatus("failed", "hold")
-NODE_FAILED = MachineStatus("failed", "disk")
+NEW = MachineStatus("seen", None, False)
 
-TRANSITIONS: dict[tuple[State, Input], MachineStatus] = {
-    ("seen", "approve"): APPROVED,
-    ("seen", "hold"): HELD,
-    # A node is on its disks, and nobody has sent the machine to install over it.
-    ("seen", "found"): INSTALLED,
-    ("approved", "hold"): HELD,
-    ("approved", "found"): INSTALLED,
-    ("approved", "answered"): INSTALLING,
-    ("approved", "failed"): INSTALL_FAILED,
-    ("held", "approve"): APPROVED,
-    ("held", "retry"): APPROVED,
-    ("installing", "installed"): INSTALLED,
-    ("installing", "failed"): INSTALL_FAILED,
+TRANSITIONS: dict[tuple[State, Input], State] = {
+    ("seen", "approve"): "approved",
+    ("seen", "hold"): "held",
+    # A node is on its disks, and nobody has confirmed its erasure.
+    ("seen", "found"): "installed",
+    ("approved", "hold"): "held",
+    ("approved", "found"): "installed",
+    ("approved", "answered"): "installing",
+    ("approved", "failed"): "failed",
+    ("held", "approve"): "approved",
+    ("held", "retry"): "approved",
+    ("installing", "found"): "installed",
+    ("installing", "installed"): "installed",
+    ("installing", "failed"): "failed",
     # It rebooted without reporting a result. The report may be lost, so it boots from disk.
-    ("installing", "restarted"): NODE_FAILED,
-    ("installing", "agent-failed"): NODE_FAILED,
-    ("installing", "ready"): READY,
-    ("installing", "retry"): APPROVED,
-    ("installed", "agent-failed"): NODE_FAILED,
-    ("installed", "ready"): READY,
-    ("installed", "retry"): APPROVED,
-    ("ready", "retry"): APPROVED,
-    ("failed", "installed"): INSTALLED,
-    ("failed", "failed"): INSTALL_FAILED,
-    ("failed", "ready"): READY,
-    ("failed", "retry"): APPROVED,
-    ("failed", "hold"): HELD,
+    ("installing", "restarted"): "failed",
+    ("installing", "agent-failed"): "failed",
+    ("installing", "ready"): "ready",
+    ("installing", "retry"): "approved",
+    ("installed", "agent-failed"): "failed",
+    ("installed", "ready"): "ready",
+    ("installed", "retry"): "approved",
+    ("ready", "retry"): "approved",
+    ("failed", "installed"): "installed",
+    ("failed", "ready"): "ready",
+    ("failed", "retry"): "approved",
+    ("failed", "hold"): "held",
+}
+# The reports that prove a node, and the state that they give to a new one.
+NODE_REPORTS: dict[Input, State] = {
+    "found": "installed",
+    "installed": "installed",
+    "agent-failed": "failed",
+    "ready": "ready",
 }
 
 
-def next_status(standing: MachineStatus, what: Input) -> MachineStatus:
-    """Return the state after this input. Raises Refused if a command is not allowed."""
-    new = TRANSITIONS.get((standing.state, what))
-    if new is None and what in COMMANDS:
+def next_status(status: MachineStatus, what: Input, *, erase: bool = False) -> MachineStatus:
+    """Return the status after this input. `erase` is a user's consent to erase the node.
+
+    Raises:
+        TransitionRefusedError: A command is not allowed, or needs that consent.
+    """
+    if what in COMMANDS and what not in (allowed := list_allowed_commands(status)):
         raise TransitionRefusedError(
-            f"a machine that is {standing.state} cannot be given the command {what}",
-            hint=f"Possible: {', '.join(list_allowed_commands(standing.state)) or 'none'}.",
+            f"a machine that is {status.state} cannot be given the command {what}",
+            hint=f"Possible: {', '.join(allowed) or 'none'}.",
         )
-    return new or standing
+    if would_erase(status, what) and not erase:
+        raise TransitionRefusedError(
+            f"the command {what} would erase 1 node, with its guests and their data",
+            hint="To erase it, press Install again in the web UI, or send the field erase=yes.",
+        )
+    state = TRANSITIONS.get((status.state, what), status.state)
+    node = _next_node(status, what)
+    # The consent is for one installation, and for the node that was known when it was given.
+    ends = what in ("keep", "found") or state not in ("approved", "held", "installing") or not node
+    new = MachineStatus(
+        state, node, would_erase(status, what) or (status.erase_pending and not ends)
+    )
+    # Without that consent, a machine that may boot returns to its node.
+    if node and (what == "keep" or (state == "approved" and new.keeps_node)):
+        return replace(new, state=node)
+    return new
 
 
-def list_allowed_commands(state: State) -> tuple[Command, ...]:
-    """Return the commands that are allowed in this state."""
-    return tuple(command for command in COMMANDS if (state, command) in TRANSITIONS)
+def _next_node(status: MachineStatus, what: Input) -> State | None:
+    node, is_installing = status.node, status.state == "installing"
+    if what in NODE_REPORTS:
+        is_new = is_installing or (what == "found" and status.erase_pending)
+        return NODE_REPORTS[what] if is_new or not node else TRANSITIONS.get((node, what), node)
+    if is_installing and what == "planned":
+        # The installer may damage the node from now on.
+        return node and "failed"
+    if is_installing and what == "erased":
+        return None
+    if is_installing and what == "restarted":
+        return node or "failed"
+    return node
+
+
+def would_erase(status: MachineStatus, what: Input) -> bool:
+    """Return whether this input would let the installer erase a node."""
+    return (what == "retry" and status.has_node) or (what == "approve" and status.erase_pending)
+
+
+def list_allowed_commands(status: MachineStatus) -> tuple[Command, ...]:
+    """Return the commands that a machine accepts.
+
+    `keep` takes back an erasure until the answer is served, and dismisses one that failed before
+    it began.
+    """
+    allowed = tuple(command for command in COMMANDS if (status.state, command) in TRANSITIONS)
+    is_waiting = status.erase_pending and status.state != "installing"
+    is_unharmed = status.state == "failed" and status.node in ("installed", "ready")
+    return (*allowed, "keep") if is_waiting or is_unharmed else allowed

@@ -5,6 +5,7 @@ Screenshots are kept in out/serve.
 
 from __future__ import annotations
 
+import re
 import signal
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,8 +13,10 @@ from pathlib import Path
 import httpx
 import pytest
 from selenium.webdriver.common.by import By
+from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.wait import WebDriverWait
 
+from image.serve.page.listing import FIRST_ROWS
 from tests.serve.browser import LIMIT, Browser, browsing
 from tests.serve.process import Serving, serving, site_text
 from tests.serve.simulated import SimulatedMachine, event
@@ -103,7 +106,7 @@ def test_machines_move(server: Serving, browser: Browser, client: httpx.Client) 
     assert asks(bad, client) == "install"
     assert asks(good, client) == "disk"
     browser.press("retry", good.mac)
-    browser.shows("are erased")
+    browser.shows("Install again and erase 1 node?")
     browser.screenshot("question")
     browser.confirm()
     browser.wait_for_state(good.mac, "approved")
@@ -112,6 +115,11 @@ def test_machines_move(server: Serving, browser: Browser, client: httpx.Client) 
     browser.click(By.XPATH, "//button[text() = 'Hold selected']")
     for machine in (good, bad, waiting):
         browser.wait_for_state(machine.mac, "held")
+    browser.wait_for(good.mac, "erasure pending")
+    browser.screenshot("pending")
+    browser.press("keep", good.mac)
+    browser.wait_for_state(good.mac, "ready")
+    assert asks(good, client) == "disk"
 
 
 def percent_is_half(document: dict[str, object]) -> bool:
@@ -165,6 +173,78 @@ def test_without_javascript(
     WebDriverWait(browser.driver, LIMIT).until(
         lambda driver: name in driver.page_source, f"{name} is not shown"
     )
+
+
+def list_ticked(browser: Browser) -> object:
+    script = "return [...document.querySelectorAll('tbody :checked')].map(box => box.ariaLabel)"
+    return browser.run(script)
+
+
+def wait_for_rows(browser: Browser, count: int) -> None:
+    WebDriverWait(browser.driver, LIMIT).until(
+        lambda _: len(browser.rows()) == count, f"there are not {count} rows"
+    )
+
+
+def test_a_selection_never_changes_by_itself(
+    server: Serving, browser: Browser, client: httpx.Client
+) -> None:
+    """The list is longer than its first page."""
+    machines = [SimulatedMachine(0x100 + number, server.http) for number in range(FIRST_ROWS + 5)]
+    for machine in machines:
+        asks(machine, client)
+    client.post(f"{server.https}/login", data={"password": "let me in"})
+    (token,) = set(re.findall(r'name="token" value="(.+?)"', client.get(f"{server.https}/").text))
+    found = client.get(f"{server.https}/api/machines").json()["machines"]
+    numbers = {one["macs"][0]: one["id"] for one in found}
+
+    def press_elsewhere(command: str, machine: SimulatedMachine) -> None:
+        url = f"{server.https}/machines/{numbers[machine.mac]}/{command}"
+        assert client.post(url, data={"token": token}).status_code == 303
+
+    browser.log_in()
+    browser.open("/?words=52:54:00:00:01:")
+    WebDriverWait(browser.driver, LIMIT).until(
+        lambda driver: driver.find_element(By.ID, "all").is_enabled(), "the list is not complete"
+    )
+    browser.click(By.ID, "all")
+    for machine in machines[:3]:
+        browser.click(By.CSS_SELECTOR, f"[aria-label='Choose {machine.mac}']")
+    chosen = [f"Choose {machine.mac}" for machine in machines[3:-1]]
+    press_elsewhere("forget", machines[-1])
+    wait_for_rows(browser, len(machines) - 1)
+    assert sorted(list_ticked(browser)) == chosen
+    asks(SimulatedMachine(0x1FF, server.http), client)
+    wait_for_rows(browser, len(machines))
+    for machine in machines[2:4]:
+        press_elsewhere("hold", machine)
+    WebDriverWait(browser.driver, LIMIT).until(
+        lambda driver: len(driver.find_elements(By.CSS_SELECTOR, "tr.held")) == 2, "none is held"
+    )
+    assert sorted(list_ticked(browser)) == chosen
+    browser.click(By.XPATH, "//button[text() = 'Approve selected']")
+    WebDriverWait(browser.driver, LIMIT).until(lambda _: asks(machines[3], client) == "install")
+    assert [asks(machine, client) for machine in machines[:5]] == ["wait"] * 3 + ["install"] * 2
+    for machine in machines[:-1]:
+        press_elsewhere("forget", machine)
+
+
+@pytest.mark.parametrize(("number", "which"), [(50, "browser"), (51, "without_javascript")])
+def test_enter_on_a_checkbox_approves_nothing(
+    server: Serving, client: httpx.Client, request: pytest.FixtureRequest, number: int, which: str
+) -> None:
+    browser, machine = request.getfixturevalue(which), SimulatedMachine(number, server.http)
+    asks(machine, client)
+    browser.log_in()
+    browser.open(f"/?words={machine.mac}")
+    box = browser.driver.find_element(By.CSS_SELECTOR, "tbody input")
+    box.send_keys(Keys.SPACE, Keys.ENTER)
+    browser.driver.find_element(By.ID, "all").send_keys(Keys.ENTER)
+    browser.driver.find_element(By.CSS_SELECTOR, "#chosen .hold").send_keys(Keys.ENTER)
+    WebDriverWait(browser.driver, LIMIT).until(lambda driver: "words" not in driver.current_url)
+    found = client.get(f"{server.https}/api/machines", auth=("any", "let me in")).json()
+    (stages,) = (one["stages"] for one in found["machines"] if one["macs"] == [machine.mac])
+    assert [stage["state"] for stage in stages if stage["state"] != "seen"] == ["held"]
 
 
 def test_only_after_a_login(server: Serving, browser: Browser, client: httpx.Client) -> None:

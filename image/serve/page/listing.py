@@ -25,6 +25,7 @@ class Listing:
 
     Attributes:
         counts: The number of all machines in each state.
+        erasing: The number of all machines whose erasure is pending.
         shown: The number of machines that match the filter.
         rows: The matching machines that are sent.
         gone: The IDs of changed machines that do not match.
@@ -32,6 +33,7 @@ class Listing:
     """
 
     counts: Mapping[str, int]
+    erasing: int
     shown: int
     rows: Sequence[MachineRow]
     gone: Sequence[int]
@@ -55,6 +57,7 @@ def list_machines(db: sqlite3.Connection, state: str, words: str, since: float) 
         (fitting if row.fits(state, words) else others).append(row)
     return Listing(
         {each: counts[each] for each in SHOWN if each in counts},
+        sum(row.machine.erase_pending for row in found),
         len(fitting),
         [row for row in fitting if row.changed_since(since)],
         [row.machine.id for row in others if since and row.changed_since(since)],

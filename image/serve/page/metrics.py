@@ -39,12 +39,13 @@ def _counter(db: sqlite3.Connection, name: str, meaning: str, table: str) -> lis
 
 
 def _install_seconds(db: sqlite3.Connection) -> list[str]:
+    # Only an agent's report counts: a machine also becomes ready when its old node is kept.
     row = db.execute(
         """
         SELECT coalesce(sum(ready.at - begun.at), 0) AS seconds, count(*) AS number
         FROM events AS ready JOIN events AS begun
             ON begun.machine = ready.machine AND begun.attempt = ready.attempt
-        WHERE ready.kind = 'ready' AND begun.kind = 'installing'
+        WHERE ready.kind = 'ready' AND ready.text = 'ready' AND begun.kind = 'installing'
         """
     ).fetchone()
     return [

@@ -9,10 +9,12 @@ from dataclasses import dataclass
 
 from image.serve import machines
 from image.serve.machines import Machine
-from image.serve.page.buttons import label
+from image.serve.page.buttons import erases, label
 from image.serve.states import STATES, Command, State, list_allowed_commands
 
 STUCK = "stuck"
+# The filter for the machines whose erasure is pending, in whichever state.
+ERASING = "erasing"
 # An installing machine is flagged if it does not report for this many seconds.
 SILENT_SECONDS = 900
 NO_TIME = 0.5
@@ -82,14 +84,15 @@ class MachineRow:
     def fits(self, state: str, words: str) -> bool:
         """Return whether it is in this state and matches all words. An empty filter matches."""
         said = " ".join((self.machine.name, self.details, self.machine.uuid, self.machine.reason))
-        return state in ("", self.shown) and all(x in said.lower() for x in words.lower().split())
+        states = ("", self.shown, ERASING if self.machine.erase_pending else "")
+        return state in states and all(x in said.lower() for x in words.lower().split())
 
     @property
-    def buttons(self) -> list[tuple[Command, str]]:
-        """The commands that make sense now, with their labels."""
+    def buttons(self) -> list[tuple[Command, str, bool]]:
+        """The commands that make sense now, with their labels and whether they erase a node."""
         return [
-            (command, label(command, self.machine))
-            for command in list_allowed_commands(self.machine.state)
+            (command, label(command, self.machine), erases(command, self.machine))
+            for command in list_allowed_commands(self.machine)
         ]
 
 
@@ -159,6 +162,8 @@ def machine_to_json(row: MachineRow) -> dict[str, object]:
             else None
         ),
         "logs": [f"/logs/{number}" for number in row.logs],
+        "has_node": machine.has_node,
+        "erase_pending": machine.erase_pending,
     }
 
 

@@ -43,6 +43,11 @@ class PowerRow:
         return f"{self.server.target.name} {self.server.power} {state}"
 
     @property
+    def exact_key(self) -> str:
+        """Its value in a confirmation, which is also void for another node or attempt."""
+        return f"{self.key} {self.machine.exact_key}" if self.machine else self.key
+
+    @property
     def erases(self) -> bool:
         """Whether an installation erases a node."""
         return bool(self.machine and self.machine.has_node)
@@ -63,7 +68,7 @@ class PowerRow:
         return " ".join(filter(None, (RESET_WARNING if cuts else "", installs)))
 
     def approve(self, db: sqlite3.Connection, who: str) -> None:
-        """Let the server install. The rack does not boot one that still has its node."""
+        """Let the server install. The rack does not boot one that keeps its node."""
         if self.machine and self.erases:
             apply_to_selected(db, "retry", [self.machine], who)
         elif self.machine and self.machine.state == "held":

@@ -6,7 +6,7 @@ import asyncio
 import functools
 import json
 import re
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection
+from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 from urllib.parse import parse_qsl
 
@@ -200,7 +200,8 @@ class WebUiHandlers:
         if not form.get("sure") and (
             asked := buttons.list_required_confirmations(self._store.reader, button, chosen, more)
         ):
-            return self._html(request, "question.html", button=button, asked=asked)
+            action = buttons.format_action(buttons.LABELS[button], sum(x.erases for x in asked))
+            return self._html(request, "question.html", button=button, action=action, asked=asked)
         who = client_address(request)
         change = self._store.change(lambda db: buttons.apply_to_selected(db, button, chosen, who))
         applied = await asyncio.wrap_future(change)
@@ -227,10 +228,20 @@ class WebUiHandlers:
             raise BadRequest(f"there is no command {button}")
         keys = frozenset(form.getlist("server"))
         rows = [
-            x for x in await self._read_power_rows() if x.key in keys and button in x.list_buttons()
+            x
+            for x in await self._read_power_rows()
+            if keys & {x.key, x.exact_key} and button in x.list_buttons()
         ]
         if not form.get("sure") and any(row.describe_risk(button) for row in rows):
-            return self._html(request, "power-question.html", button=button, rows=rows)
+            erased = [row for row in rows if button == power.INSTALL and row.erases]
+            return self._html(
+                request,
+                "power-question.html",
+                button=button,
+                action=buttons.format_action(power.LABELS[button], len(erased)),
+                erased=erased,
+                rows=[*erased, *(row for row in rows if row not in erased)],
+            )
         who = client_address(request)
         for row in rows:
             if button != power.INSTALL:
@@ -249,21 +260,25 @@ class WebUiHandlers:
         found = await asyncio.to_thread(self._rack.read_machines) if self._rack else {}
         return [power.PowerRow(*each) for each in found.items()]
 
-    def _chosen(self, button: buttons.Button, given: Collection[str]) -> list[Machine]:
+    def _chosen(self, button: buttons.Button, given: frozenset[str]) -> list[Machine]:
         """Return the selected machines, except those whose state has changed since."""
         return [
             machine
             for machine in machines.all_machines(self._store.reader)
-            if f"{machine.id} {machine.state}" in given and buttons.is_applicable(button, machine)
+            if given & {machine.key, machine.exact_key} and buttons.is_applicable(button, machine)
         ]
 
     @require_session
     async def command(self, request: Request) -> Response:
-        """Handle a program's command for one machine, without confirmation."""
-        self._check_form(request, await _form(request))
+        """Handle a program's command for one machine. One that erases a node needs `erase=yes`."""
+        form = await _form(request)
+        self._check_form(request, form)
         number, button, who = _row_number(request), _button(request), client_address(request)
+        erase = form.get("erase") == "yes"
         change = self._store.change(
-            lambda db: buttons.apply_button(db, button, machines.read_machine(db, number), who)
+            lambda db: buttons.apply_button(
+                db, button, machines.read_machine(db, number), who, erase=erase
+            )
         )
         await asyncio.wrap_future(change)
         return RedirectResponse("/", 303)

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from agent.core.cli_table import format_table
 from agent.core.errors import SlipwayError
-from image.serve.machines import Machine
+from image.serve.machines import Machine, format_node_count
 from image.serve.rack.servers import TICK_SECONDS, Rack, Server
 
 INSTALL, RESET, FOLLOW, READY = "install", "reset and install", "follow", "ready"
@@ -44,18 +44,16 @@ class RackInstallation:
         wait([rack.poll(each) for each in servers])
         found = rack.read_machines()
         steps = self._steps = {x: choose_step(x, found[x], reset=self.reset) for x in servers}
-        rows = (
-            (x.target.name, _identify(x), x.power or "-", step if step in STEPS else SKIP)
-            for x, step in steps.items()
-        )
+        erased = [x for x in self._list(INSTALL, RESET) if (one := found[x]) and one.has_node]
+        plans = {x: step if step in STEPS else SKIP for x, step in steps.items()}
+        plans |= {x: f"{steps[x]}; erases its node" for x in erased}
+        rows = ((x.target.name, _identify(x), x.power or "-", plan) for x, plan in plans.items())
         print(format_table(("SERVER", "IDENTITY", "POWER", "PLAN"), rows), flush=True)
         if self.dry_run or not self._list(INSTALL, RESET, FOLLOW):
             self._check({})
             return False
         if self._list(INSTALL, RESET):
-            names = ", ".join(each.target.name for each in self._list(RESET))
-            warning = f"This cuts the power of {names}. " if names else ""
-            self.confirm(f"{warning}Install, and erase the disks that the answer files select?")
+            self.confirm(_format_question(self._list(RESET), erased))
         return True
 
     @contextmanager
@@ -97,6 +95,16 @@ class RackInstallation:
         return [known[name] for name in dict.fromkeys(self.names or known)]
 
 
+def _format_question(reset: Sequence[Server], erased: Sequence[Server]) -> str:
+    cut, lost = (", ".join(each.target.name for each in some) for some in (reset, erased))
+    sentences = (
+        cut and f"This cuts the power of {cut}.",
+        lost and f"This erases {format_node_count(len(erased))}, with all guests: {lost}.",
+        "Install, and erase the disks that the answer files select?",
+    )
+    return " ".join(filter(None, sentences))
+
+
 def _identify(server: Server) -> str:
     known = server.identity
     return (known.serial or known.uuid or known.macs[0]) if known else "-"
@@ -111,9 +119,12 @@ def choose_step(server: Server, machine: Machine | None, *, reset: bool) -> str:
         return READY
     if state == "held":
         return "it is on hold"
-    if machine and machine.has_node:
+    if machine and machine.has_node and state == "installing":
+        return FOLLOW if server.power == "on" else "it is off; press Install again in the web UI"
+    if machine and machine.keeps_node:
         if state == "failed" or machine.reason:
-            return f"{machine.reason}. To erase it, press Install again in the web UI"
+            reason = machine.reason or "its node has failed"
+            return f"{reason}. To erase it, press Install again in the web UI"
         return FOLLOW if server.power == "on" else "it is installed, but off"
     if server.power == "off" or reset:
         return INSTALL if server.power == "off" else RESET

@@ -53,8 +53,8 @@ class RecordIndex:
 def allow_installation(db: sqlite3.Connection, number: int) -> Machine:
     """Let a machine install at its next boot. This never permits erasing data."""
     machine = machines.read_machine(db, number)
-    for command in list_allowed_commands(machine.state):
-        if command != "hold":
+    for command in list_allowed_commands(machine):
+        if command in ("approve", "retry"):
             return machines.apply_transition(db, machine, command, "its BMC was told to boot it")
     return machine
 

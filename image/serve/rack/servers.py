@@ -206,7 +206,7 @@ class Rack:
         if not may_reset and connection.driver.is_on():
             raise BmcError("the server is on, and was not reset")
         machine = self.read_machines()[server]
-        if machine and (machine.has_node or machine.state == "held"):
+        if machine and (machine.keeps_node or machine.state == "held"):
             raise BmcError(f"the server has become {machine.state}, and was left alone")
         device = server.target.settings.boot
         if machine:

@@ -51,23 +51,34 @@ async function loadChanges() {
   if (!rows) {
     return;
   }
-  await change(rows, parts);
-  if (rows.childElementCount !== Number(changed.dataset.count)) {
-    // Somebody has forgotten machines: all others are sent once more.
-    rows.replaceChildren();
+  const isComplete = Number(address.searchParams.get("since")) === 0;
+  const sent = await change(rows, parts);
+  if (isComplete) {
+    [...rows.children].filter((row) => !sent.has(row.id)).forEach((row) => row.remove());
+    // Until now, the page lacked rows that "all" would mean.
+    document.getElementById("all").disabled = false;
+  } else if (rows.childElementCount !== Number(changed.dataset.count)) {
+    // Records were forgotten or merged. The complete list tells which rows remain.
     changed.dataset.now = "0";
     wanted = true;
   }
   rows.dataset.now = changed.dataset.now;
+  showSelection();
 }
 
+// Returns the IDs of the rows that were sent.
 async function change(rows, parts) {
+  const sent = new Set();
   while (parts.length) {
     const some = document.createElement("template");
     some.innerHTML = ROW + parts.splice(0, AT_ONCE).join(ROW);
-    [...some.content.children].forEach((row) => changeRow(rows, row));
+    for (const row of [...some.content.children]) {
+      sent.add(row.id);
+      changeRow(rows, row);
+    }
     await new Promise((resolve) => setTimeout(resolve));
   }
+  return sent;
 }
 
 function changeRow(rows, row) {
@@ -78,10 +89,6 @@ function changeRow(rows, row) {
   }
   const moves = old?.dataset.place !== row.dataset.place;
   const mine = old ?? document.importNode(row, true);
-  if (!old && Number(rows.dataset.now) === 0) {
-    // Who has chosen all while the page was still filling means this one too.
-    mine.querySelector("input").checked = document.getElementById("all").checked;
-  }
   if (old) {
     morph(old, row);
   }
@@ -110,7 +117,8 @@ function morph(old, fresh) {
   if (old.isEqualNode(fresh)) {
     return;
   }
-  if (alike(old, fresh)) {
+  // A new checkbox would lose its tick.
+  if (alike(old, fresh) || (old.type === "checkbox" && fresh.type === "checkbox")) {
     for (const { name, value } of fresh.attributes) {
       old.setAttribute(name, value);
     }
@@ -138,7 +146,18 @@ document.addEventListener("change", (event) => {
       box.checked = event.target.checked;
     });
   }
+  showSelection();
 });
+
+// "Select all" follows the rows. Only a user changes their ticks.
+function showSelection() {
+  const all = document.getElementById("all");
+  if (all) {
+    const ticked = document.querySelector("tbody input:checked") !== null;
+    all.indeterminate = ticked && document.querySelector("tbody input:not(:checked)") !== null;
+    all.checked = ticked && !all.indeterminate;
+  }
+}
 
 // A browser tries again when a connection breaks, but not after an error as answer, which a server
 // that is being restarted, or one that wants a new login, may give.

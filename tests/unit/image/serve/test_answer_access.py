@@ -321,7 +321,9 @@ def test_disks_are_given_up_for_one_attempt(make: Make) -> None:
         assert answer["wipe"] == wipe
         server.report(answer, {"event": "success"})
         server.press(server.machine(1), "retry")
-    server.report(server.install(1), {"event": "failure", "error": {"message": "no disk"}})
+    answer = server.install(1)
+    server.report(answer, event("message", text="disks ready"))
+    server.report(answer, {"event": "failure", "error": {"message": "no disk"}})
     server.press(server.machine(1), "retry")
     assert server.install(1)["wipe"] == "none"
 

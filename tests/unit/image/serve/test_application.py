@@ -450,7 +450,7 @@ def test_what_other_programs_are_told(client: TestClient, token: str) -> None:
     found = shown(client)
     assert " ".join(found) == (
         "id name state boot attempt percent step reason fqdn macs serial uuid seen changed stages "
-        "last logs"
+        "last logs has_node erase_pending"
     )
     assert list(found["last"]) == ["time", "kind", "text"]
     assert client.get("/api/machines").headers["cache-control"] == "no-store"

@@ -58,7 +58,7 @@ def test_a_node_that_the_server_does_not_know_starts(make: Make, nodes: tuple[st
     # No name was given to it.
     assert server.install(2)["global"]["fqdn"] == "node1.example.org"
     (asked,) = server.do(lambda db: buttons.list_required_confirmations(db, "retry", [machine]))
-    assert (asked.label, "erased" in asked.text) == ("Install again", True)
+    assert asked.erases and "erased" in asked.text
     assert any("node" in disk for disk in asked.disks)
     server.press(machine, "retry")
     assert server.install(1, *nodes)["wipe"] == "selected"
@@ -156,7 +156,9 @@ def test_what_was_asked_for_is_done(make: Make, told: tuple[str, ...], by: str) 
         if by == "a person" or tried:
             server.press(server.machine(1), "retry")
         else:
-            server.do(lambda db: buttons.apply_button(db, "retry", server.machine(1), "192.0.2.9"))
+            server.do(
+                lambda db: buttons.apply_button(db, "retry", server.machine(1), "", erase=True)
+            )
         answer = server.install(1, "a")
         assert answer["wipe"] == "selected"
         # It ended before it had changed anything.

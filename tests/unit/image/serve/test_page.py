@@ -131,4 +131,4 @@ def test_what_tells_a_machine_apart(make: Make) -> None:
     (row,) = overview.read_machine_rows(server.store.reader)
     assert row.details == f"{row.machine.macs[0]} SIM00001"
     assert row.fits("installing", f"NODE1 {row.machine.uuid}") and not row.fits("ready", "")
-    assert ("retry", "Retry") in row.buttons
+    assert ("retry", "Retry", False) in row.buttons

@@ -11,7 +11,6 @@ from hypothesis import strategies as st
 from image.serve.states import (
     COMMANDS,
     NEW,
-    READY,
     STATES,
     TRANSITIONS,
     Command,
@@ -21,16 +20,18 @@ from image.serve.states import (
     TransitionRefusedError,
     list_allowed_commands,
     next_status,
+    would_erase,
 )
 
 INPUTS: tuple[Input, ...] = (*get_args(Command), *get_args(Report))
+READY = MachineStatus("ready", "ready", False)
 
 
 def walk(inputs: list[Input]) -> list[tuple[MachineStatus, Input, MachineStatus]]:
     steps, standing = [], NEW
     for what in inputs:
         try:
-            new = next_status(standing, what)
+            new = next_status(standing, what, erase=True)
         except TransitionRefusedError:
             continue
         steps.append((standing, what, new))
@@ -38,11 +39,52 @@ def walk(inputs: list[Input]) -> list[tuple[MachineStatus, Input, MachineStatus]
     return steps
 
 
-@given(st.lists(st.sampled_from(INPUTS), max_size=30))
-def test_only_a_command_makes_a_machine_install(inputs: list[Input]) -> None:
-    for before, what, new in walk(inputs):
+def list_all_steps() -> list[tuple[MachineStatus, Input, MachineStatus]]:
+    """Every step from every status that a machine can reach."""
+    paths: dict[MachineStatus, list[Input]] = {NEW: []}
+    queue, steps = [NEW], []
+    for status in queue:
+        for what in INPUTS:
+            for step in walk([*paths[status], what])[len(paths[status]) :]:
+                steps.append(step)
+                if step[2] not in paths:
+                    paths[step[2]] = [*paths[status], what]
+                    queue.append(step[2])
+    return steps
+
+
+STEPS = list_all_steps()
+STATUSES = {before for before, _, _ in STEPS}
+
+
+def test_only_a_command_makes_a_machine_install() -> None:
+    for before, what, new in STEPS:
         if new.boot == "install" and before.boot != "install":
             assert what in ("approve", "retry")
+
+
+def test_a_node_installs_only_with_consent() -> None:
+    for before, what, new in STEPS:
+        assert not (new.boot == "install" and new.keeps_node)
+        begins = new.erase_pending and not before.erase_pending
+        if begins or (before.has_node and new.boot == "install" != before.boot):
+            with pytest.raises(TransitionRefusedError, match="erase 1 node"):
+                next_status(before, what)
+
+
+def test_only_an_installer_ends_a_node_and_hold_changes_no_fact() -> None:
+    for before, what, new in STEPS:
+        if before.has_node and not new.has_node:
+            assert (before.state, what) == ("installing", "erased")
+        if what == "hold":
+            assert (new.node, new.erase_pending) == (before.node, before.erase_pending)
+
+
+def test_an_erasure_can_be_taken_back_until_the_answer_is_served() -> None:
+    for status in STATUSES:
+        if status.erase_pending and status.state != "installing":
+            kept = next_status(status, "keep")
+            assert (kept.state, kept.boot, kept.erase_pending) == (status.node, "disk", False)
 
 
 @given(st.lists(st.sampled_from(INPUTS), max_size=30))
@@ -69,20 +111,20 @@ def test_the_usual_way() -> None:
 
 
 def test_reports_are_never_refused() -> None:
-    for standing in {NEW, *TRANSITIONS.values()}:
+    for standing in STATUSES:
         for report in get_args(Report):
             next_status(standing, report)
 
 
-@pytest.mark.parametrize("state", STATES)
-def test_commands_are_possible_or_refused(state: str) -> None:
-    standing = next(x for x in (NEW, *TRANSITIONS.values()) if x.state == state)
-    for command in COMMANDS:
-        if command in list_allowed_commands(standing.state):
-            assert next_status(standing, command) != standing
-        else:
-            with pytest.raises(TransitionRefusedError, match=command):
-                next_status(standing, command)
+def test_commands_are_possible_or_refused() -> None:
+    for standing in STATUSES:
+        for command in COMMANDS:
+            if command in list_allowed_commands(standing):
+                erase = would_erase(standing, command)
+                assert next_status(standing, command, erase=erase) != standing
+            else:
+                with pytest.raises(TransitionRefusedError, match=command):
+                    next_status(standing, command, erase=True)
 
 
 def test_a_success_after_a_restart_counts() -> None:
@@ -92,5 +134,5 @@ def test_a_success_after_a_restart_counts() -> None:
 
 
 def test_the_table_knows_no_other_states() -> None:
-    assert {state for state, _ in TRANSITIONS} <= set(STATES)
-    assert {standing.state for standing in TRANSITIONS.values()} <= set(STATES)
+    assert {state for state, _ in TRANSITIONS} | set(TRANSITIONS.values()) <= set(STATES)
+    assert {status.state for status in STATUSES} == set(STATES)

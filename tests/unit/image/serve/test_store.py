@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from image.serve import allocation
+from image.serve import allocation, machines
 from image.serve.preview import preview_answer
 from image.serve.store import StateDatabase, StoreError
 from tests.places import DATA
@@ -91,6 +91,7 @@ def test_the_state_of_a_released_version_is_migrated(tmp_path: Path, version: in
     for _ in range(2):
         with closing(StateDatabase(tmp_path / "state.sqlite")) as store:
             assert read_schema(store) == current
+            assert [x.has_node for x in machines.all_machines(store.reader)] == [False, True]
             store.change(lambda db: db.execute(share)).result(30)
             assert [row[0] for row in store.reader.execute("SELECT machine FROM macs")] == [7, 8]
             log = store.reader.execute("SELECT text, bytes FROM logs").fetchone()
