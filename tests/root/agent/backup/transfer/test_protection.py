@@ -115,7 +115,7 @@ def test_settings_that_a_directory_lacks_are_reported(slipway, tmp_path):
     disaster_recovery.set_backup_encryption_cert(Administrator(tmp_path / "key").certificate)
     slipway(f"backup run --cluster --to {place}")
     assert list_alerts() == {}
-    (saved,) = place.glob("cluster/node1/*")
+    (saved,) = place.glob("cluster/node1/*.cms")
     saved.rename(saved.with_stem(make_backup_name(datetime(2020, 1, 1, tzinfo=UTC))))
     assert "the latest is" in list_alerts()["settings/backup"]
 

@@ -126,6 +126,19 @@ def test_a_damaged_file_is_not_shared(nodes):
     assert nodes.cib.texts() == {}
 
 
+def test_a_saved_secret_reaches_all_members_but_replaces_none(nodes, tmp_path, capsys):
+    request = operations.RestoreRequest(folder=tmp_path / "found")
+    write_atomically(request.folder / "root", OLD)
+    write_atomically(request.folder / "anna", "damaged\n")
+    nodes.use("node2")
+    assert operations.restore_accounts(request) == ("root",)
+    assert "anna is damaged" in capsys.readouterr().err and read_all(nodes) == [OLD] * 3
+    remove(nodes, "node1")
+    enrol(nodes, "node1")
+    newer = read_all(nodes)
+    assert operations.restore_accounts(request) == () and read_all(nodes) == newer
+
+
 def test_used_codes_never_come_back(nodes):
     codes = enrol(nodes, "node1").codes
     original = read(nodes, "node1")
