@@ -11,12 +11,14 @@ from typing import Annotated
 from pydantic import Field
 
 from agent.backup import files
-from agent.backup.restore import executor
 from agent.backup.model import TEST_COPY_PATTERN, Backup
 from agent.backup.options import FROM_REPOSITORY, TIME
 from agent.backup.repository import access, editing, restore_tests
+from agent.backup.restore import executor
+from agent.backup.restore.model import RestoreChanges
+from agent.backup.restore.source import Source
 from agent.backup.transfer.mounts import mount_backup
-from agent.backup.transfer.restoring import plan_vm_restore
+from agent.backup.transfer.restoring import read_repository_disks
 from agent.core.caller import Role
 from agent.core.cancellation import raise_if_cancelled, uninterruptible
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
@@ -59,7 +61,8 @@ class RestoreTestRequest(Request):
     storage: Annotated[
         str | None,
         Option(
-            "storage for the copy; default: the repository's --test-storage, or local", "STORAGE"
+            "storage for the copy; default: the repository's --test-storage, or as in the backup",
+            "STORAGE",
         ),
     ] = None
     timeout: Annotated[
@@ -108,22 +111,12 @@ def _boot_copy(request: RestoreTestRequest, storage: str | None) -> None:
     backup = editing.find_readable_backup(restic, request.guest, request.time)
     name = f"restore-test-{secrets.token_hex(4)}"
     subject = f"backup {backup.time} of {backup.guest}"
-    planner = partial(plan_vm_restore, edit=isolate)
-    changes = executor.RestoreChanges(edit=isolate_container)
+    changes = RestoreChanges(storage, edit_vm=isolate, edit_container=isolate_container)
     try:
         with mount_backup(restic, backup) as mounted:
             memory, boot = _prepare_boot(mounted)
             _check_memory(memory)
-            executor.restore_backup(
-                mounted,
-                name,
-                storage,
-                planner,
-                dry_run=False,
-                number=None,
-                pool=None,
-                changes=changes,
-            )
+            executor.restore_guest(Source(mounted, read_repository_disks), name, changes)
         raise_if_cancelled()
         report_note(f"Booting the {subject} as {name}, without a network")
         _check_memory(memory)

@@ -264,13 +264,20 @@ def plan_container_restore(
         configuration, _ = restore_config((backup.path / CONFIG_FILE).read_text(), name, record)
     commands = list(plan_container_dir(name, record, volumes))
     for disk in list_new_disks(name, record, volumes):
-        archive = find_archive(backup.path, disk.disk)
-        reader = "tar" if archive.suffix == ".tar" else "zstd"
-        commands += disk.volume.plan_allocate(disk.disk.size_bytes)
-        own, extract, *adopt = plan_extract_backup(archive, disk.path)
-        extract = meter_reading(extract, f"restoring {name}", archive, reader)
-        commands += (own, *guard_transfers([extract], disk.volumes, archive), *adopt)
-        if name != backup.guest and disk.disk.path == ROOT_PATH:
-            commands.append(plan_write_files({"etc/hostname": f"{name}\n"}, disk.path))
-        commands += plan_finish_disk(disk)
+        commands += plan_restore_disk(backup, name, disk.disk, disk)
     return *commands, plan_write_file(container_dir(name) / CONFIG_FILE, configuration)
+
+
+def plan_restore_disk(
+    backup: Backup, name: str, saved: ContainerDisk, new: DiskState
+) -> Iterator[Command]:
+    """Plan to create a disk of the container `name` with the files of a saved disk."""
+    archive = find_archive(backup.path, saved)
+    reader = "tar" if archive.suffix == ".tar" else "zstd"
+    yield from new.volume.plan_allocate(new.disk.size_bytes)
+    own, extract, *adopt = plan_extract_backup(archive, new.path)
+    extract = meter_reading(extract, f"restoring {name}", archive, reader)
+    yield from (own, *guard_transfers([extract], new.volumes, archive), *adopt)
+    if name != backup.guest and saved.path == ROOT_PATH:
+        yield plan_write_files({"etc/hostname": f"{name}\n"}, new.path)
+    yield from plan_finish_disk(new)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
@@ -21,24 +20,15 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
 from agent.definitions.disk_dependencies import resolve_disk_path
 from agent.definitions.guest_model import firmware, restore
-from agent.definitions.guest_model.disks import with_cache_mode
 from agent.definitions.guest_model.excluded_disks import list_excluded_disks
 from agent.definitions.guest_model.parts import DeviceKind
 from agent.definitions.guest_model.vm import Vm
-from agent.definitions.identity import read_all_definitions
-from agent.definitions.keys import make_guest_key
 from agent.guests.vm.disks.activation import plan_activate_disks
-from agent.guests.vm.disks.ownership import name_disk
-from agent.guests.vm.model import VolumeNaming
-from agent.node import config, hypervisor
-from agent.node.hypervisor import Pool
-from agent.node.storage import Directory
-from agent.storage.images import POOL_PATH
+from agent.node import hypervisor
 from agent.storage.mounts import get_mount_name
 from agent.storage.reachability import is_dead_share
 from agent.storage.sources import DeviceSource
 from agent.storage.volumes.model import Volume
-from agent.storage.volumes.query import DEFAULT_STORAGE, NodeStorages, read_storages
 
 # Plans to create a volume with the data of a saved disk.
 Fill = Callable[[Volume], Iterable[Command]]
@@ -122,72 +112,6 @@ def read_folder_disks(backup: Backup, name: str) -> dict[str, Fill]:
         )
         for target, form in disks.items()
     }
-
-
-def plan_restore_to_storages(
-    backup: Backup,
-    name: str,
-    storage: str | None,
-    *,
-    dry_run: bool,
-    read_disks: Callable[[Backup, str], Mapping[str, Fill]] = read_folder_disks,
-    disk_storages: Mapping[str, str] | None = None,
-    edit: Callable[[Vm], Vm] = lambda vm: vm,
-    volume_prefix: str | None = None,
-) -> tuple[Command, ...]:
-    """Plan a restore, and warn about what the restored VM will lack. Raises SlipwayError.
-
-    Args:
-        dry_run: The plan will be shown, so it must contain no passwords.
-        disk_storages: Other storages for single disks, by their targets.
-        edit: Changes the definition before libvirt gets it.
-        volume_prefix: See VolumeNaming.
-    """
-    fills, storages, stem = read_disks(backup, name), _read_storages(), _choose_stem(name)
-    storage, volumes = storage or DEFAULT_STORAGE, dict[str, Volume]()
-    for target in fills:
-        own = (disk_storages or {}).get(target, storage)
-        if volume_prefix:
-            naming = VolumeNaming(volume_prefix=volume_prefix)
-            volumes[target] = name_disk(storages, own, name, target, volumes.values(), naming)
-        else:
-            taken = [each.source for each in volumes.values()]
-            volumes[target] = storages.name_volume(own, f"{stem}-{target}", taken=taken)
-    folder = Path(storages.get_active_pool(storage).path or POOL_PATH)
-    sources = {target: volume.source for target, volume in volumes.items()}
-    restored = prepare_restored_vm(backup, name, sources, folder, dry_run=dry_run)
-    vm = Vm(restored.xml)
-    for target in (target for target, volume in volumes.items() if not volume.is_direct):
-        vm = with_cache_mode(vm, target, direct=False)
-    restored = replace(restored, xml=edit(vm).xml)
-    return (
-        *(step for target, volume in volumes.items() for step in fills[target](volume)),
-        *plan.plan_define_vm(name, restored, next(map(str, sources.values()), "")),
-    )
-
-
-def _read_storages() -> NodeStorages:
-    """A restore also works on a node whose libvirt has lost the default pool."""
-    storages = read_storages()
-    if DEFAULT_STORAGE in storages.pools:
-        return storages
-    own = config.load().storage
-    path = own.path if isinstance(own, Directory) else POOL_PATH
-    pool = Pool(DEFAULT_STORAGE, Directory.POOL, True, str(path), 0, 0)
-    return replace(storages, pools={**storages.pools, DEFAULT_STORAGE: pool})
-
-
-def _choose_stem(name: str) -> str:
-    """A VM that has been renamed still has volumes that are named after its old name."""
-    texts = [
-        text for key, text in read_all_definitions().items() if key != make_guest_key("vm", name)
-    ]
-    stems = (name if number == 1 else f"{name}-{number}" for number in count(1))
-    patterns = (
-        (x, re.compile(rf"[/'\"]{re.escape(x)}-[a-z]+[0-9]*(-[0-9]+)?(\.qcow2)?['\"]"))
-        for x in stems
-    )
-    return next(stem for stem, pattern in patterns if not any(map(pattern.search, texts)))
 
 
 def prepare_restored_vm(

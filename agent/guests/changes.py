@@ -34,16 +34,14 @@ def rename_guest(kind: GuestKind, name: str, new: str, *, dry_run: bool) -> Plan
     return plan + apply_plan(registration.plan_restoration(new) if dry_run else (), dry_run=True)
 
 
-def delete_guest(
-    kind: GuestKind, name: str, verb: str, *, dry_run: bool, successor: str = ""
-) -> Plan:
+def delete_guest(kind: GuestKind, name: str, verb: str, *, dry_run: bool) -> Plan:
     """Delete a stopped guest of this node. Raises SlipwayError or OSError.
 
-    verb: that of the command. successor: the key of the guest that will replace it.
+    verb: that of the command.
     """
     driver, key = load_driver(kind), make_guest_key(kind, name)
     with driver.lock(name, verb, skip=dry_run):
         commands = driver.plan_deletion(name, dry_run=dry_run)
-        with events.deleting(identify(key), dry_run=dry_run, successor=successor):
+        with events.deleting(identify(key), dry_run=dry_run):
             plan = apply_plan(find_registration(key).plan_removal(name), dry_run=dry_run)
             return plan + apply_plan(commands, dry_run=dry_run, undo=True)

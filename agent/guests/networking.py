@@ -10,8 +10,12 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import IS_DRY_RUN
 from agent.core.request_fields import Option
 from agent.core.ssh_keys import check_public_key
+from agent.definitions.guest_model.container import ContainerConfig
+from agent.definitions.guest_model.nics import list_nics
 from agent.definitions.guest_model.vlan_tags import split_tag
+from agent.definitions.guest_model.vm import Vm
 from agent.definitions.lxc import query
+from agent.definitions.lxc.nics import parse_nics
 from agent.definitions.query import read_local_definition
 from agent.network.guest_networks.needs import list_network_needs
 from agent.network.guest_networks.section import ensure_tag_network
@@ -27,6 +31,24 @@ NAME_SERVERS = Option(
 SEARCH_DOMAINS = Option(
     "DNS search domain", "DOMAIN", "search-domain", aliases=("search-domains",), empty=("none", "")
 )
+CONNECT_COPY = Option("connect a copy's NICs, although it has the IP addresses of its original")
+
+
+def describe_disconnected(name: str, guest: Vm | ContainerConfig) -> list[str]:
+    """Return the lines that say how to connect a copy that is about to be disconnected."""
+    if isinstance(guest, Vm):
+        nics = (nic for nic in list_nics(guest) if nic.connected)
+        commands = [f"vm nic set {name} {nic.name} --connected" for nic in nics]
+    else:
+        ports = {n: split_tag(x.bridge, x.vlan) for n, x in parse_nics(guest).items() if x.bridge}
+        commands = [
+            f"container nic set {name} net{n} --bridge {bridge}" + f" --vlan {vlan}" * bool(vlan)
+            for n, (bridge, vlan) in ports.items()
+        ]
+    reason = f"{name} is disconnected, because it has the IP addresses of its original."
+    return (
+        [f"{reason} To connect it, run:", *(f"  slipway {x}" for x in commands)] if commands else []
+    )
 
 
 def check_bridge(bridge: str, vlan: int = 0) -> None:

@@ -427,7 +427,6 @@ NAMES = {
         "guests": "list_guests_to_back_up",
         "place_of": "agent.backup.folders.resolve_backup_target",
         "restore": "agent.released.backup.restore",
-        "run_backups": "agent.released.backup.run_backups",
     },
     "agent.backup.extras": {
         "plan_restore_non_disk_data": "agent.guests.vm.firmware.plan_restore_non_disk_data",

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from uuid import uuid4
 
-from agent.backup import executor
 from agent.backup import files as backup_files
 from agent.backup import plan as planners
 from agent.backup import vms
 from agent.backup.definition import make_restored_definition
 from agent.backup.model import Backup
+from agent.backup.restore.executor import restore_guest
+from agent.backup.restore.model import RestoreChanges
+from agent.backup.restore.source import open_folder_backup
 from agent.core.cli_progress import printing_messages
 from agent.core.command_plan import Command
 from agent.definitions.guest_model.vm import Vm
@@ -24,25 +26,14 @@ from agent.storage.volumes.query import read_storages
 FILE_POOL_TYPES, BLOCK_POOL_TYPES = ("dir", "fs", "netfs"), ("zfs", "logical")
 
 
-def run_backups(
-    names: Sequence[str], place: Path, keep: int, *, show: bool, lock: Path = executor.LOCK
-) -> tuple[str, ...]:
-    """Back up guests or print the commands, and return a message for each failure."""
-    with printing_messages():
-        if not show:
-            return executor.back_up_guests(names, place, keep, lock=lock)
-        plan, failed = executor.plan_backups(names, place, keep)
-    for line in plan.commands:
-        print(line)
-    return failed
-
-
 def restore(
     guest: str, place: Path, time: str | None, name: str, storage: str | None = None, *, show: bool
 ) -> None:
     """Restore a guest, or print the commands."""
     with printing_messages():
-        plan = executor.restore_guest(guest, place, time, name, storage, dry_run=show)
+        plan = restore_guest(
+            open_folder_backup(place, guest, time), name, RestoreChanges(storage), dry_run=show
+        )
     for line in plan.commands:
         print(line)
 

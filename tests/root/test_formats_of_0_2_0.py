@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from agent.backup import failures, local_guests, schedule
-from agent.backup.restore import executor as restoring
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker.cib import Cib
 from agent.core import event_log, process
@@ -23,6 +22,7 @@ from agent.monitoring.alerts.outbox import Outbox
 from agent.node import nics
 from agent.storage.images import POOL_PATH
 from tests.places import DATA
+from tests.unit.agent.backup.restores import restore_folder
 from tests.unit.agent.own_node import libvirt, own_folders
 
 SAMPLES = DATA / "released/formats-0.2.0"
@@ -131,7 +131,7 @@ def test_a_vm_is_restored_from_its_backup(tmp_path, monkeypatch):
     """`vda` was a qcow2 image, `vdb` a raw one."""
     monkeypatch.setattr(local_guests, "_claims", dict)
     with libvirt():
-        restoring.restore_guest("old", SAMPLES / "srv/backups", None, "old")
+        restore_folder("old", SAMPLES / "srv/backups", None, "old")
     for target in ("vda", "vdb"):
         original = Path(tmp_path, target)
         original.write_text(f"made-up {target}\n" * 5000)

@@ -19,7 +19,6 @@ from xml.etree import ElementTree
 
 import pytest
 
-from agent.backup.restore import executor as restoring
 from agent.backup import local_guests as own_guests
 from agent.backup import schedule
 from agent.backup.schedule import BackupSchedule
@@ -72,6 +71,7 @@ from installer.plan.model import InstallationPlan
 from installer.plan.planner import make_plan
 from installer.session.draft import draft_from_answer
 from tests.places import DATA
+from tests.unit.agent.backup.restores import restore_folder
 from tests.unit.agent.own_node import install, libvirt, own_folders
 
 SAMPLES = DATA / "released/formats"
@@ -349,7 +349,7 @@ def test_a_container_comes_back_from_its_backup(
 
     before = read_without_comments()
     shutil.rmtree(CONTAINERS / "log")
-    restoring.restore_guest("log", BACKUPS, None, "log")
+    restore_folder("log", BACKUPS, None, "log")
     hostname = place / "container-log/etc/hostname"
     assert hostname.read_text() == "log\n" and hostname.stat().st_uid == FIRST_ID + 42
     assert before == read_without_comments()
@@ -361,7 +361,7 @@ def test_a_machine_comes_back_from_its_backup(
     """`vda` was an image, `vdb` a raw disk, as volumes of ZFS are."""
     monkeypatch.setattr(own_guests, "_claims", dict)
     with libvirt():
-        restoring.restore_guest("old", BACKUPS, None, "old")
+        restore_folder("old", BACKUPS, None, "old")
         listed = run(["virsh", "domblklist", "old"]).stdout
     for target in ("vda", "vdb"):
         disk, before = POOL_PATH / f"old-{target}.qcow2", tmp_path / target
@@ -404,4 +404,4 @@ def test_records_and_backups_of_a_later_version_are_not_misread(tmp_path: Path) 
     place = shutil.copytree(BACKUPS, tmp_path / "backups")
     (place / "vm/old/20260301T030000Z/schema_version").write_text("2\n")
     with pytest.raises(SlipwayError, match="stored as version 2"):
-        print(*restoring.restore_guest("old", place, None, "old", dry_run=True).commands, sep="\n")
+        print(*restore_folder("old", place, None, "old", dry_run=True).commands, sep="\n")

@@ -11,8 +11,8 @@ from agent.api.steps import Step
 from agent.api.storages.catalogue import find_storage
 from agent.api.storages.contents import find_volume
 from agent.api.volume_ids import parse_volume_id, resolve_storage
-from agent.backup.restore.operations import RestoreRequest, restore_backup
 from agent.backup.replacement.operations import ReplaceRequest, replace_guest
+from agent.backup.restore.operations import RestoreRequest, restore_backup
 from agent.core.operation import Request
 from agent.definitions.keys import GuestKind, parse_guest_key
 from agent.guests.numbers.operations import list_guest_numbers

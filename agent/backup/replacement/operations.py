@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import shlex
+from contextlib import nullcontext
 from dataclasses import replace
 from typing import Annotated
 
@@ -14,27 +14,31 @@ from agent.backup.folders import resolve_backup_target
 from agent.backup.holding import hold_backups
 from agent.backup.labels import BackupLabel, read_label
 from agent.backup.lookup import find_own_backup
-from agent.backup.model import KINDS, NamedBackup
-from agent.backup.restore.operations import RestoreRequest, restore_backup, restore_guest
+from agent.backup.model import KINDS, NamedBackup, identify_backup
 from agent.backup.options import FROM, NAMED_TARGET
-from agent.backup.replacement.steps import Step, plan_replacement
+from agent.backup.replacement.containers import replace_container
+from agent.backup.replacement.vms import replace_vm
 from agent.backup.repository import access, editing
-from agent.cluster.names import local_node_name
-from agent.core.caller import Role, acting_as, current_caller
-from agent.core.cancellation import raise_if_cancelled, uninterruptible
+from agent.backup.restore.executor import choose_identity
+from agent.backup.restore.model import RestoreChanges
+from agent.backup.restore.operations import RestoreRequest, restore_backup
+from agent.backup.restore.source import Source, open_backup
+from agent.core.caller import Caller, Role, acting_as, current_caller
+from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest, Plan, Request, operation
-from agent.core.progress import listening, report_note
 from agent.core.request_fields import OPEN, Open, Option
-from agent.definitions.identity import GuestId, identify
-from agent.definitions.keys import make_guest_key
-from agent.definitions.names import check_name_free, is_on_this_node
+from agent.definitions.identity import GuestId, find_guests, identify
+from agent.definitions.keys import check_name, make_guest_key
+from agent.definitions.lxc.model import check_name as check_container_name
+from agent.definitions.names import is_on_this_node
 from agent.definitions.owner import locate_guest
-from agent.guests.changes import delete_guest
+from agent.guests.changes import rename_guest
+from agent.guests.networking import provide_tag_networks
+from agent.guests.numbers.model import NumberedGuest
 from agent.guests.numbers.operations import list_guest_numbers
 from agent.guests.settings import attachment
-from agent.guests.vm.disks.operations import list_vm_disks
-from agent.guests.vm.model import NewName, VmQuery
+from agent.guests.vm.model import NewName
 from agent.node.guest_lock import lock_guests
 from agent.runtime.dispatch import router
 
@@ -42,8 +46,8 @@ from agent.runtime.dispatch import router
 class ReplaceRequest(ChangeRequest):
     """A stopped guest, and its backup, by default its own newest.
 
-    Without `storage`, a VM returns to the storage of its first disk, and a container's disks to the
-    storages that the backup records.
+    Without `storage`, each disk goes to the storage of the disk that it replaces, or else to the
+    one that it had.
     """
 
     guest: Open[str]
@@ -54,7 +58,7 @@ class ReplaceRequest(ChangeRequest):
         Option("time of the backup, as `list` shows it; default: the guest's own newest", "TIME"),
     ] = None
     storage: Annotated[
-        str | None, OPEN, Option("storage for its disks; default: the guest's own", "STORAGE")
+        str | None, OPEN, Option("storage for its disks; default: each disk's own", "STORAGE")
     ] = None
     source: Annotated[str | None, OPEN, Option("use the backup of this other guest", "GUEST")] = (
         None
@@ -113,92 +117,81 @@ def replace_guest(request: ReplaceRequest) -> Plan:
             hint=f"Run: slipway backup restore {request.guest} --from {request.target}",
             code=ErrorCode.NOT_FOUND,
         )
-    restore = RestoreRequest(
-        guest=backup.guest,
-        target=request.target,
-        storage=request.storage or (_find_storage(old.name) if backup.kind == "vm" else None),
-        time=backup.time,
-        name=request.name or old.name,
-        number=old.number,
+    name, pool = request.name or old.name, request.pool or pool_of(key) or None
+    guest, dry_run = identify(key), request.dry_run
+    _check_possible(old, name, backup, label)
+    restore = RestoreRequest(guest=backup.guest, target=request.target, name=name, pool=pool)
+    with (
+        acting_as(_admit(guest, restore, label)),
+        lock_guests({old.name, name}, "backup replace", skip=dry_run),
+        nullcontext() if dry_run else hold_backups(request.target, backup.guest),
+        open_backup(request.target, backup.guest, backup.time) as source,
+    ):
+        if identify(key) != guest:
+            raise SlipwayError(f"{guest.name} has changed meanwhile", code=ErrorCode.CONFLICT)
+        defaults = attachment.list_pool_settings(pool) if pool != (pool_of(key) or None) else {}
+        renaming = (
+            rename_guest(guest.kind, old.name, name, dry_run=True) if name != old.name else None
+        )
+        plan = _replace(source, guest, request)
+        if dry_run:
+            return plan + (renaming or Plan())
+        with uninterruptible():
+            provide_tag_networks(key)
+            attachment.attach(identify(key), defaults)
+            if renaming:
+                rename_guest(guest.kind, old.name, name, dry_run=False)
+    return plan
+
+
+def _replace(source: Source, guest: GuestId, request: ReplaceRequest) -> Plan:
+    backup, name = source.backup, guest.name
+    backup = replace(backup, restored_as=guest.identity or choose_identity(backup, name))
+    changes = RestoreChanges(
+        request.storage,
         volume_prefix=request.volume_prefix,
-        pool=request.pool or pool_of(key) or None,
+        # The guest takes the place of a deleted one, but not the addresses of an existing one.
+        connect=not find_guests(identify_backup(backup)),
     )
-    # The role on the guest ends with its deletion, so each step is admitted before that.
-    caller, guest = current_caller(), identify(key)
-    if caller.is_delegated:
-        caller = replace(caller, role=Role.ANYONE, is_delegated=False)
-    with acting_as(caller):
-        admitted = router.admit(restore_backup, restore, caller)
-        steps = plan_replacement(old, restore, label)
-        with acting_as(admitted):
-            _check_restorable(guest, restore, label)
-        if request.dry_run:
-            with listening(lambda _message: None):
-                router.call(steps[0][0], steps[0][1].model_copy(update={"dry_run": True}))
-            return Plan(commands=tuple(step.describe(values) for step, values in steps))
-        with hold_backups(request.target, backup.guest):
-            _run_trial(steps)
-            with acting_as(admitted):
-                _exchange(guest, restore)
-    return Plan()
+    if guest.kind == "vm":
+        return replace_vm(replace(source, backup=backup), name, changes, dry_run=request.dry_run)
+    return replace_container(backup, name, changes, dry_run=request.dry_run)
 
 
-def _check_restorable(guest: GuestId, restore: RestoreRequest, label: BackupLabel) -> None:
-    name, caller = restore.name or restore.guest, current_caller()
-    if name != guest.name:
-        check_name_free(guest.kind, name)
-        new = GuestId(make_guest_key(guest.kind, name))
-        attachment.check_new_name(new, attachment.read_own_settings(guest))
-    elif attachment.has_twin(guest):
+def _check_possible(old: NumberedGuest, name: str, backup: NamedBackup, label: BackupLabel) -> None:
+    (check_name if backup.kind == "vm" or name == old.name else check_container_name)(name)
+    if name == old.name and attachment.has_twin(GuestId(old.key)):
         raise SlipwayError(
             f"a VM and a container are named {name}",
             hint="Rename one of them first.",
             code=ErrorCode.CONFLICT,
         )
-    role = read_rights().role_for_pool(replace(caller, role=Role.ANYONE), label.pool)
-    if caller.is_delegated and (role < Role.ADMINISTRATOR or restore.pool != pool_of(guest.key)):
+    others = {guest.number for guest in list_guest_numbers(Request())} - {old.number}
+    if name == backup.guest and label.number in others:
         raise SlipwayError(
-            f"{caller.name} can replace {guest.name} only within its pool, with a pool's backup",
-            hint="Restore the backup as another guest.",
-            code=ErrorCode.FORBIDDEN,
+            f"this is a backup of guest {label.number}, which exists under another name",
+            hint="Choose another backup, or restore this one as a new guest.",
+            code=ErrorCode.CONFLICT,
         )
 
 
-def _run_trial(steps: list[Step]) -> None:
-    report_note("Verifying the backup by restoring a temporary copy")
-    trial, *cleanup, _deletion, _restore = steps
-    router.call_separately(*trial)
-    with uninterruptible():
-        for step in cleanup:
-            router.call_separately(*step)
-    raise_if_cancelled()
-
-
-def _exchange(guest: GuestId, restore: RestoreRequest) -> None:
-    new = GuestId(make_guest_key(guest.kind, restore.name or restore.guest))
-    with lock_guests({guest.name, new.name}, "backup replace"), uninterruptible():
-        if identify(guest.key) != guest:
-            raise SlipwayError(f"{guest.name} has changed meanwhile", code=ErrorCode.CONFLICT)
-        report_note(f"Replacing {guest.name}")
-        delete_guest(guest.kind, guest.name, "replace", dry_run=False, successor=new.key)
-        _restore_deleted_guest(restore, guest)
-
-
-def _find_storage(vm: str) -> str | None:
-    return next((x.storage for x in list_vm_disks(VmQuery(name=vm)) if x.storage), None)
-
-
-def _restore_deleted_guest(restore: RestoreRequest, old: GuestId) -> None:
-    try:
-        restore_guest(restore, old)
-    except (SlipwayError, OSError) as error:
-        if is_on_this_node(old.kind, restore.name or restore.guest):
-            raise
-        values = restore.model_dump(include={"time", "storage", "number", "pool"})
-        options = (f"--{name}={value}" for name, value in values.items() if value)
-        name = [] if restore.name == restore.guest else [f"--as={restore.name}"]
-        words = shlex.join([restore.guest, f"--from={restore.target}", *name, *options])
-        raise SlipwayError(
-            f"{old.name} was deleted, but its backup could not be restored: {error}",
-            hint=f"Fix the cause, and run on {local_node_name()}: slipway backup restore {words}",
-        ) from error
+def _admit(guest: GuestId, restore: RestoreRequest, label: BackupLabel) -> Caller:
+    """A role on the guest alone is not enough: the caller must be allowed to restore the backup."""
+    caller = current_caller()
+    if caller.is_delegated:
+        caller = replace(caller, role=Role.ANYONE, is_delegated=False)
+    with acting_as(caller):
+        admitted = router.admit(restore_backup, restore, caller)
+    if not admitted.is_delegated:
+        return admitted
+    if read_rights().role_for_pool(caller, label.pool) < Role.ADMINISTRATOR:
+        reason = "with a backup from before it joined the pool, or from another pool"
+    elif restore.pool != pool_of(guest.key):
+        reason = "and move it to another pool"
+    else:
+        return admitted
+    raise SlipwayError(
+        f"{caller.name} cannot replace {guest.name} {reason}",
+        hint="Restore the backup as another guest.",
+        code=ErrorCode.FORBIDDEN,
+    )

@@ -7,25 +7,26 @@ from typing import Annotated
 from pydantic import Field
 
 from agent.access.model import NEW_POOL, PoolName
-from agent.backup.folders import resolve_backup_target
 from agent.backup.lookup import find_own_backup
 from agent.backup.model import KINDS
 from agent.backup.options import FROM, NAMED_TARGET, TIME
 from agent.backup.permissions import RestoreScope
-from agent.backup.repository import access, editing
 from agent.backup.restore import executor
+from agent.backup.restore.model import RestoreChanges
+from agent.backup.restore.source import open_backup
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, operation
 from agent.core.request_fields import OPEN, Open, Option
-from agent.definitions.identity import GuestId, identify
+from agent.definitions.identity import identify
 from agent.definitions.keys import make_guest_key
 from agent.definitions.lxc.model import MIN_DISK_BYTES
+from agent.guests.networking import CONNECT_COPY
 from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
 from agent.guests.vm.model import NewName
 
 
 class RestoreRequest(ChangeRequest):
-    """A backup to restore. The defaults are the newest one, its name, and the node's storage.
+    """A backup to restore. The defaults are the newest one, its name, and its storages.
 
     Attributes:
         disk_storages: Other storages for single disks of a VM, by their targets.
@@ -40,10 +41,11 @@ class RestoreRequest(ChangeRequest):
         str | None, OPEN, Option("name of the restored guest", "NAME", "as", dest="name")
     ] = None
     storage: Annotated[
-        str | None, OPEN, Option("storage for its disks; default: the node's own", "STORAGE")
+        str | None, OPEN, Option("storage for its disks; default: as in the backup", "STORAGE")
     ] = None
     number: Annotated[GuestNumber | None, OPEN, NEW_NUMBER] = None
     pool: Annotated[PoolName | None, OPEN, NEW_POOL] = None
+    connect: Annotated[bool, OPEN, CONNECT_COPY] = False
     disk_storages: Open[dict[str, str]] = {}
     volume_prefix: Open[NewName | None] = None
     size_bytes: Open[
@@ -63,38 +65,19 @@ def restore_backup(request: RestoreRequest) -> Plan:
         # An existing guest may have had another name at that time.
         if own and own.guest != request.guest:
             request = request.model_copy(update={"guest": own.guest, "time": own.time})
-    return restore_guest(request)
-
-
-def restore_guest(request: RestoreRequest, replaces: GuestId | None = None) -> Plan:
-    """Restore a backup, in the place of a guest that has been deleted for it, if one is given."""
-    name = request.name or request.guest
-    changes = executor.RestoreChanges(
+    changes = RestoreChanges(
+        request.storage,
         request.disk_storages,
         request.size_bytes,
-        replaces=replaces,
-        volume_prefix=request.volume_prefix,
+        request.volume_prefix,
+        request.connect,
     )
-    if access.is_repository(request.target):
-        restic = access.open_repository(request.target)
-        return executor.restore_from_repository(
-            restic,
-            editing.find_readable_backup(restic, request.guest, request.time),
-            name,
-            request.storage,
+    with open_backup(request.target, request.guest, request.time) as source:
+        return executor.restore_guest(
+            source,
+            request.name or request.guest,
+            changes,
             dry_run=request.dry_run,
             number=request.number,
             pool=request.pool,
-            changes=changes,
         )
-    return executor.restore_guest(
-        request.guest,
-        resolve_backup_target(request.target),
-        request.time,
-        name,
-        request.storage,
-        dry_run=request.dry_run,
-        number=request.number,
-        pool=request.pool,
-        changes=changes,
-    )

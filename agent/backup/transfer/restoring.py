@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
 from functools import partial
 
 from agent.backup import definition, files, vms
@@ -10,34 +9,11 @@ from agent.backup.model import Backup
 from agent.backup.transfer.disks import SavedDisk, read_saved_disks
 from agent.core.command_plan import Command, plan_described_call
 from agent.core.errors import SlipwayError
-from agent.definitions.guest_model.vm import Vm
 from agent.storage.volumes.model import Volume
 
 
-def plan_vm_restore(
-    backup: Backup,
-    name: str,
-    storage: str | None,
-    *,
-    dry_run: bool,
-    edit: Callable[[Vm], Vm] = lambda vm: vm,
-    disk_storages: Mapping[str, str] | None = None,
-    volume_prefix: str | None = None,
-) -> tuple[Command, ...]:
-    """Plan a restore; see `agent.backup.vms.plan_restore_to_storages`."""
-    return vms.plan_restore_to_storages(
-        backup,
-        name,
-        storage,
-        dry_run=dry_run,
-        read_disks=_read_disks,
-        disk_storages=disk_storages,
-        edit=edit,
-        volume_prefix=volume_prefix,
-    )
-
-
-def _read_disks(backup: Backup, _name: str) -> dict[str, vms.Fill]:
+def read_repository_disks(backup: Backup, _name: str) -> dict[str, vms.Fill]:
+    """Check the disks of a mounted backup, and return their plans. Raises SlipwayError."""
     saved = read_saved_disks(backup.path)
     targets = definition.list_saved_disks(*files.read_definitions(backup.path))
     if missing := [target for target in targets if target not in saved]:

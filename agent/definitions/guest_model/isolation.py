@@ -2,12 +2,28 @@
 
 from __future__ import annotations
 
+import re
+
 from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.document import remove_children, serialize
+from agent.definitions.guest_model.document import ensure_child, remove_children, serialize
 from agent.definitions.guest_model.metadata import GuestMetadata, with_metadata
 from agent.definitions.guest_model.vm import Vm
 
 DESCRIPTION = "A temporary copy of `slipway backup test`. The next test deletes it."
+
+
+def disconnect(vm: Vm) -> Vm:
+    """Set the links of all NICs down."""
+    root = vm.copy_root()
+    for interface in root.findall("devices/interface"):
+        ensure_child(interface, "link").set("state", "down")
+    return Vm(serialize(root))
+
+
+def disconnect_container(config: ContainerConfig) -> ContainerConfig:
+    """Take all NICs off their bridges. The container's own files still have its addresses."""
+    links = (key for key in config.values if re.fullmatch(r"lxc\.net\.\d+\.link", key))
+    return config.with_values(dict.fromkeys(links, ()))
 
 
 def isolate(vm: Vm) -> Vm:

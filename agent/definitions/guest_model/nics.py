@@ -1,4 +1,4 @@
-"""Reads and changes a VM's NICs. Pure.
+"""Reads and changes a VM's NICs. Pure, except that new MAC addresses are random.
 
 A NIC is named net0, net1 and so on. A change stores each name as the device's alias, so that the
 other NICs keep their names when one is removed.
@@ -7,6 +7,7 @@ other NICs keep their names when one is removed.
 from __future__ import annotations
 
 import re
+import secrets
 from collections.abc import Collection
 from dataclasses import dataclass
 from itertools import count
@@ -41,6 +42,11 @@ def _check_mac(mac: str) -> str:
     if not re.fullmatch(r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}", mac := mac.lower()):
         raise ValueError("use a unicast MAC address, such as 52:54:00:12:34:56")
     return mac
+
+
+def generate_mac() -> str:
+    """Return a random MAC address with QEMU's prefix."""
+    return f"52:54:00:{secrets.token_bytes(3).hex(':')}"
 
 
 class Nic(LenientModel):

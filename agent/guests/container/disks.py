@@ -93,7 +93,7 @@ def add_disk(request: AddDiskRequest) -> Plan:
     with lock_container(request.name, "disk add", skip=request.dry_run) as container:
         record = container.seen.record
         disk = make_volume(record, request)
-        _check_can_follow(container, disk)
+        check_can_follow(container, disk)
         new = DiskState(disk, disk.name_for(request.name), query.read_volume_backend(disk.storage))
         commands = (
             *_plan_reserve(container, new),
@@ -169,7 +169,7 @@ def move_disk(request: MoveRequest) -> Plan:
             raise ContainerError(f"the disk {old.disk} is on {request.storage} already")
         check_can_lose_snapshots([old], consent=request.delete_snapshots)
         disk = old.disk.model_copy(update={"id": record.make_disk_id(), "storage": storage})
-        _check_can_follow(container, disk)
+        check_can_follow(container, disk)
         new = DiskState(disk, disk.name_for(request.name), query.read_volume_backend(storage))
         moved = record.with_disks([disk if each == old.disk else each for each in record.disks])
         left = old.disk.model_copy(update={"path": ""})
@@ -183,11 +183,7 @@ def move_disk(request: MoveRequest) -> Plan:
             *(replace(step, final=True) for step in plan_store(container, container.config, moved)),
             plan_announce(container),
         )
-        if container.resource and moved.is_shared:
-            meta = ("resource", "meta", container.resource, f"{SHARED_DISKS_META}=true")
-            forget = plan_delete_own_files(model.container_dir(request.name))
-            return _apply(request, (*commands, plan_pcs_cib_write(*meta), forget))
-        return _apply(request, commands)
+        return _apply(request, (*commands, *plan_mark_shared(container, moved)))
 
 
 @operation(
@@ -276,6 +272,14 @@ def check_can_lose_snapshots(disks: Iterable[DiskState], *, consent: bool) -> No
             )
 
 
+def plan_mark_shared(container: Container, record: model.ContainerMetadata) -> list[Command]:
+    """Plan to let an HA-managed container run on every node, if these disks are all shared."""
+    if not (container.resource and record.is_shared):
+        return []
+    meta = ("resource", "meta", container.resource, f"{SHARED_DISKS_META}=true")
+    return [plan_pcs_cib_write(*meta), plan_delete_own_files(model.container_dir(container.name))]
+
+
 def _plan_reserve(container: Container, new: DiskState) -> list[Command]:
     """Record a disk that does not exist yet as detached."""
     record = container.seen.record
@@ -291,7 +295,7 @@ def _prove_stopped(container: Container, record: model.ContainerMetadata) -> lis
     return [replace(first, proofs=plan.require_stopped(container.seen)), *others]
 
 
-def _check_can_follow(container: Container, new: ContainerDisk) -> None:
+def check_can_follow(container: Container, new: ContainerDisk) -> None:
     """Raise ContainerError if a node that takes the container over would lack the disk."""
     if new.is_shared or not local_daemons.is_cluster_configured():
         return

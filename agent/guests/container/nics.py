@@ -66,10 +66,11 @@ def change_nic(request: SetNicRequest) -> Plan:
     """Change a NIC. Bridge, VLAN and rate apply at once, and addresses at the next start."""
     with lock_container(request.name, "nic set", skip=request.dry_run) as container:
         nic = _find_nic(container, request.nic)
-        if not nic.bridge:
+        can_connect = container.config.get_value(f"lxc.net.{nic.index}.type") == "veth"
+        if not nic.bridge and not (can_connect and request.bridge):
             raise ContainerError(
                 f"{request.nic} is not connected to a bridge, so Slipway cannot change it",
-                hint="Edit the container's configuration.",
+                hint="Add --bridge." if can_connect else "Edit the container's configuration.",
             )
         if request.bridge:
             check_filterable(container.name, request.bridge)

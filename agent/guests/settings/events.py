@@ -7,14 +7,14 @@ trying, which is an alert.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 
 from agent.access.rights import pool_of
 from agent.core.caller import current_caller
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import SlipwayError
 from agent.core.files import tolerate_full_disk
-from agent.core.progress import listening, warn
+from agent.core.progress import warn
 from agent.definitions.identity import GuestId, identify
 from agent.definitions.keys import GuestKind, make_guest_key
 from agent.definitions.names import is_on_this_node
@@ -33,13 +33,16 @@ def creating(
     *,
     dry_run: bool = False,
     former: GuestId | None = None,
+    settings: attachment.Settings | None = None,
 ) -> Iterator[None]:
     """Give the guest that the block creates the settings of a new one. Raises SlipwayError.
 
-    former: the deleted guest that the block restores or replaces. The new one gets its settings.
+    former: the deleted guest that the block restores. The new one gets its settings.
+    settings: further ones, by the names of their handlers.
     """
     new, record = GuestId(make_guest_key(kind, name)), former and kept.read_kept(former)
-    defaults, own = attachment.list_pool_settings(pool), record.settings if record else {}
+    defaults = attachment.list_pool_settings(pool)
+    own = (record.settings if record else {}) | (settings or {})
     if current_caller().is_delegated:
         attachment.check_new_name(new, own)
     attachment.warn_of_replaced(new, own)
@@ -83,7 +86,7 @@ def renaming(guest: GuestId, name: str, *, dry_run: bool = False) -> Iterator[No
         attachment.attach(new, attachment.select_protections(own))
         yield
     except BaseException:
-        _settle_after_failure(guest if is_on_this_node(guest.kind, guest.name) else new, record)
+        _settle_or_warn(guest if is_on_this_node(guest.kind, guest.name) else new, record)
         raise
     try:
         with uninterruptible():
@@ -93,38 +96,44 @@ def renaming(guest: GuestId, name: str, *, dry_run: bool = False) -> Iterator[No
 
 
 @contextmanager
-def deleting(guest: GuestId, *, dry_run: bool = False, successor: str = "") -> Iterator[None]:
-    """Remove the settings of the guest that the block deletes. Its protections are kept.
+def keeping_settings(guest: GuestId) -> Iterator[None]:
+    """Give a guest the settings back that the block suspends, even after an interruption."""
+    record = kept.keep(guest, attachment.read_own_settings(guest))
+    try:
+        yield
+    finally:
+        _settle_or_warn(guest, record)
 
-    successor: the key of the guest that replaces it, for which all settings are kept.
-    """
+
+@contextmanager
+def deleting(guest: GuestId, *, dry_run: bool = False) -> Iterator[None]:
+    """Remove the settings of the guest that the block deletes. Its protections are kept."""
     if dry_run:
         yield
         return
     own, pool = attachment.read_own_settings(guest), pool_of(guest.key)
-    record = kept.make_record(guest, own, successor or guest.key)
+    record = kept.make_record(guest, own, guest.key)
     risk = f"the settings of {guest.name} are lost if its deletion is interrupted"
-    with nullcontext() if successor else tolerate_full_disk(risk):
+    with tolerate_full_disk(risk):
         kept.save(guest, record)
     try:
         yield
     except BaseException:
         if is_on_this_node(guest.kind, guest.name):
-            _settle_after_failure(guest, record.model_copy(update={"keys": ()}))
+            _settle_or_warn(guest, record.model_copy(update={"keys": ()}))
         else:
-            _retire(guest, own, pool, successor)
+            _retire(guest, own, pool)
         raise
     finally:
         forget_own_volumes(guest.key)
-    _retire(guest, own, pool, successor)
+    _retire(guest, own, pool)
 
 
-def _retire(guest: GuestId, own: attachment.Settings, pool: str, successor: str) -> None:
+def _retire(guest: GuestId, own: attachment.Settings, pool: str) -> None:
     try:
         with uninterruptible():
-            with listening(lambda _message: None) if successor else nullcontext():
-                attachment.detach(guest)
-            if successor or not own:
+            attachment.detach(guest)
+            if not own:
                 return
             record = kept.make_record(
                 guest, attachment.select_protections(own) if guest.identity else {}
@@ -140,7 +149,7 @@ def _retire(guest: GuestId, own: attachment.Settings, pool: str, successor: str)
         warn(f"some settings still name the deleted guest {guest.name}: {error}")
 
 
-def _settle_after_failure(guest: GuestId, record: kept.Kept) -> None:
+def _settle_or_warn(guest: GuestId, record: kept.Kept) -> None:
     try:
         with uninterruptible():
             attachment.settle(guest, record)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import re
-import secrets
 from contextlib import suppress
 from pathlib import Path
 from uuid import uuid4
@@ -13,6 +12,7 @@ from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.definitions.guest_model.new_vm import with_identity
+from agent.definitions.guest_model.nics import generate_mac
 from agent.definitions.guest_model.vm import Vm
 from agent.node.hypervisor import SYSTEM_URI
 
@@ -58,8 +58,7 @@ def generate_definition(name: str, os: str, kind: str, bridge: str) -> Vm:
         recommended = _add_placeholder_disk(_ask_virt_install(os, kind, bridge))
         with suppress(OSError):
             write_atomically(path, recommended.xml)
-    mac = f"52:54:00:{secrets.token_bytes(3).hex(':')}"
-    return with_identity(recommended, name, str(uuid4()), mac, bridge)
+    return with_identity(recommended, name, str(uuid4()), generate_mac(), bridge)
 
 
 def _add_placeholder_disk(vm: Vm) -> Vm:

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from pathlib import Path
-from uuid import UUID
+from uuid import UUID, uuid4
 
+from agent.cluster.names import local_node_name
 from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
@@ -21,7 +22,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import tolerate_full_disk
 from agent.core.operation import Operation, apply_plan
 from agent.core.preconditions import require_output
-from agent.core.progress import warn
+from agent.core.progress import report_output, warn
 from agent.definitions.archive import archive_definition
 from agent.definitions.bundles import list_bundles
 from agent.definitions.disk_dependencies import check_unused_by_guests
@@ -88,6 +89,19 @@ def plan_local_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
     )
 
 
+def plan_delete_replicas(vm: VmState, clean: Cleaner) -> Iterator[Command]:
+    """Plan to delete the replicas of those disks that the VM has deleted by then."""
+    job = find_registration(vm.key).job
+    datasets = parse_replicated_disks(Cib().texts(), vm.key) if job else ()
+    if job and datasets:
+        # With its own UUID, the VM would lose its firmware state too.
+        gone = VmState(Vm("<domain/>").as_clone(vm.name, str(uuid4())))
+        about = f"delete the replicas of the deleted volumes on {', '.join(job.nodes)}"
+        yield plan_described_call(
+            lambda: _clean(gone, clean, job.nodes, job.nodes, datasets), about
+        )
+
+
 def _plan_clean_members(
     vm: VmState, clean: Cleaner, nodes: Collection[str], datasets: Collection[str]
 ) -> Iterator[Command]:
@@ -135,6 +149,7 @@ def delete_leftovers(vm: Vm, datasets: Collection[str]) -> None:
         seen = volume.inspect()
         if seen and any(each.startswith(SYNC_SNAPSHOT_PREFIX) for each in seen.snapshots):
             check_unused_by_guests(ZVOLS / dataset, but=key)
+            report_output(f"Deleting the replica {dataset} on {local_node_name()}")
             apply_plan(volume.plan_delete(seen))
 
 

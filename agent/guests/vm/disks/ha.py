@@ -27,17 +27,18 @@ def apply_disk_change(
     *,
     gained: Collection[Volume] = (),
     lost: Collection[Volume] = (),
+    keeps_replicas: bool = True,
     dry_run: bool,
 ) -> Plan:
     """Run a change by which a VM gains or loses disks. Raises SlipwayError.
 
     The VM returns to HA also if the change fails. A running VM keeps running.
+    keeps_replicas: the change does not delete the replicas of the lost disks itself.
     """
     if not vm.resource or all(volume.shared for volume in (*gained, *lost)):
         return change()
     registration = find_registration(vm.key)
-    for volume in gained:
-        _check_replicable(vm, volume, registration)
+    check_can_gain(vm, gained)
     resource = replace(registration, job=None)
     replicate = (_plan_replicate(vm.name),) if registration.job else ()
     rejoin = (*replicate, *resource.plan_restoration(vm.name))
@@ -51,9 +52,16 @@ def apply_disk_change(
         except SlipwayError as error:
             warn(str(error))
         raise
-    if registration.job and (local := [str(volume) for volume in lost if not volume.shared]):
+    local = [str(volume) for volume in lost if not volume.shared]
+    if registration.job and local and keeps_replicas:
         warn(f"the other nodes keep their replicas of {', '.join(local)}; see: zfs list")
     return plan + _rejoin(vm.name, rejoin, dry_run)
+
+
+def check_can_gain(vm: VmState, volumes: Collection[Volume]) -> None:
+    """Raise SlipwayError if an HA-managed VM could not fail over with these disks."""
+    for volume in volumes if vm.resource else ():
+        _check_replicable(vm, volume, find_registration(vm.key))
 
 
 def _check_replicable(vm: VmState, volume: Volume, registration: Registration) -> None:

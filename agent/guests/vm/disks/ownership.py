@@ -111,9 +111,16 @@ def plan_delete_volumes(vm: VmState) -> tuple[Command, ...]:
             volumes[read_storages().find_volume(source)] = None
     # A power loss during a snapshot may have left its work directory.
     left = [plan_delete_work_directory(vm.stored)] if get_work_directory(vm.stored).exists() else []
+    volumes |= dict.fromkeys(list_auxiliary_volumes(vm))
+    return *plan_delete_or_keep(vm, volumes, users), *left
+
+
+def list_auxiliary_volumes(vm: VmState) -> list[Volume]:
+    """Return the VM's volumes that are no disks: its snapshots' files, and restored media."""
+    files = (x.volume for each in read_volume_record(vm.stored).snapshots for x in each.files)
     media = (part.source for part in vm.stored.parts_of(DeviceKind.MEDIA) if part.source)
-    restored = [read_storages().find_volume(x) for x in media if str(x).endswith(MEDIUM_SUFFIX)]
-    return *plan_delete_or_keep(vm, (*volumes, *restored), users), *left
+    restored = (each for each in media if str(each).endswith(MEDIUM_SUFFIX))
+    return list(map(read_storages().find_volume, (*files, *restored)))
 
 
 def _list_snapshot_sources(vm: VmState, users: DiskUsers) -> list[DeviceSource]:

@@ -13,7 +13,6 @@ import pytest
 
 from agent.__main__ import main
 from agent.backup import executor, plan
-from agent.backup.restore import executor as restoring
 from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed
 from agent.core.process import run
@@ -26,6 +25,8 @@ from agent.node import config, hypervisor
 from agent.node.storage import Directory
 from tests.root.agent.backup.containers import CONTAINER, SETTINGS
 from tests.root.agent.backup.trees import describe_tree, draw_tree
+from tests.unit.agent.backup.restores import restore_folder
+from tests.unit.agent.backup.vms import KEEP_ONE
 from tests.unit.agent.own_node import btrfs, own_folders
 
 SEEDS = range(int(os.environ.get("SLIPWAY_TREES", "3")))
@@ -68,9 +69,9 @@ def remove_containers(disks):
 def test_backup_and_restore_preserve_a_tree(root, tmp_path, capsys, seed):
     draw_tree(root, seed)
     before = describe_tree(root)
-    assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
+    assert executor.back_up_guests(["mail"], tmp_path, KEEP_ONE) == ()
     remove_containers(root.parent)
-    restoring.restore_guest("mail", tmp_path, None, "mail")
+    restore_folder("mail", tmp_path, None, "mail")
     assert describe_tree(root) == before
     # A backup of another test may hold the node's backup lock.
     assert [line for line in capsys.readouterr().err.splitlines() if "waiting" not in line] == []
@@ -147,7 +148,7 @@ def test_backup_and_clone_name_the_subvolumes_that_they_lack(root, tmp_path, cap
     os.chown(root, FIRST_ID, FIRST_ID)
     run(["btrfs", "subvolume", "create", root / "machines"])
     try:
-        assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
+        assert executor.back_up_guests(["mail"], tmp_path, KEEP_ONE) == ()
         assert main(["container", "clone", "mail", "post"]) == 0
     finally:
         run(["btrfs", "subvolume", "delete", root / "machines"])

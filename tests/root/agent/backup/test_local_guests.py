@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from agent.backup import executor, local_guests
-from agent.backup.restore import executor as restoring
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.corosync_conf import READER
@@ -23,6 +22,8 @@ from agent.node.hypervisor import DomainDefinition
 from agent.node.storage import Zfs
 from agent.storage import registry
 from tests.places import DATA
+from tests.unit.agent.backup.restores import restore_folder
+from tests.unit.agent.backup.vms import KEEP_ONE
 from tests.unit.agent.own_node import install, own_folders
 
 # As tests/data/programs/zfs has it.
@@ -116,14 +117,12 @@ def test_a_new_backup_comes_after_the_guests_own_whatever_the_clock_says(tmp_pat
 
 
 def test_what_is_no_name_or_of_a_later_version_is_refused(tmp_path: Path) -> None:
-    (problem,) = executor.plan_backups(["../x"], tmp_path, 1)[1]
+    (problem,) = executor.plan_backups(["../x"], tmp_path, KEEP_ONE)[1]
     assert "there is no guest" not in problem
     backup = tmp_path / "vm/old/20260101T000000Z"
     backup.mkdir(parents=True)
     with pytest.raises(SlipwayError, match=re.escape(problem.partition(": ")[2])):
-        restoring.restore_guest("old", tmp_path, None, "../x")
+        restore_folder("old", tmp_path, None, "../x")
     (backup / schema_version.KEY).write_text("2")
     with pytest.raises(SlipwayError, match="stored as version"):
-        print(
-            *restoring.restore_guest("old", tmp_path, None, "old", dry_run=True).commands, sep="\n"
-        )
+        print(*restore_folder("old", tmp_path, None, "old", dry_run=True).commands, sep="\n")

@@ -11,7 +11,6 @@ from pathlib import Path
 import pytest
 
 from agent.backup import executor, files
-from agent.backup.restore import executor as restoring
 from agent.backup.checksums import write_checksums
 from agent.backup.files import UnsafeBackupError
 from agent.core.errors import SlipwayError
@@ -25,7 +24,8 @@ from tests.root.agent.backup.vm_parts import (
     read_vm,
     system_disk,
 )
-from tests.unit.agent.backup.vms import IMAGES, LOADER
+from tests.unit.agent.backup.restores import restore_folder
+from tests.unit.agent.backup.vms import IMAGES, KEEP_ONE, LOADER
 from tests.unit.agent.own_node import define
 
 __all__ = ["node", "system_disk"]
@@ -60,7 +60,7 @@ def made(tmp_path):
 
 
 def restore(made):
-    restoring.restore_guest("web", made.parents[2], None, "web")
+    restore_folder("web", made.parents[2], None, "web")
 
 
 @pytest.mark.parametrize("legacy", [False, True])
@@ -142,5 +142,5 @@ def test_a_backup_follows_no_link_out_of_its_target(tmp_path):
     other.mkdir()
     (tmp_path / "place/vm").mkdir(parents=True)
     (tmp_path / "place/vm/web").symlink_to(other)
-    (problem,) = executor.back_up_guests(["web"], tmp_path / "place", 1)
+    (problem,) = executor.back_up_guests(["web"], tmp_path / "place", KEEP_ONE)
     assert "a symbolic link leads out" in problem and list(other.iterdir()) == []

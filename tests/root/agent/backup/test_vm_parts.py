@@ -11,7 +11,6 @@ from types import SimpleNamespace
 import pytest
 
 from agent.backup import executor
-from agent.backup.restore import executor as restoring
 from agent.backup import files as backup_files
 from agent.backup import local_guests, virtnbd
 from agent.backup.checksums import write_checksums
@@ -36,7 +35,8 @@ from tests.root.agent.backup.vm_parts import (
     read_vm,
     system_disk,
 )
-from tests.unit.agent.backup.vms import IMAGES, LOADER
+from tests.unit.agent.backup.restores import restore_folder
+from tests.unit.agent.backup.vms import IMAGES, KEEP_ONE, LOADER
 from tests.unit.agent.own_node import PROGRAMS, define, stand_in
 
 __all__ = ["node", "system_disk"]
@@ -51,12 +51,12 @@ def test_a_vm_keeps_its_firmware_state_password_and_autostart(tmp_path, capsys):
     define_windows()
     run(["virsh", "autostart", "win"])
     uuid, made = read_vm("win").uuid, back_up("win", tmp_path)
-    planned, failed = executor.plan_backups(["win"], tmp_path, 1)
+    planned, failed = executor.plan_backups(["win"], tmp_path, KEEP_ONE)
     assert failed == ()
     print(*planned.commands, sep="\n")
     lose_node()
-    print(*restoring.restore_guest("win", tmp_path, None, "win", dry_run=True).commands, sep="\n")
-    restoring.restore_guest("win", tmp_path, None, "win")
+    print(*restore_folder("win", tmp_path, None, "win", dry_run=True).commands, sep="\n")
+    restore_folder("win", tmp_path, None, "win")
     vm = read_vm("win")
     assert firmware.read_state(vm) == STATE and vm.uuid == uuid
     assert "passwd='hunter22'" in vm.xml and "listen='0.0.0.0'" in vm.xml
@@ -74,7 +74,7 @@ def test_a_vm_without_disks_is_backed_up_and_restored(tmp_path):
     run(["virsh", "autostart", "netboot"])
     back_up("netboot", tmp_path)
     lose_node()
-    restoring.restore_guest("netboot", tmp_path, None, "netboot")
+    restore_folder("netboot", tmp_path, None, "netboot")
     assert firmware.read_state(read_vm("netboot")) == STATE
     assert [each.autostart for each in hypervisor.list_domain_definitions()] == [True]
 
@@ -85,7 +85,7 @@ def test_a_copy_gets_the_saved_state_and_the_original_keeps_its_own(tmp_path):
     back_up("win", tmp_path)
     newer = dict.fromkeys(STATE, b"newer")
     firmware.write_state(read_vm("win"), newer)
-    restoring.restore_guest("win", tmp_path, None, "copy")
+    restore_folder("win", tmp_path, None, "copy")
     assert firmware.read_state(read_vm("copy")) == STATE
     assert firmware.read_state(read_vm("win")) == newer
     assert [each.name for each in hypervisor.list_domain_definitions() if each.autostart] == ["win"]
@@ -101,11 +101,11 @@ def test_state_that_a_removed_vm_left_is_replaced_unless_the_restore_fails(tmp_p
     stored.write_text(vm.xml.replace("tpm-crb", "no-such-model"))
     write_checksums(made)
     with pytest.raises(SlipwayError, match="virsh"):
-        restoring.restore_guest("win", tmp_path, None, "win")
+        restore_folder("win", tmp_path, None, "win")
     assert firmware.read_state(vm) == newer
     stored.write_text(vm.xml)
     write_checksums(made)
-    restoring.restore_guest("win", tmp_path, None, "win")
+    restore_folder("win", tmp_path, None, "win")
     assert firmware.read_state(vm) == STATE
 
 
@@ -113,7 +113,7 @@ def test_the_state_of_a_renamed_vm_is_not_overwritten(tmp_path):
     define_windows()
     back_up("win", tmp_path)
     run(["virsh", "domrename", "win", "renamed"])
-    restoring.restore_guest("win", tmp_path, None, "win")
+    restore_folder("win", tmp_path, None, "win")
     old, new = (Vm(hypervisor.read_definition(name)) for name in ("renamed", "win"))
     assert set(firmware.state_files(old).values()).isdisjoint(firmware.state_files(new).values())
 
@@ -123,7 +123,7 @@ def test_a_backup_of_an_earlier_release_restores_what_it_has(tmp_path, capsys, n
     define_windows()
     make_legacy(back_up("win", tmp_path))
     lose_node()
-    restoring.restore_guest("win", tmp_path, None, name)
+    restore_folder("win", tmp_path, None, name)
     assert firmware.read_state(read_vm(name)) == {firmware.VARIABLES: b"boot entries"}
     assert "0.0.0.0" not in read_vm(name).xml
     warnings = capsys.readouterr().err
@@ -135,7 +135,7 @@ def test_a_uefi_vm_that_never_started_is_restored_and_the_tools_warning_shown(tm
     back_up("new", tmp_path)
     assert capsys.readouterr().err.startswith("warning: new: Failed to copy [/var/lib/libvirt/")
     lose_node()
-    restoring.restore_guest("new", tmp_path, None, "new")
+    restore_folder("new", tmp_path, None, "new")
     assert "has no UEFI variables" in capsys.readouterr().err and read_vm("new").name == "new"
 
 
@@ -149,7 +149,7 @@ def test_a_backup_without_one_of_its_disks_has_failed(tmp_path):
     define("web", DISK)
     stand_in("virtnbdbackup", "exit 0")
     try:
-        (problem,) = executor.back_up_guests(["web"], tmp_path, 1)
+        (problem,) = executor.back_up_guests(["web"], tmp_path, KEEP_ONE)
     finally:
         (PROGRAMS / "virtnbdbackup").unlink()
     assert "vda was not saved" in problem and list(tmp_path.glob("vm/web/*")) == []
@@ -164,7 +164,7 @@ def test_small_media_and_boot_files_are_restored_and_large_media_ejected(tmp_pat
     define("cloud", DISK + drives, f"<kernel>{kernel}</kernel>")
     back_up("cloud", tmp_path)
     lose_node()
-    restoring.restore_guest("cloud", tmp_path, None, "cloud")
+    restore_folder("cloud", tmp_path, None, "cloud")
     vm = read_vm("cloud")
     files = {
         part.name: part.source.path for part in vm.parts_of(DeviceKind.MEDIA, DeviceKind.HOST_FILE)
@@ -190,7 +190,7 @@ def test_a_lun_is_restored_as_a_disk_of_its_own(tmp_path):
     finally:
         run(["losetup", "--detach", device])
     run(["cmp", made / "sda.copy.data", data])
-    restoring.restore_guest("db", tmp_path, None, "copy")
+    restore_folder("db", tmp_path, None, "copy")
     assert device not in read_vm("copy").xml
     run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", IMAGES / "copy-sda.qcow2", data])
 
@@ -221,7 +221,7 @@ def stopped_under_ha(monkeypatch, tmp_path):
 def test_a_stopped_ha_vm_keeps_its_firmware_state(stopped_under_ha, tmp_path):
     back_up("win", tmp_path)
     corosync_conf.PATH.unlink()
-    restoring.restore_guest("win", tmp_path, None, "copy")
+    restore_folder("win", tmp_path, None, "copy")
     assert firmware.read_state(read_vm("copy")) == STATE
 
 
@@ -238,5 +238,5 @@ def test_a_stopped_ha_vm_keeps_its_firmware_state(stopped_under_ha, tmp_path):
 def test_a_stopped_ha_vm_that_starts_meanwhile_gets_no_backup(stopped_under_ha, tmp_path, event):
     older = back_up("win", tmp_path)
     stand_in("qemu-img", f'/usr/bin/qemu-img "$@" && cd {tmp_path} && {event}')
-    (problem,) = executor.back_up_guests(["win"], tmp_path, 1)
+    (problem,) = executor.back_up_guests(["win"], tmp_path, KEEP_ONE)
     assert "win has started" in problem and list(older.parent.iterdir()) == [older]

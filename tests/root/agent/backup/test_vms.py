@@ -12,13 +12,13 @@ from pathlib import Path
 import pytest
 
 from agent.backup import definition, executor, local_guests, plan, vms
-from agent.backup.restore import executor as restoring
 from agent.backup.model import list_all_backups
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.definitions.keys import OwnershipClaim
 from agent.node import config
-from tests.unit.agent.backup.vms import IMAGES, LOADER, SETTINGS, images
+from tests.unit.agent.backup.restores import restore_folder
+from tests.unit.agent.backup.vms import IMAGES, KEEP_ONE, LOADER, SETTINGS, images
 from tests.unit.agent.own_node import define, libvirt, own_folders
 
 # Disks as people make them: two have the same name in different places.
@@ -57,7 +57,7 @@ def lost(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         define("web", DEVICES + DEVICE.format(device))
         kinds = set(re.findall("<disk type='([a-z]+)'", run(["virsh", "dumpxml", "web"]).stdout))
         assert kinds == set(definition.SUPPORTED_DISK_TYPES)
-        problems = executor.back_up_guests(["web"], place, 1)
+        problems = executor.back_up_guests(["web"], place, KEEP_ONE)
         run(["losetup", "--detach", device])
         assert problems == ()
         run(["virsh", "undefine", "web"])
@@ -89,7 +89,7 @@ def machines() -> list[str]:
 
 
 def test_a_lost_machine_comes_back_with_all_its_disks(lost: Path) -> None:
-    restoring.restore_guest("web", lost, None, "web")
+    restore_folder("web", lost, None, "web")
     assert machines() == ["web"]
     listed = run(["virsh", "domblklist", "web"]).stdout
     for target in DISKS:
@@ -106,13 +106,13 @@ def test_a_backup_with_a_changed_byte_is_not_restored(lost: Path, tmp_path: Path
     with data.open("r+b") as file:
         os.pwrite(file.fileno(), b"x", 4 << 20)
     with pytest.raises(SlipwayError, match="does not match its checksum"):
-        restoring.restore_guest("web", tmp_path, None, "web")
+        restore_folder("web", tmp_path, None, "web")
     assert machines() == [] and images() == []
 
 
 def test_disks_come_back_to_the_storage_that_is_asked_for(lost: Path) -> None:
     tank = DISKS["vdb"][1].parent
-    restoring.restore_guest("web", lost, None, "web", "tank")
+    restore_folder("web", lost, None, "web", "tank")
     listed = run(["virsh", "domblklist", "web"]).stdout
     for target in DISKS:
         disk = tank / f"web-{target}.qcow2"
@@ -147,11 +147,11 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
         lambda: {"vm-db": OwnershipClaim(socket.gethostname(), ("1" * 64,))},
     )
     assert "db" in executor.list_guests_to_back_up()
-    assert executor.back_up_guests(["db"], tmp_path, 1) == ()
+    assert executor.back_up_guests(["db"], tmp_path, KEEP_ONE) == ()
     disk.unlink()
     raw.unlink()
     monkeypatch.setattr(local_guests, "_claims", dict)
-    restoring.restore_guest("db", tmp_path, None, "db")
+    restore_folder("db", tmp_path, None, "db")
     for target in ("vda", "vdb"):
         new = IMAGES / f"db-{target}.qcow2"
         run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", new, tmp_path / "db"])
@@ -165,12 +165,12 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
 def test_a_machine_that_is_there_is_not_restored_over(lost: Path) -> None:
     define("web")
     with pytest.raises(SlipwayError, match="a guest named web already exists"):
-        restoring.restore_guest("web", lost, None, "web")
+        restore_folder("web", lost, None, "web")
     # Only its disk is left, under the name that a restored one would get.
     run(["virsh", "undefine", "web"])
     left = IMAGES / "web-vdb.qcow2"
     left.write_text("the only copy")
-    restoring.restore_guest("web", lost, None, "web")
+    restore_folder("web", lost, None, "web")
     assert "/web-vdb-2.qcow2" in run(["virsh", "domblklist", "web"]).stdout
     assert left.read_text() == "the only copy"
 
@@ -179,7 +179,7 @@ def test_a_disk_that_would_be_left_out_is_told(tmp_path: Path) -> None:
     far = """<disk type='network' device='disk'><driver name='qemu' type='raw'/>
     <source protocol='rbd' name='pool/web'/><target dev='vdd'/></disk>"""
     define("web", DEVICES + far)
-    (problem,) = executor.back_up_guests(["web"], tmp_path, 1)
+    (problem,) = executor.back_up_guests(["web"], tmp_path, KEEP_ONE)
     assert "the disk vdd cannot be backed up" in problem
     assert list(tmp_path.iterdir()) == []
 
@@ -187,7 +187,7 @@ def test_a_disk_that_would_be_left_out_is_told(tmp_path: Path) -> None:
 def test_a_failed_backup_leaves_nothing(tmp_path: Path) -> None:
     # Its disks are gone.
     define("web", DEVICES)
-    (problem,) = executor.back_up_guests(["web"], tmp_path, 1)
+    (problem,) = executor.back_up_guests(["web"], tmp_path, KEEP_ONE)
     assert problem.startswith("web: ") and "virtnbdbackup" in problem
     assert list((tmp_path / "vm/web").iterdir()) == []
 
@@ -202,11 +202,11 @@ def test_firmware_finds_its_variables_again(tmp_path: Path) -> None:
     raw = f"""<disk type='file' device='disk'><driver name='qemu' type='raw'/>
     <source file='{disk}'/><target dev='vda'/></disk>"""
     define("efi", raw, f"{LOADER}<nvram>{variables}</nvram>")
-    assert executor.back_up_guests(["efi"], tmp_path, 1) == ()
+    assert executor.back_up_guests(["efi"], tmp_path, KEEP_ONE) == ()
     run(["virsh", "undefine", "efi", "--nvram"])
     assert not variables.exists()
     disk.unlink()
-    restoring.restore_guest("efi", tmp_path, None, "efi")
+    restore_folder("efi", tmp_path, None, "efi")
     assert variables.read_text() == "boot this"
     run(["virsh", "undefine", "efi", "--nvram"])
     run(["umount", tmp_path])

@@ -13,8 +13,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from agent.backup import executor, vms
+from agent.backup import vms
 from agent.backup.restore import executor as restoring
+from agent.backup.restore import vms as restored_vms
 from agent.core import process
 from agent.core.errors import SlipwayError
 from agent.core.process import sh
@@ -23,6 +24,7 @@ from agent.node.hypervisor import Pool
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.query import NodeStorages
 from tests.accidents.actions import CUTS, FAILURES, Incident
+from tests.unit.agent.backup.restores import restore_folder
 
 XML = """<domain type='qemu'><name>web</name><uuid>1</uuid><devices>
 <disk type='file' device='disk'><driver name='qemu' type='qcow2'/>
@@ -53,10 +55,10 @@ class Node:
         monkeypatch.setattr(process, "sh", self)
         monkeypatch.setattr(names, "is_name_on_this_node", lambda name: name in self.machines)
         pools = {"local": Pool("local", "dir", True, str(self.images), 0, 0)}
-        monkeypatch.setattr(vms, "read_storages", lambda: NodeStorages(pools, {}))
+        monkeypatch.setattr(restored_vms, "read_storages", lambda: NodeStorages(pools, {}))
         monkeypatch.setattr(vms, "read_disk_size", lambda *_: 512)
         monkeypatch.setattr(FileVolume, "inspect", lambda x: x.path.exists() or None)
-        monkeypatch.setattr(executor.local_daemons, "is_cluster_configured", lambda: False)
+        monkeypatch.setattr(restoring.local_daemons, "is_cluster_configured", lambda: False)
 
     def __getattr__(self, name):
         return getattr(sh, name)
@@ -117,7 +119,7 @@ class Node:
         return False
 
     def restore(self):
-        restoring.restore_guest("web", self.place, None, "web")
+        restore_folder("web", self.place, None, "web")
 
     def disks(self):
         """What they say, by their names."""

@@ -11,12 +11,14 @@ from pathlib import Path
 import lz4.frame
 import pytest
 
-from agent.backup import executor, legacy_raw, plan, vms
+from agent.backup import legacy_raw, plan
 from agent.backup.restore import executor as restoring
+from agent.backup.restore import vms as restored_vms
 from agent.core.process import run
 from agent.node.hypervisor import Pool
 from agent.storage.volumes.query import NodeStorages
 from tests.places import DATA
+from tests.unit.agent.backup.restores import restore_folder
 
 KIB, MIB = 1 << 10, 1 << 20
 
@@ -98,11 +100,11 @@ def test_who_restores_is_told_what_is_not_in_the_backup(
     (backup,) = tmp_path.glob("vm/old/*")
     raw = plan.get_virtnbdbackup_file_path(backup, "vdb")
     image(raw, MIB, {0: os.urandom(64 * KIB), second: b"then"})
-    monkeypatch.setattr(executor.local_daemons, "is_cluster_configured", lambda: False)
+    monkeypatch.setattr(restoring.local_daemons, "is_cluster_configured", lambda: False)
     pools = {x: Pool(x, "dir", True, str(tmp_path), 0, 0) for x in ("local", "tank")}
-    monkeypatch.setattr(vms, "read_storages", lambda: NodeStorages(pools, {}))
+    monkeypatch.setattr(restored_vms, "read_storages", lambda: NodeStorages(pools, {}))
     print(
-        *restoring.restore_guest("old", tmp_path, None, "old", "tank", dry_run=True).commands,
+        *restore_folder("old", tmp_path, None, "old", "tank", dry_run=True).commands,
         sep="\n",
     )
     said = capsys.readouterr()

@@ -6,17 +6,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from agent.__main__ import dispatch
 from agent.access.rights import pool_of
 from agent.api.backups import restore_steps
 from agent.api.errors import ApiError
 from agent.api.guests import find_guest
 from agent.api.tasks import start_task
 from agent.backup import operations, schedule
-from agent.backup.restore import operations as restore_operations
-from agent.backup.restore import executor as restoring
 from agent.backup.labels import BackupLabel
 from agent.backup.replacement.operations import ReplaceRequest, replace_guest
+from agent.backup.restore import operations as restore_operations
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
@@ -49,6 +47,8 @@ ANSIBLE = {
     "vmid": str(MAIL),
     "all": 0,
 }
+# A replacement gives the container a new root disk.
+RESTORED = LOCAL / "container-mail_disk1/letter"
 OLD = "local:backup/vzdump-qemu-web-2026_03_01-01_00_00"
 
 
@@ -95,7 +95,7 @@ def test_a_restore_copies_a_guest_or_with_force_replaces_it(api):
         restore_steps("vm", 300, "node1", archive)
     assert letter.read_text() == "changed"
     assert restore(api, MAIL, archive, force=True) == "mail"
-    assert letter.read_text() == "Dear reader"
+    assert RESTORED.read_text() == "Dear reader"
 
 
 def test_a_guest_is_replaced_only_by_a_backup_that_can_be_restored(api):
@@ -107,7 +107,7 @@ def test_a_guest_is_replaced_only_by_a_backup_that_can_be_restored(api):
         restore(api, MAIL, archive, force=True)
     assert api.put(config, protection=0).data is None
     letter.write_text("changed")
-    # Without checksums, as from 0.2.0, only the trial restore finds the damage.
+    # Without checksums, as from 0.2.0, only the restore finds the damage.
     data.with_name("checksums.json").unlink()
     intact = data.read_bytes()
     data.write_bytes(intact[: len(intact) // 2])
@@ -116,7 +116,7 @@ def test_a_guest_is_replaced_only_by_a_backup_that_can_be_restored(api):
     assert letter.read_text() == "changed"
     data.write_bytes(intact)
     api.finish(api.post("/nodes/node1/lxc", values))
-    assert letter.read_text() == "Dear reader"
+    assert RESTORED.read_text() == "Dear reader"
     assert [path.name for path in LXC_DIR.iterdir()] == ["mail"]
 
 
@@ -130,7 +130,8 @@ def test_a_pools_user_replaces_a_guest_which_keeps_its_number_and_pool(api):
     with acting_as(office), pytest.raises(SlipwayError, match="lacks the role"):
         call(replace_guest, request)
     with acting_as(shop):
-        assert len(call(replace_guest, request.model_copy(update={"dry_run": True})).commands) == 5
+        plan = call(replace_guest, request.model_copy(update={"dry_run": True}))
+        assert f"Deleting the volume {letter.parent}" in "\n".join(plan.commands)
         data.write_bytes(intact[: len(intact) // 2])
         with pytest.raises(SlipwayError):
             call(replace_guest, request)
@@ -138,7 +139,7 @@ def test_a_pools_user_replaces_a_guest_which_keeps_its_number_and_pool(api):
         data.write_bytes(intact)
         call(replace_guest, request)
         assert find_guest(MAIL).name == "mail"
-    assert (letter.read_text(), pool_of("container-mail")) == ("Dear reader", "shop")
+    assert (RESTORED.read_text(), pool_of("container-mail")) == ("Dear reader", "shop")
     assert [path.name for path in LXC_DIR.iterdir()] == ["mail"]
 
 
@@ -160,26 +161,6 @@ def test_a_protected_guest_is_not_replaced(api):
         call(replace_guest, ReplaceRequest(guest="mail", target="files"))
     assert (LOCAL / "container-mail/letter").read_text() == "changed"
     assert [path.name for path in LXC_DIR.iterdir()] == ["mail"]
-
-
-def test_a_failure_after_the_deletion_names_the_command_that_restores_the_guest(api, monkeypatch):
-    api.finish(api.post(DUMP, vmid=MAIL, storage="files"))
-    restore_guest = restoring.restore_guest
-
-    def restore_only_copies(guest, place, time, name, *more, **options):
-        if name == guest:
-            raise OSError("No space left on device")
-        return restore_guest(guest, place, time, name, *more, **options)
-
-    with monkeypatch.context() as patch, acting_as(ADMINISTRATOR):
-        patch.setattr(restoring, "restore_guest", restore_only_copies)
-        with pytest.raises(SlipwayError, match="mail was deleted.*No space") as failure:
-            call(replace_guest, ReplaceRequest(guest="mail", target="files"))
-    assert list(LXC_DIR.iterdir()) == []
-    assert dispatch(failure.value.hint.partition(": slipway ")[2].split()) == 0
-    assert (LOCAL / "container-mail/letter").read_text() == "Dear reader"
-    with acting_as(ADMINISTRATOR):
-        assert find_guest(MAIL).name == "mail"
 
 
 def test_a_pools_user_is_offered_the_storages_that_can_hold_backups(api, monkeypatch):
@@ -245,8 +226,16 @@ def test_a_pools_user_reaches_only_the_pools_backups(api):
     named = {"guest": "mail", "target": "local", "time": folder.name}
     for caller, operation, request in (
         (office, operations.delete_backup, operations.DeleteRequest(**named)),
-        (office, restore_operations.restore_backup, restore_operations.RestoreRequest(**named, pool="office")),
-        (shop, restore_operations.restore_backup, restore_operations.RestoreRequest(**named, pool="office")),
+        (
+            office,
+            restore_operations.restore_backup,
+            restore_operations.RestoreRequest(**named, pool="office"),
+        ),
+        (
+            shop,
+            restore_operations.restore_backup,
+            restore_operations.RestoreRequest(**named, pool="office"),
+        ),
         (shop, operations.create_backups, operations.BackupRequest(target="local", all=True)),
         (
             shop,
@@ -260,8 +249,7 @@ def test_a_pools_user_reaches_only_the_pools_backups(api):
     assert restore(shop, 200, archive, pool="shop") == "mail-200"
 
 
-def test_a_guest_is_not_deleted_for_a_restore_that_would_then_be_refused(api, monkeypatch):
-    monkeypatch.setattr("agent.backup.replacement.operations.list_vm_disks", lambda _query: ())
+def test_a_guest_is_not_deleted_for_a_restore_that_would_then_be_refused(api):
     add_old_backup()
     api.finish(api.post(DUMP, ANSIBLE))
     shop = give_pool("shop", "nobody", "web")

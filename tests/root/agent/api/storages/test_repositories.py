@@ -74,12 +74,12 @@ def test_a_job_leaves_retention_to_the_repository(api):
 
 def test_a_forced_restore_locks_the_repository_until_its_end(api, tmp_path, monkeypatch):
     api.finish(api.post(DUMP, vmid=MAIL, storage="vault"))
-    [archive], delete = list_ids(api, "vault"), replacement.delete_guest
+    [archive], finish = list_ids(api, "vault"), replacement.provide_tag_networks
 
     def check_lock(*arguments, **options):
         assert list(tmp_path.glob("vault/locks/*"))
-        delete(*arguments, **options)
+        finish(*arguments, **options)
 
-    monkeypatch.setattr(replacement, "delete_guest", check_lock)
+    monkeypatch.setattr(replacement, "provide_tag_networks", check_lock)
     assert restore(api, MAIL, archive, force=True) == "mail"
     assert not list(tmp_path.glob("vault/locks/*"))

@@ -8,8 +8,8 @@ from agent.__main__ import main
 from agent.backup import boot_test as restore_test
 from agent.backup import executor
 from agent.backup.boot_test import RestoreTestRequest, boot_backup
-from agent.backup.operations import BackupRequest, create_backups
-from agent.backup.replacement import operations as replacement
+from agent.backup.holding import lock_folder_retention
+from agent.backup.replacement import vms as replacement
 from agent.backup.replacement.operations import ReplaceRequest, replace_guest
 from agent.backup.repository import snapshots
 from agent.backup.transfer import running
@@ -19,9 +19,11 @@ from agent.definitions.guest_model import disks
 from agent.definitions.guest_model.drives import list_drives
 from agent.definitions.guest_model.excluded_disks import list_excluded_disks, with_exclusion
 from agent.definitions.guest_model.isolation import isolate
+from agent.definitions.guest_model.volume_record import read_volume_record
 from agent.guests.vm.disks.model import SetDiskRequest
 from agent.guests.vm.disks.operations import change_disk
 from agent.node import hypervisor
+from agent.node.guest_lock import GuestBusy
 from agent.storage.sources import DeviceSource
 from tests.lab import writers
 from tests.root.agent.backup.repository.maintenance import list_alerts, open_window
@@ -59,13 +61,10 @@ def test_an_excluded_disk_is_left_out(tmp_path, messages, is_repository):
     assert disks.list_targets(read_vm("copy")) == {"vda"}
     assert_restored("copy", "vda", copy_disk(IMAGES / "web.vda", "qcow2", tmp_path / "vda"))
     change_disk(SetDiskRequest(name="web", disk="vdb", backup=True))
-    with pytest.raises(SlipwayError, match="its disk vdb, which this backup excludes"):
-        replace_guest(ReplaceRequest(guest="web", target=target))
-    back_up("web", target)
-    replace_guest(ReplaceRequest(guest="web", target=target, dry_run=True))
-    change_disk(SetDiskRequest(name="web", disk="vdb", backup=False))
-    with pytest.raises(SlipwayError, match="its disk vdb, which backups exclude"):
-        replace_guest(ReplaceRequest(guest="web", target=target))
+    replace_guest(ReplaceRequest(guest="web", target=target))
+    assert disks.list_targets(read_vm("web")) == {"vda"}
+    assert [x.path for x in read_volume_record(read_vm("web")).detached] == [f"{IMAGES}/web.vdb"]
+    assert (IMAGES / "web.vdb").exists()
 
 
 def test_an_exclusion_follows_only_its_own_disk():
@@ -97,20 +96,20 @@ def test_retention_spares_the_backup_that_replaces_a_vm(
     back_up("web", target := "vault" if is_repository else str(tmp_path))
     make_disk("web", "vda", "raw", MIB, 0)
 
-    def apply_retention():
+    def apply_retention(_folder):
         if is_repository:
             ids = [each.id for each in snapshots.list_snapshots(vault)]
             with pytest.raises(SlipwayError, match="has locked it"):
                 snapshots.delete_snapshots(vault, ids, wait=0)
         else:
-            request = BackupRequest(target=target, guests=("web",), keep=1)
-            Context().run(create_backups, request)
+            with pytest.raises(GuestBusy):
+                Context().run(lock_folder_retention("web", "retention", 0).__enter__)
         calls.append(len(list_times(target)))
 
     calls = []
-    monkeypatch.setattr(replacement, "raise_if_cancelled", apply_retention)
+    monkeypatch.setattr(replacement, "verify_checksums", apply_retention)
     replace_guest(ReplaceRequest(guest="web", target=target))
-    assert calls == [1 if is_repository else 2]
+    assert calls == [1]
     assert_restored("web", "vda", saved)
 
 

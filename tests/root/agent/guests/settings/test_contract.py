@@ -6,7 +6,6 @@ import pytest
 
 from agent.__main__ import main
 from agent.api import steps
-from agent.backup.replacement import operations as replacement
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
@@ -357,21 +356,6 @@ def test_a_rename_that_is_killed_or_cannot_move_a_setting_is_finished_later(kind
     reconcile_identities()
     assert read_access(kind, SHOP) == ("shop", False)
     assert read_ports(WEB) == read_ports(SHOP) == kept.list_kept() == []
-
-
-def test_a_replacement_that_fails_after_the_deletion_is_finished_by_its_hint(kind, monkeypatch):
-    create(kind, WEB, pool="shop")
-    protect(WEB)
-    call("acl.grant", role="viewer", users=["vic"], guest=WEB)
-    back_up(WEB)
-    identity = read_identity(kind, WEB)
-    call(f"{kind}.rename", name=WEB, new=SHOP)
-    monkeypatch.setattr(replacement, "restore_guest", lambda *_: open("/dev/full/x"))
-    with pytest.raises(SlipwayError, match="was deleted") as failure:
-        call("backup.replace", guest=SHOP, target="local")
-    assert main(failure.value.hint.partition(": slipway ")[2].split()) == 0
-    assert (read_identity(kind, SHOP), read_ports(SHOP)) == (identity, [22])
-    assert read_access(kind, SHOP) == ("shop", True)
 
 
 def test_an_older_container_keeps_its_identity_when_its_address_changes():

@@ -7,9 +7,10 @@ import pytest
 
 from agent.core.files import write_atomically
 from agent.core.process import run
+from agent.definitions.identity import identify
 from agent.definitions.names import is_on_this_node
-from agent.guests.changes import delete_guest
 from agent.guests.settings import kept
+from agent.guests.settings.events import keeping_settings
 from agent.storage.images import POOL_PATH
 from tests.root.agent.guests.settings.guests import create, delete, protect, read_ports
 from tests.unit.agent.own_node import fill
@@ -43,11 +44,12 @@ def test_a_guest_is_deleted(node, tmp_path, kind):
     assert not is_on_this_node(kind, "web") and not list(POOL_PATH.rglob("*web*"))
 
 
-def test_a_guest_is_not_replaced_without_its_settings(node, tmp_path):
+def test_a_guest_gives_up_no_settings_that_cannot_be_kept(node, tmp_path):
     create("vm", "web")
     protect("web")
     with full_state(tmp_path), pytest.raises(OSError, match="No space"):
-        delete_guest("vm", "web", "replace", dry_run=False, successor="vm-web")
+        with keeping_settings(identify("vm-web")):
+            delete("vm", "web")
     assert is_on_this_node("vm", "web") and read_ports("web") == [22]
 
 
