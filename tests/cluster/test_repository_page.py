@@ -97,3 +97,23 @@ def test_a_repository_is_managed_and_its_backup_restored(node: Node, page: Cockp
     assert said(node, "backup", "repository", "list") == []
     assert SECRET not in type_in(node, "journalctl; slipway events")
     assert page.complaints() == []
+
+
+def test_the_setup_leads_to_an_encrypted_repository(node: Node, page: Cockpit) -> None:
+    page.go("backups/guests")
+    page.shows("coverage", "1 guest is in no backup job", LIMIT)
+    page.act("coverage-vm-web", "mark")
+    submit(page, "Saved web")
+    page.shows("last-backups", "needs no backup", LIMIT)
+
+    page.go("")
+    page.click("setup-backups-add")
+    page.fill(location="/srv/first", password=SECRET, again="mistyped")
+    page.click("dialog-submit")
+    page.shows("dialog-form", "The passwords differ", LIMIT)
+    page.screenshot("repository-setup")
+    submit(page, "Added the repository vault and the job nightly", again=SECRET)
+    type_in(node, "slipway backup job run nightly")
+    assert "backup restore web" in type_in(node, "slipway backup recover found --from vault")
+    assert SECRET not in type_in(node, "journalctl; slipway events")
+    assert page.complaints() == []
