@@ -67,7 +67,7 @@ class VmConfiguration(LenientModel):
 
     Attributes:
         revision: Changes with the VM's definition.
-        filtered: The guest firewall is in force for its NICs.
+        filtered: The guest firewall is in force for its NICs, except for `unfiltered_nics`.
         system_id: libosinfo's ID of its operating system, if known.
         current: The settings that it runs with; the same as `next` if it is stopped.
     """
@@ -79,6 +79,7 @@ class VmConfiguration(LenientModel):
     ha_managed: bool
     start_at_boot: bool
     filtered: bool
+    unfiltered_nics: tuple[str, ...] = ()
     system_id: str
     metadata: GuestMetadata
     spellings: dict[str, str]
@@ -92,6 +93,7 @@ def read_configuration(vm: VmState) -> VmConfiguration:
     summarize = cache(partial(_summarize, read_storages()))
     later = _read_settings(vm.stored, summarize)
     now = _read_settings(vm.running, summarize) if vm.running else later
+    firewall = read_section(FIREWALL)
     return VmConfiguration(
         name=vm.name,
         uuid=vm.stored.uuid,
@@ -99,7 +101,8 @@ def read_configuration(vm: VmState) -> VmConfiguration:
         running=vm.running is not None,
         ha_managed=bool(vm.resource),
         start_at_boot=any(x.autostart for x in hypervisor.list_vms() if x.name == vm.name),
-        filtered=vm.name in read_section(FIREWALL).filtered_guests,
+        filtered=vm.name in firewall.filtered_guests,
+        unfiltered_nics=firewall.list_unfiltered_nics(vm.name),
         system_id=read_system_id(vm.stored),
         metadata=read_metadata(vm.stored),
         spellings=read_spellings(vm.stored),

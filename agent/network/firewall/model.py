@@ -27,6 +27,7 @@ MAX_RULES = 256
 MAX_ADDRESSES = 1024
 MAX_GUEST_SETS = 8
 MAX_COMMENT_CHARACTERS = 200
+NIC_NAME = "net(0|[1-9][0-9]{0,3})"
 ANYWHERE = ("0.0.0.0/0", "::/0")
 
 Action = Literal["accept", "drop", "reject"]
@@ -97,6 +98,12 @@ def _check_comment(text: str) -> str:
     return text
 
 
+def _check_nic_name(name: str) -> str:
+    if not re.fullmatch(NIC_NAME, name):
+        raise ValueError(f"{name[:64]!r} is not the name of a guest's NIC, such as net0")
+    return name
+
+
 def _check_guest_name(name: str) -> str:
     if not name.isprintable() or "/" in name or not 0 < len(name.encode()) <= 255:
         raise ValueError(f"invalid guest name: {name[:64]!r}")
@@ -118,6 +125,9 @@ Ports = Annotated[
 ]
 Comment = Annotated[str, Field(max_length=MAX_COMMENT_CHARACTERS), AfterValidator(_check_comment)]
 GuestName = Annotated[str, AfterValidator(_check_guest_name)]
+NicNames = Annotated[
+    tuple[Annotated[str, AfterValidator(_check_nic_name)], ...], Field(max_length=64)
+]
 # How a client of the REST API has written settings, by its names for them. It has no effect.
 Spellings = Annotated[dict[Name, Comment], Field(max_length=16)]
 
@@ -176,7 +186,7 @@ def _check_node_rule(rule: Rule) -> Rule:
 
 
 def _check_guest_rule(rule: Rule) -> Rule:
-    if rule.interface and not re.fullmatch(r"net(0|[1-9][0-9]{0,3})", rule.interface):
+    if rule.interface and not re.fullmatch(NIC_NAME, rule.interface):
         raise ValueError("the interface of a guest's rule is one of its NICs, such as net0")
     return rule
 
@@ -220,6 +230,8 @@ class GuestFirewall(Table):
         mac_filter: Each NIC may send only from its own MAC address.
         addresses: The only IP addresses from which the guest may send; empty for all.
         router: The guest may send DHCP replies and router advertisements.
+        dhcp: The guest's DHCP client needs no rules.
+        unfiltered_nics: The NICs to which none of this applies.
         stateful: Connections are tracked, so replies need no rules.
         address_set: Sets that only its own rules can use. They hide the cluster's of that name.
     """
@@ -230,6 +242,8 @@ class GuestFirewall(Table):
     mac_filter: bool = True
     addresses: Addresses = ()
     router: bool = False
+    dhcp: bool = True
+    unfiltered_nics: NicNames = ()
     stateful: bool = True
     rule: Annotated[tuple[Annotated[Rule, AfterValidator(_check_guest_rule)], ...], _LIMIT] = ()
     address_set: Annotated[dict[Name, AddressSet], Field(max_length=MAX_GUEST_SETS)] = {}
@@ -286,6 +300,15 @@ class FirewallConfig(Table):
     def _list_guest_firewalls(self) -> Iterator[tuple[str, GuestFirewall]]:
         yield from ((f"the guest {name}", each) for name, each in self.guest.items())
         yield from ((f"the pool {name}", each) for name, each in self.pool.items())
+
+    def list_unfiltered_nics(self, guest: str) -> tuple[str, ...]:
+        """Return the NICs that a guest's firewall leaves alone, also while it is disabled."""
+        return self.guest[guest].unfiltered_nics if guest in self.guest else ()
+
+    @property
+    def has_exceptions(self) -> bool:
+        """Whether a guest or a pool has a setting that Slipway 0.4.0 lacks."""
+        return any(x.unfiltered_nics or not x.dhcp for _, x in self._list_guest_firewalls())
 
     @property
     def filtered_guests(self) -> dict[str, GuestFirewall]:

@@ -98,7 +98,7 @@ def render_guest_chains(config: FirewallConfig, guest_ports: Iterable[GuestPort]
     described = [
         _describe_port(config, guests[port.guest], port)
         for port in guest_ports
-        if port.guest in guests
+        if port.guest in guests and port.nic not in guests[port.guest].unfiltered_nics
     ]
     return render("agent/firewall/ports.nft", table=GUEST_TABLE, ports=described)
 

@@ -37,6 +37,7 @@ from agent.network.firewall.model import (
     FirewallConfig,
     GuestName,
     Networks,
+    NicNames,
     Policy,
     Rule,
 )
@@ -147,6 +148,11 @@ class SetGuestRequest(ChangeRequest):
     router: Annotated[bool | None, Option("let it send DHCP replies and router advertisements")] = (
         None
     )
+    dhcp: Annotated[bool | None, Option("let its DHCP client pass without rules")] = None
+    unfiltered_nics: Annotated[
+        NicNames | None,
+        Option("the NICs that are not filtered, or '' for none", "NIC", parse=split_unless_empty),
+    ] = None
     stateful: Annotated[
         bool | None, Option("track its connections, so that replies need no rules")
     ] = None

@@ -11,13 +11,28 @@ from agent.network.firewall import enforcement
 from agent.network.firewall.confirmation import CONFIRM_SECONDS, could_lock_out
 from agent.network.firewall.enforcement import apply_firewall
 from agent.network.firewall.model import FirewallConfig
-from agent.runtime.dispatch.operations import POOL_FIREWALLS, list_members_without
+from agent.runtime.dispatch.operations import (
+    FIREWALL_EXCEPTIONS,
+    POOL_FIREWALLS,
+    have_all_members,
+    list_members_without,
+)
+
+
+def can_have_exceptions(config: FirewallConfig) -> bool:
+    """Return whether no member has 0.4.0 or can roll back to it, as it would reject the section."""
+    return config.has_exceptions or have_all_members(FIREWALL_EXCEPTIONS)
 
 
 def _check_members(old: FirewallConfig, new: FirewallConfig) -> Iterator[str]:
     """Slipway 0.3.0 would reject the whole section."""
     for node in list_members_without(POOL_FIREWALLS) if new.pool and not old.pool else ():
         yield f"{node} must be upgraded before a pool can have a firewall"
+    if new.has_exceptions and not can_have_exceptions(old):
+        yield (
+            "dhcp and unfiltered-nics can be set once all members are online and upgraded, and "
+            "their week for a rollback has ended"
+        )
 
 
 SECTION = Section(

@@ -7,7 +7,7 @@ import { alert, card, facts, label, link, loaded, quiet } from "../widgets/basic
 import { yesNo } from "./controls.js";
 
 const POLICIES = ["drop", "accept"];
-const DEFAULTS = { enabled: true, policy_in: "drop", policy_out: "accept", mac_filter: true, addresses: [], router: false };
+const DEFAULTS = { enabled: true, policy_in: "drop", policy_out: "accept", mac_filter: true, addresses: [], router: false, dhcp: true, unfiltered_nics: [] };
 
 /* `current` is undefined if the guest has no firewall yet. */
 export function guestFirewallForm({ name }, current) {
@@ -22,6 +22,8 @@ export function guestFirewallForm({ name }, current) {
             { name: "addresses", label: "Permitted source addresses", type: "list", value: start.addresses, placeholder: "Any", help: ADDRESSES_HELP, advanced: true },
             { name: "mac_filter", label: "Drop frames from other MAC addresses than its own", type: "checkbox", value: start.mac_filter, advanced: true },
             { name: "router", label: "Permit DHCP replies and router advertisements", type: "checkbox", value: start.router, advanced: true },
+            { name: "dhcp", label: "Let its DHCP client pass without rules", type: "checkbox", value: start.dhcp, advanced: true },
+            { name: "unfiltered_nics", label: "NICs that are not filtered", type: "list", value: start.unfiltered_nics, placeholder: "None", help: "For example net1", advanced: true },
         ],
         request: (_values, changed) => ({ name, ...changed }),
     };
@@ -40,6 +42,7 @@ export function firewallTab(guest) {
                 ? facts([
                     ["State", own.enabled ? label("green", "enabled") : label("grey", "disabled")], ["Incoming policy", own.policy_in], ["Outgoing policy", own.policy_out],
                     ["MAC filter", yesNo(own.mac_filter)], ["Source addresses", own.addresses.join(", ") || "any"],
+                    ["DHCP needs no rules", yesNo(own.dhcp ?? true)], ["Unfiltered NICs", own.unfiltered_nics?.join(", ") || "none"],
                 ])
                 : quiet("The guest has no firewall, so its traffic is not filtered.")),
             own && card({ id: "guest-rules", title: "Rules", actions: addRuleButton(place, settings) }, ruleTable(place, settings)),

@@ -253,7 +253,7 @@ def test_show_lists_everything(stations, capsys):
         "cluster: policy=drop  management=0.0.0.0/0,::/0",
         "node node1: policy=accept",
         "guest web: enabled=yes  policy-in=drop  policy-out=accept  mac-filter=yes  router=no  "
-        "stateful=yes",
+        "dhcp=yes  stateful=yes",
         "   1  group ssh",
         '   2  out drop    log=yes  comment="a" <b>',
         "group ssh",

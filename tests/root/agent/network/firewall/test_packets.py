@@ -193,9 +193,26 @@ def test_a_guest_cannot_use_other_addresses(stations, tag):
         ({"addresses": []}, honest | other_ip),
         ({"router": True}, honest | router),
         ({"enabled": False}, every),
+        ({"unfiltered-nics": ["net0"]}, every),
+        ({"unfiltered-nics": ["net1"]}, honest),
     ):
         filter_guests({"guest": {"web": strict | change}}, guest.describe_port("web"))
         assert list_passing(guest, outside, frames) == set(passing), change
+
+
+@pytest.mark.parametrize("dhcp", [True, False])
+def test_the_dhcp_client_needs_rules_only_without_its_exception(stations, dhcp):
+    _, guest, outside, _ = stations
+    rules = [
+        {"action": "drop", "direction": way, "protocol": "udp", "ports": [67, 68]}
+        for way in ("in", "out")
+    ]
+    settings = {"stateful": False, "policy-in": "accept", "rule": rules, "dhcp": dhcp}
+    filter_guests({"guest": {"web": settings}}, guest.describe_port("web"))
+    request = {"DHCP": (guest.mac, ipv4("0.0.0.0", 68, 67))}
+    reply = {"DHCP": (outside.mac, ipv4("192.0.2.3", 67, 68))}
+    expected = {"DHCP"} if dhcp else set()
+    assert list_passing(guest, outside, request) == list_passing(outside, guest, reply) == expected
 
 
 def test_a_tag_does_not_hide_a_packet_from_the_rules(stations):
