@@ -51,7 +51,7 @@ function maintenanceFields({ members, others }, old, isAppendOnly) {
             help: "The newest backup of each is booted as a temporary copy without a network.",
         },
         number("test_days", "Days between restore tests", { value: old.test_days ?? 7, min: 1, max: 366, advanced: true }),
-        { name: "test_storage", label: "Storage for restore tests", value: old.test_storage ?? undefined, placeholder: "local", half: true, advanced: true },
+        { name: "test_storage", label: "Storage for restore tests", value: old.test_storage ?? undefined, placeholder: "As in the backup", half: true, advanced: true },
     ];
 }
 
