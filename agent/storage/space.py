@@ -79,12 +79,13 @@ class Destination:
     """A storage that is written to.
 
     `measure` returns None if its space is allocated in advance, or unknown. During a write, it is
-    called at most every `shortest_pause` seconds.
+    called at most every `shortest_pause` seconds. `choice` is what the user can choose instead.
     """
 
     name: str
     measure: Callable[[], Space | None]
     shortest_pause: float = SHORTEST_PAUSE
+    choice: str = "storage"
 
     @classmethod
     def at(cls, folder: Path) -> Destination:
@@ -164,7 +165,7 @@ class Destination:
             f"there is not enough space: {reason}",
             where=self.name,
             hint=f"{_format(space.reserve)} stay free for the running guests. Free some space, or "
-            "choose another storage.",
+            f"choose another {self.choice}.",
         )
 
 

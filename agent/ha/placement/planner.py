@@ -7,7 +7,7 @@ they have used recently.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -45,6 +45,7 @@ class Tenant:
         barred: The nodes on which it cannot run, each with the reason.
         priorities: Those of its HA group, by node.
         fixed: Why balancing does not move it; empty if it may.
+        copied_bytes: The data that a move copies, if a drain has measured it.
     """
 
     key: str
@@ -54,6 +55,7 @@ class Tenant:
     barred: Mapping[str, str] = field(default_factory=dict)
     priorities: Mapping[str, int] = field(default_factory=dict)
     fixed: str = ""
+    copied_bytes: int = 0
 
     @property
     def name(self) -> str:
@@ -186,23 +188,35 @@ class Layout:
         return sorted((self.rate(keys, node) for node in self.hosts if node != but), key=order)
 
 
-def plan_evacuation(layout: Layout, node: str, keys: Collection[str]) -> dict[str, list[Rating]]:
+def plan_evacuation(
+    layout: Layout,
+    node: str,
+    keys: Collection[str],
+    find_shortage: Callable[[str, Collection[str]], str] = lambda _node, _keys: "",
+) -> dict[str, list[Rating]]:
     """Rank the other nodes for these guests of a node, if each goes to the first of its ranking.
 
-    The node's other guests count as gone. The layout is the same afterwards.
+    The node's other guests count as gone. The layout is the same afterwards. `find_shortage`
+    returns why a node cannot take some guests in addition to its own, or "".
     """
     before = {key: layout.places[key] for key in (*keys, *layout.residents.get(node, ()))}
     for key in before:
         layout.move(key, "")
 
-    def order(unit: tuple[str, ...]) -> tuple[int, int, tuple[str, ...]]:
+    def order(unit: tuple[str, ...]) -> tuple[int, int, int, tuple[str, ...]]:
         guests = [layout.guests[key] for key in unit]
-        return -max(len(x.barred) for x in guests), -sum(x.memory for x in guests), unit
+        sizes = -sum(x.copied_bytes for x in guests), -sum(x.memory for x in guests)
+        return -max(len(x.barred) for x in guests), *sizes, unit
+
+    def add_shortage(rating: Rating, unit: tuple[str, ...]) -> Rating:
+        arriving = (*(layout.residents[rating.node] & leaving), *unit)
+        return rating._replace(obstacle=rating.obstacle or find_shortage(rating.node, arriving))
 
     leaving, rankings = set(keys), {}
     units = {tuple(x for x in layout.list_unit(key) if x in leaving) for key in keys}
     for unit in sorted(units, key=order):
-        ranking = layout.rank(unit, but=node)
+        ratings = (add_shortage(each, unit) for each in layout.rank(unit, but=node))
+        ranking = sorted(ratings, key=lambda each: bool(each.obstacle))
         for key in unit:
             rankings[key] = ranking
             layout.move(key, select_node(ranking))

@@ -61,8 +61,10 @@ from agent.ha.plan import select_allowed_nodes
 from agent.ha.replication import diverged_disks, plan, snapshots
 from agent.ha.replication.plan import GuestDisks, ReplicationClusterState
 from agent.ha.replication.reconcile import reconcile_replication
+from agent.ha.replication.room import list_replica_needs
 from agent.ha.replication.transfer import update_replica
 from agent.ha.transfers.query import find_route
+from agent.ha.transfers.room import Room, require_room
 from agent.node import config
 from agent.node.guest_lock import lock_guest
 from agent.node.storage import Zfs
@@ -192,13 +194,16 @@ def save_job(
     own = local_node_name()
     here, what = read_replication_cluster_state(own), read_guest_disks(name)
     made = plan.plan_job(what, nodes, every, here)
+    before = here.jobs.get(what.key)
+    for node in sorted(set(made.targets(own)) - set(before.nodes if before else ())):
+        require_replica_room(what, node)
     _warn_of_omissions(what)
     if dry_run:
         units = plan.render_units({what.key: made}, {what.key: what.claim}, own)
         timers = plan.plan_systemd_timer_changes({}, units)
         return apply_plan((*timers, *_copies(what, made, own)), dry_run=True)
     REPLICATION_JOBS[what.key].write(shared, made)
-    _delete_records(what.key, here.jobs.get(what.key), made, shared)
+    _delete_records(what.key, before, made, shared)
     reconcile_replication()
     return Plan()
 
@@ -217,6 +222,11 @@ def delete_job(name: str, *, dry_run: bool = False, shared: RecordStore = Cib())
     _delete_records(key, job, None, shared)
     reconcile_replication()
     return Plan()
+
+
+def require_replica_room(what: GuestDisks, node: str) -> Room:
+    """Return a member's room. Raises StorageFullError unless the next replication fits."""
+    return require_room(node, list_replica_needs(what.datasets, node))
 
 
 def _warn_of_omissions(what: GuestDisks) -> None:
@@ -250,6 +260,8 @@ def _run_job(name: str, *, dry_run: bool) -> Plan:
         here, what = read_replication_cluster_state(own), read_guest_disks(name)
         job = plan.require_runnable_job(what, here, ha.read_placement(what.key))
         if dry_run:
+            for node in sorted(set(job.targets(own)) - parse_unavailable_nodes(Cib().texts())):
+                require_replica_room(what, node)
             return apply_plan(_copies(what, job, own), dry_run=True)
         failed = _run(what, job, own, Cib())
     if failed:
@@ -268,6 +280,7 @@ def _run(
     """Replicate to every target that is not in maintenance; return a message per failure.
 
     The `final` run has no bandwidth limit, because the guest is down and Pacemaker's timeout runs.
+    It may also use the target's reserve, because the guest would otherwise lose its last writes.
     """
     _warn_of_omissions(what)
     _announce_disks(what, own, shared)
@@ -391,7 +404,10 @@ def _replicate(what: GuestDisks, node: str, own: str, shared: RecordStore, *, fi
         plan.check_disks(what)
         _keep_newer(what, node, shared)
         route = find_route("replication", node)
-        sent = update_replica(what, node, replace(route, bandwidth_mib=0) if final else route)
+        if final:
+            sent = update_replica(what, node, replace(route, bandwidth_mib=0))
+        else:
+            sent = update_replica(what, node, route, require_replica_room(what, node))
     except SlipwayError as error:
         text = plan.parse_failure_reason(
             error.output if isinstance(error, CommandFailed) else error.message

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import secrets
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from functools import partial
 
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
@@ -14,6 +15,7 @@ from agent.definitions.keys import parse_guest_key
 from agent.ha.replication import plan, snapshots
 from agent.ha.replication.diverged_disks import list_snapshots
 from agent.ha.transfers.model import Route
+from agent.ha.transfers.room import Room
 from agent.node.hypervisor import list_active_vms
 
 
@@ -43,8 +45,13 @@ class SendProgress:
         report_progress(self.text, self.done, max(self.done, self.earlier + self.estimate))
 
 
-def update_replica(what: plan.GuestDisks, node: str, route: Route = Route()) -> int:
-    """Update the member's replica, and return the number of bytes sent. Raises SlipwayError."""
+def update_replica(
+    what: plan.GuestDisks, node: str, route: Route = Route(), room: Room | None = None
+) -> int:
+    """Update the member's replica, and return the number of bytes sent. Raises SlipwayError.
+
+    With `room`, a transfer stops at the reserve of the member's storage.
+    """
     # This comes first, so that an unreachable member costs no snapshot.
     for dataset in what.datasets:
         snapshots.delete_partial_transfer(dataset)
@@ -58,7 +65,8 @@ def update_replica(what: plan.GuestDisks, node: str, route: Route = Route()) -> 
         progress = SendProgress(f"Replicating {dataset} to {node}")
         during, after = _choose_quotas(dataset)
         has_quota = _set_quota(node, dataset, during) == 0
-        run(each.argv, on_line=progress.read_line)
+        send = replace(each, call=partial(run, each.argv, on_line=progress.read_line))
+        run_plan([room.guard(send) if room else send], undo=False)
         if not has_quota or after != during:
             _limit_replica(node, dataset, after)
         output = "\n".join(progress.messages)

@@ -20,7 +20,7 @@ from agent.node import config, hypervisor
 from agent.node.storage import LvmThin, Zfs
 from agent.runtime.dispatch import router
 from agent.storage.management.operations import list_storages
-from agent.storage.space import Destination, Space, StorageFullError, measure_volume_group
+from agent.storage.space import Destination, Space, measure_volume_group
 from agent.storage.volumes.lvm import LvmVolume
 from agent.storage.volumes.query import read_storages
 
@@ -69,19 +69,15 @@ class Room:
             if size := sum(each.size if space.preallocates else each.data for each in own):
                 may_shrink = space.compresses and not all(each.is_compressed for each in own)
                 known = partial(replace, space, compresses=may_shrink)
-                try:
-                    Destination(_describe(storage, self.node), known).check(size)
-                except StorageFullError as error:
-                    error.hint = (error.hint or "").replace("another storage", "another node")
-                    raise
+                Destination(_describe(storage, self.node), known, choice="node").check(size)
 
-    def guard(self, step: Command, storages: Iterable[Place]) -> Command:
+    def guard(self, step: Command) -> Command:
         """Have a step that writes to these storages stop at their reserve."""
-        for storage in dict.fromkeys(storages):
-            if storage in self.spaces and not self.spaces[storage].preallocates:
+        for storage, space in self.spaces.items():
+            if not space.preallocates:
                 measure = partial(_ask_member, self.node, storage, current_caller())
-                watched = Destination(_describe(storage, self.node), measure, SHORTEST_PAUSE)
-                step = watched.guard(step)
+                name = _describe(storage, self.node)
+                step = Destination(name, measure, SHORTEST_PAUSE, choice="node").guard(step)
         return step
 
 

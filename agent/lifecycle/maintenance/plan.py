@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.obstacle import ProblemWithRemedy
@@ -17,7 +18,9 @@ from agent.ha.placement.planner import (
     plan_evacuation,
     select_node,
 )
+from agent.ha.transfers.room import Need, Room
 from agent.lifecycle.maintenance.model import DrainPlan, DrainPlanRow
+from agent.storage.space import StorageFullError
 
 
 @dataclass(frozen=True)
@@ -29,6 +32,7 @@ class GuestToDrain:
         stops: Whether a maintenance rule says to shut it down.
         barred: The members that it cannot move to, each with the reason.
         copied: The members that have its replica, or for a container its shared disks.
+        needs: The room for the disks that its move copies. With any, Pacemaker must not choose.
     """
 
     key: str
@@ -36,6 +40,7 @@ class GuestToDrain:
     stops: bool = False
     barred: Mapping[str, ProblemWithRemedy] = field(default_factory=dict)
     copied: Collection[str] = ()
+    needs: Sequence[Need] = ()
 
 
 def plan_drain(
@@ -43,8 +48,12 @@ def plan_drain(
     residents: Sequence[GuestToDrain],
     takers: Sequence[str],
     layout: Layout | None = None,
+    rooms: Mapping[str, Room] | None = None,
 ) -> DrainPlan:
-    """Plan the drain. `layout` has the cluster's rules and load; without it, guests are counted."""
+    """Plan the drain. `layout` has the cluster's rules and load; without it, guests are counted.
+
+    `rooms` has the space of the members on which not all disks fit.
+    """
     known, moving = layout or Layout((), (), {}), []
     for each in residents:
         guest = known.guests.get(each.key) or Tenant(each.key)
@@ -55,20 +64,37 @@ def plan_drain(
             barred = {**guest.barred, **barred}
         is_ruled = each.key in known.rules_of
         if not each.stops and (is_ruled or not _is_left_to_pacemaker(each)):
-            moving.append(replace(guest, node=node, barred=barred))
+            copied_bytes = sum(need.data for need in each.needs)
+            moving.append(replace(guest, node=node, barred=barred, copied_bytes=copied_bytes))
     if any(x not in known.hosts or known.hosts[x].closed for x in takers):
         # A member of an earlier release does not report its load, so all count as empty.
         guests = (replace(x, memory=0, busy_cores=0) for x in known.guests.values())
         known = known.revise(map(Host, takers), guests)
     others = (host for name, host in known.hosts.items() if name not in takers)
     hosts = [replace(each, closed="it accepts no guests") for each in others]
-    rankings = plan_evacuation(known.revise(hosts, moving), node, [each.key for each in moving])
+    shortage = partial(_find_shortage, rooms or {}, {each.key: each.needs for each in residents})
+    keys = [each.key for each in moving]
+    rankings = plan_evacuation(known.revise(hosts, moving), node, keys, shortage)
     rows = (_row(x, rankings.get(x.key), takers) for x in sorted(residents, key=lambda x: x.key))
     return DrainPlan(node=node, takers=tuple(sorted(takers)), rows=tuple(rows))
 
 
+def _find_shortage(
+    rooms: Mapping[str, Room], needs: Mapping[str, Sequence[Need]], node: str, keys: Collection[str]
+) -> str:
+    try:
+        if node in rooms:
+            rooms[node].check(need for key in keys for need in needs[key])
+    except StorageFullError as error:
+        # The names of the other guests are not shown, because the reader may have no role on them.
+        count = sum(bool(needs[key]) for key in keys)
+        company = f" for the {count} guests that would move there" if count > 1 else ""
+        return f"{error.where}{company}: {error.message}"
+    return ""
+
+
 def _is_left_to_pacemaker(guest: GuestToDrain) -> bool:
-    return guest.managed and not guest.barred
+    return guest.managed and not guest.barred and not guest.needs
 
 
 def _list_reached(guest: GuestToDrain, takers: Sequence[str]) -> set[str]:

@@ -18,18 +18,22 @@ from agent.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.placement.survey import survey_cluster
 from agent.guests.vm.migration import plan as migration
 from agent.guests.vm.migration.channel import check_target_room
-from agent.guests.vm.migration.plan import MigrationMembers, MigrationTarget
+from agent.guests.vm.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.guests.vm.migration.query import (
     read_migrating_guest,
     read_migration_members,
     read_migration_target,
 )
+from agent.guests.vm.migration.room import list_copy_needs
 from agent.ha import query as ha
 from agent.ha.model import build_ha_status, parse_ha_resources
 from agent.ha.node_dependencies import describe_node_dependencies
+from agent.ha.replication.jobs import read_guest_disks, require_replica_room
+from agent.ha.transfers.room import Need, Room, read_room
 from agent.lifecycle.maintenance.model import DrainPlan, parse_guests_to_stop_on_drain
 from agent.lifecycle.maintenance.plan import GuestToDrain, plan_drain
 from agent.network.guest_networks.needs import NetworkNeed, check_network_needs, list_network_needs
+from agent.storage.space import StorageFullError
 
 
 def list_local_ha_guests(own: str) -> frozenset[str]:
@@ -74,26 +78,62 @@ def read_drain_plan(own: str) -> DrainPlan:
     )
     targets = {node: _target(node) for node in free}
     full = _find_full(free) if managed or others else {}
-    residents = [
-        GuestToDrain(
-            key,
-            True,
-            key in stops,
-            barred={} if key in stops else _tied(key, members, targets, full),
-        )
-        for key in managed
-    ]
+    vms = {key for key in others if parse_guest_key(key)[0] == "vm"}
+    guests = {key: _read_guest(key) for key in (managed | vms) - stops}
+    needs = {key: list_copy_needs(x) for key, x in guests.items() if isinstance(x, MigratingGuest)}
+    rooms = _find_tight(free, [need for each in needs.values() for need in each])
+    needs = needs if rooms else {}
+    residents = []
+    for key in managed:
+        lacking = full | _lacking_replica_room(key, replicated.get(key, frozenset()) & {*free})
+        copies = needs.get(key, ())
+        barred = _tied(guests[key], members, targets, lacking, copies) if key in guests else {}
+        residents.append(GuestToDrain(key, True, key in stops, barred, needs=copies))
     for key in others:
-        moves = parse_guest_key(key)[0] == "vm" and key not in stops
-        barred = _barred(key, members, targets) | full if moves else {}
+        barred = _barred(guests[key], members, targets) | full if key in guests else {}
         copied = frozenset(free) if _is_shared(key) else replicated.get(key, frozenset())
-        if copied and parse_guest_key(key)[0] == "container" and _has_local_mounts(key):
+        if copied and key not in vms and _has_local_mounts(key):
             copied = frozenset()
-        if copied and parse_guest_key(key)[0] == "container":
-            needs = list_network_needs(key, definitions.read_local_definition(key) or "")
-            copied = copied.difference(_lacking_networks(key, needs, targets))
-        residents.append(GuestToDrain(key, stops=key in stops, barred=barred, copied=copied))
-    return plan_drain(own, residents, free, survey_cluster().layout if residents else None)
+        if copied and key not in vms:
+            networks = list_network_needs(key, definitions.read_local_definition(key) or "")
+            copied = copied.difference(_lacking_networks(key, networks, targets))
+            replicas = copied & replicated.get(key, frozenset()) & {*free}
+            copied = copied.difference(_lacking_replica_room(key, replicas))
+        residents.append(GuestToDrain(key, False, key in stops, barred, copied, needs.get(key, ())))
+    return plan_drain(own, residents, free, survey_cluster().layout if residents else None, rooms)
+
+
+def _read_guest(key: str) -> MigratingGuest | ProblemWithRemedy:
+    try:
+        return read_migrating_guest(parse_guest_key(key)[1])
+    except SlipwayError as error:
+        return describe_error_with_remedy(error)
+
+
+def _find_tight(nodes: Collection[str], needs: Collection[Need]) -> dict[str, Room]:
+    """Return the room of each member on which these disks do not all fit."""
+    found = {}
+    for node in nodes:
+        room = read_room(node, needs)
+        try:
+            room.check(needs)
+        except StorageFullError:
+            found[node] = room
+    return found
+
+
+def _lacking_replica_room(key: str, nodes: Collection[str]) -> dict[str, ProblemWithRemedy]:
+    """Return the members that have no room for a container's latest changes."""
+    kind, name = parse_guest_key(key)
+    found = {}
+    for node in nodes if kind == "container" else ():
+        try:
+            require_replica_room(read_guest_disks(name), node)
+        except SlipwayError as error:
+            # Any other failure is left to the move, which replicates before it stops the container.
+            if isinstance(error, StorageFullError):
+                found[node] = describe_error_with_remedy(error)
+    return found
 
 
 def _find_full(nodes: Collection[str]) -> dict[str, ProblemWithRemedy]:
@@ -107,19 +147,21 @@ def _find_full(nodes: Collection[str]) -> dict[str, ProblemWithRemedy]:
 
 
 def _tied(
-    key: str,
+    guest: MigratingGuest | ProblemWithRemedy,
     members: MigrationMembers,
     targets: Mapping[str, MigrationTarget | ProblemWithRemedy],
     full: dict[str, ProblemWithRemedy],
+    needs: Collection[Need],
 ) -> dict[str, ProblemWithRemedy]:
     """Return the reason, for each node, why Pacemaker could not move a guest as it is."""
+    if isinstance(guest, ProblemWithRemedy):
+        return dict.fromkeys(targets, guest)
     try:
-        guest = read_migrating_guest(parse_guest_key(key)[1])
         migration.check_no_node_dependencies(guest)
     except SlipwayError as error:
         return dict.fromkeys(targets, describe_error_with_remedy(error))
-    lacking, refused = _lacking_networks(key, guest.networks, targets) | full, {}
-    if not lacking or guest.resource is None:
+    lacking, refused = _lacking_networks(guest.key, guest.networks, targets) | full, {}
+    if not (lacking or needs) or guest.resource is None:
         return {}
     for node in targets:
         try:
@@ -127,7 +169,7 @@ def _tied(
         except SlipwayError as error:
             refused[node] = describe_error_with_remedy(error)
     # Pacemaker knows neither networks nor disks, so it must not choose if it could be wrong.
-    return refused | lacking if lacking.keys() - refused.keys() else {}
+    return refused | lacking if needs or lacking.keys() - refused.keys() else {}
 
 
 def _lacking_networks(
@@ -167,16 +209,18 @@ def _target(node: str) -> MigrationTarget | ProblemWithRemedy:
 
 
 def _barred(
-    key: str, members: MigrationMembers, targets: Mapping[str, MigrationTarget | ProblemWithRemedy]
+    guest: MigratingGuest | ProblemWithRemedy,
+    members: MigrationMembers,
+    targets: Mapping[str, MigrationTarget | ProblemWithRemedy],
 ) -> dict[str, ProblemWithRemedy]:
     """Return the members that a VM cannot migrate to, with the reasons from `slipway migrate`."""
     found = {node: there for node, there in targets.items() if isinstance(there, ProblemWithRemedy)}
+    if isinstance(guest, ProblemWithRemedy):
+        return dict.fromkeys(targets, guest) | found
     for node, there in targets.items():
         if isinstance(there, MigrationTarget):
             try:
-                migration.plan_migration(
-                    read_migrating_guest(parse_guest_key(key)[1]), node, members, there
-                )
+                migration.plan_migration(guest, node, members, there)
             except SlipwayError as error:
                 found[node] = describe_error_with_remedy(error)
     return found

@@ -34,10 +34,13 @@ from agent.guests.vm.migration.query import (
     read_migration_progress,
     read_migration_target,
 )
+from agent.guests.vm.migration.room import list_needs
 from agent.ha.transfers.model import Route
 from agent.ha.transfers.query import find_route
+from agent.ha.transfers.room import require_room
 from agent.node import hypervisor
 from agent.node.guest_lock import lock_guest
+from agent.storage.space import StorageFullError
 
 # The time that libvirt has to end a migration whose virsh has exited.
 ABORT_SECONDS = 60.0
@@ -54,8 +57,9 @@ def migrate_guest(name: str, node: str, own: str, *, dry_run: bool = False) -> P
         is_vm = parse_guest_key(what.key)[0] == "vm"
         target = read_migration_target(node) if is_vm else MigrationTarget()
         check_target_room(node)
+        room = require_room(node, list_needs(what, node))
         channel = _choose_channel(what, node, own, dry_run)
-        move = plan_migration(what, node, here, replace(target, channel=channel))
+        move = plan_migration(what, node, here, replace(target, channel=channel, room=room))
         if dry_run:
             return apply_plan((*move.begin, *move.finish, *move.forget), dry_run=True)
         _check_disks(what)
@@ -93,7 +97,7 @@ def _run_migration(move: MigrationPlan, what: MigratingGuest, node: str, route: 
                 with _cancelled_after(compute_migration_timeout(what, route), name, domain):
                     _begin(move, name, domain, node)
                 committed.enter_context(uninterruptible())
-            except KeyboardInterrupt:
+            except (KeyboardInterrupt, StorageFullError):
                 # The target also lists a VM that is still arriving, so it must have left here.
                 if name in hypervisor.list_active_vms() or not _is_active_on(name, node):
                     raise

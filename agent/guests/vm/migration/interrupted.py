@@ -26,6 +26,7 @@ from agent.definitions.unfinished import Note, list_notes
 from agent.guests.vm.migration.plan import MigratingGuest, MigrationPlan
 from agent.ha.placement.state import MOVE_PREFIX
 from agent.node import hypervisor
+from agent.storage.space import StorageFullError
 
 log = logging.getLogger(__name__)
 
@@ -53,7 +54,7 @@ def noting_departure(move: MigrationPlan, what: MigratingGuest, node: str) -> Mi
         note.save()
         try:
             return migrate.guard(call) if migrate.guard else call()
-        except CommandFailed:
+        except (CommandFailed, StorageFullError):
             # The VM has stayed. A target that has failed must not block its next migration.
             if what.runs and hypervisor.list_active_vms().get(parse_guest_key(what.key)[1]):
                 with suppress(SlipwayError):

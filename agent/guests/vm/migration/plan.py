@@ -29,6 +29,7 @@ from agent.ha.node_dependencies import HINT as TIES_HINT
 from agent.ha.placement.enforcement import update_constraints
 from agent.ha.plan import MIGRATION_URI, build_migrate_options
 from agent.ha.transfers.model import Route
+from agent.ha.transfers.room import Room
 from agent.network.guest_networks.needs import NetworkNeed, NodeNetworks, check_network_needs
 from agent.node.hypervisor import KEEP_FIRMWARE, Volume, choose_vm_identifier
 
@@ -100,6 +101,7 @@ class MigrationTarget:
         guests: The names of the node's VMs.
         networks: The node's networks; None if it runs a release that does not report them.
         channel: How the VM's data travels there.
+        room: The space of the storages to which the VM's disks are copied.
     """
 
     pools: frozenset[str] = frozenset()
@@ -107,6 +109,7 @@ class MigrationTarget:
     guests: frozenset[str] = frozenset()
     networks: NodeNetworks | None = None
     channel: Channel = Channel()
+    room: Room = Room("", {})
 
 
 @dataclass(frozen=True)
@@ -269,7 +272,11 @@ def plan_migration(
             *replication,
             *_prepare_disks(moving, node, target),
             *((firmware,) if moving.firmware and not moving.runs else ()),
-            migrate if moving.runs else replace(migrate, guard=_run_to_completion),
+            (
+                target.room.guard(migrate)
+                if moving.runs
+                else replace(migrate, guard=_run_to_completion)
+            ),
         ),
         finish=(
             plan_call(partial(transfer_claim, "vm", name, node), "guest", "give", "vm", name, node),
@@ -378,7 +385,8 @@ def _prepare_disks(moving: MigratingGuest, node: str, target: MigrationTarget) -
     else:
         yield from (plan_allocation(volume.as_raw, node) for volume in moving.uploads)
         for volume in moving.uploads:
-            yield from plan_upload(name, volume, node, target.channel.route)
+            steps = plan_upload(name, volume, node, target.channel.route)
+            yield from (target.room.guard(each) if each.meter else each for each in steps)
 
 
 def _run_to_completion(call: Callable[[], object]) -> object:

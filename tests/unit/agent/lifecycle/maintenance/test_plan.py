@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import ProblemWithRemedy
 from agent.ha.placement.planner import Host, Layout, Tenant
 from agent.ha.placement.rules import Rule
+from agent.ha.transfers.room import Need, Room
 from agent.lifecycle.maintenance.model import (
     MaintenanceRecord,
     format_drain_plan,
@@ -16,6 +19,7 @@ from agent.lifecycle.maintenance.model import (
     parse_maintenance_records,
 )
 from agent.lifecycle.maintenance.plan import GuestToDrain, check_drain_plan, plan_drain
+from agent.storage.space import Space
 
 FULL = ProblemWithRemedy(what="it has no storage nas", todo="on node2: slipway storage add")
 SNAPSHOT = ProblemWithRemedy(what="it has the snapshot before", todo="remove them first")
@@ -97,3 +101,23 @@ def test_a_drain_obeys_strict_rules(managed):
     assert drain("node2", "node3").node == ("" if managed else "node3")
     assert "node2: the rule far keeps a apart from b" in drain("node2").why
     assert drain("node2", stops=True).fate == ("moves under HA" if managed else "is shut down")
+
+
+def plan_with_disks(sizes: dict[str, int], free: dict[str, int], managed: bool = False):
+    """Sizes are in GiB. Each storage has a reserve of 2 GiB."""
+    guests = [
+        GuestToDrain(f"vm-{name}", managed, needs=[Need("local", partial(int, size << 30))])
+        for name, size in sizes.items()
+    ]
+    rooms = {node: Room(node, {"local": Space(1 << 40, x << 30)}) for node, x in free.items()}
+    return plan_drain("node1", guests, tuple(free), None, rooms)
+
+
+@pytest.mark.parametrize("managed", [False, True])
+def test_the_disks_of_all_guests_count_together(managed: bool) -> None:
+    made = plan_with_disks({"a": 30, "b": 30, "c": 70}, {"node2": 72, "node3": 62}, managed)
+    assert [row.node for row in made.rows] == ["node3", "node3", "node2"]
+    made = plan_with_disks({"a": 30, "b": 30}, {"node2": 52}, managed)
+    assert [row.fate for row in made.rows] == ["moves", "cannot move"]
+    with pytest.raises(SlipwayError, match="2 guests .* 60.0 GiB are needed, but only 50.0 GiB"):
+        check_drain_plan(made)

@@ -55,6 +55,7 @@ class Both:
             ("read_migrating_guest", self.moving),
             ("read_migration_target", self.look_at),
             ("check_target_room", lambda _node: None),
+            ("list_needs", lambda *_: ()),
             ("prepare_channel", lambda *_, **_options: Channel()),
             ("check_unused_by_guests", self.check_unneeded),
         ):
