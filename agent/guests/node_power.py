@@ -16,7 +16,7 @@ from agent.core.errors import SlipwayError
 from agent.core.operation import ChangeRequest, Plan, apply_plan, operation
 from agent.core.request_fields import Option
 from agent.definitions import query as definitions
-from agent.definitions.keys import format_guest_key, parse_guest_key
+from agent.definitions.keys import JSON_GUEST_KINDS, format_guest_key, parse_guest_key
 from agent.guests import power, shutdown
 from agent.guests.start_order import StartSequence, read_start_metadata
 from agent.guests.vm.model import VmRequest
@@ -32,12 +32,15 @@ class StartRequest(ChangeRequest):
 
 
 class StopRequest(ChangeRequest):
-    """How long each guest has to shut down, before it is powered off."""
+    """How long each guest has to shut down, and whether it is then powered off."""
 
     timeout: Annotated[
         Annotated[int, Field(ge=1, le=86400)] | None,
         Option("default: as when the node shuts down", "SECONDS"),
     ] = None
+    force_after_timeout: Annotated[
+        bool, Option("power guests off after the timeout instead of failing")
+    ] = False
 
 
 @operation("node.reboot", role=Role.ADMINISTRATOR, changes=True)
@@ -89,11 +92,13 @@ def stop_guests(request: StopRequest) -> Plan:
     ranks = {key: read_start_metadata(key).start_order or inf for key in keys}
     seconds = request.timeout or shutdown.read_shutdown_timeout()
 
+    spared = () if request.force_after_timeout else tuple(JSON_GUEST_KINDS)
+
     def stop() -> None:
         # Unlike after the node's shutdown, the guests must not start again at the next boot.
         with TemporaryDirectory() as markers:
             for _, group in groupby(sorted(keys, key=lambda x: -ranks[x]), ranks.get):
-                shutdown.shut_down_local_guests(seconds, Path(markers), list(group))
+                shutdown.shut_down_local_guests(seconds, Path(markers), list(group), spared)
 
     steps = [plan_described_call(stop, f"shut down {_describe(keys)}")] if keys else []
     return apply_plan(steps, dry_run=request.dry_run)

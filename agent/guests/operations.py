@@ -145,7 +145,7 @@ def start_guest(request: StartRequest) -> Plan:
 @operation("guest.stop", role=Role.OPERATOR, changes=True, locate=_locate, scope=GuestScope(None))
 def stop_guest(request: StopRequest) -> Plan:
     """Stop a guest, or have Pacemaker stop it."""
-    how = Shutdown(force=request.force, kill=True, wait=False)
+    how = Shutdown(force=request.force, wait=False)
     return power.stop(request.kind, request.name, how, dry_run=request.dry_run)
 
 

@@ -12,6 +12,7 @@ from agent.cluster.pacemaker.guard import plan_target_role
 from agent.core.command_plan import Command, plan_described_call
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
+from agent.core.progress import warn
 from agent.core.wait import poll_until
 from agent.definitions import owner
 from agent.definitions.keys import JSON_GUEST_KINDS, GuestKind, JsonGuestKind, make_guest_key
@@ -25,6 +26,8 @@ from agent.ha.query import read_cib, read_placement
 from agent.node.guest_lock import lock_guest
 
 HA_POLL_SECONDS = 1.0
+# The resource agent gives a guest a third of its stop's timeout. A failed stop fences the node.
+HA_SHUTDOWN_SECONDS = 300
 
 
 def choose_power_node(name: str, kind: GuestKind | None) -> str:
@@ -98,6 +101,10 @@ def plan_stop(kind: GuestKind, name: str, how: Shutdown = Shutdown()) -> tuple[C
     driver, resource = load_driver(kind), _find_existing(kind, name)
     # Pacemaker has its own timeout.
     is_left_to_pacemaker = resource and not (how.force or (how.kill and how.timeout))
+    if resource and not how.force and (how.timeout or 0) > HA_SHUTDOWN_SECONDS:
+        warn(
+            f"{name} is HA-managed, so Pacemaker powers it off after {HA_SHUTDOWN_SECONDS} seconds"
+        )
     state = "stopped" if is_left_to_pacemaker else driver.read_state(name)
     steps: Sequence[Command] = ()
     if state != "stopped" and how.force:

@@ -16,7 +16,7 @@ from agent.core.files import list_written_files, write_atomically
 from agent.core.process import run
 from agent.core.wait import Backoff, poll_until, retry_with_backoff
 from agent.definitions import query as definitions
-from agent.definitions.keys import format_guest_key, make_guest_key, parse_guest_key
+from agent.definitions.keys import GuestKind, format_guest_key, make_guest_key, parse_guest_key
 from agent.guests import power
 from agent.guests.driver import load_driver
 from agent.guests.start_order import StartSequence, read_start_metadata
@@ -34,6 +34,10 @@ REPEAT_SHUTDOWN_SECONDS = 10.0
 # A guest's storage, or the cluster, may become available later than the node.
 START_RETRIES = Backoff(first=5, longest=120, total=86400)
 log = logging.getLogger(__name__)
+
+
+class StillRunningError(SlipwayError):
+    """A guest has not shut down in time, and was not forced to."""
 
 
 def list_running_guests() -> frozenset[str]:
@@ -66,12 +70,16 @@ def read_shutdown_timeout() -> int:
 
 
 def shut_down_local_guests(
-    seconds: float, ran: Path = RESUME_DIR, only: Collection[str] | None = None
+    seconds: float,
+    ran: Path = RESUME_DIR,
+    only: Collection[str] | None = None,
+    spared: Collection[GuestKind] = (),
 ) -> None:
     """Shut down all guests, or those in `only`, and leave a marker in `ran` for each.
 
     Guests that still run after `seconds`, or after their own shorter timeout, are forcibly stopped.
-    Raises TransientError, CommandFailed.
+    Those of the `spared` kinds keep running instead, which raises StillRunningError. Also raises
+    TransientError, CommandFailed.
     """
     on = list_running_guests() if only is None else list_running_guests().intersection(only)
     for one in on & definitions.read_local_definitions().keys() - definitions.list_ha_markers():
@@ -79,12 +87,20 @@ def shut_down_local_guests(
     log.info("shutting down: %s", ", ".join(map(format_guest_key, sorted(on))) or "no guest runs")
     run_plan(map(plan_shutdown_request, sorted(on)), undo=False)
     limits = {x: min(read_start_metadata(x).shutdown_timeout or seconds, seconds) for x in on}
+    limits |= {one: seconds for one in on if parse_guest_key(one)[0] in spared}
     left, waited = on, 0.0
     for limit in sorted(set(limits.values())):
         left, waited = wait_for_shutdown(left, limit - waited), limit
-        late = {one for one in left if limits[one] == limit}
+        late = {x for x in left if limits[x] == limit and parse_guest_key(x)[0] not in spared}
         _power_off(late, limit)
         left -= late
+    if left:
+        raise StillRunningError(
+            f"still running after {seconds:g} seconds: "
+            + ", ".join(map(format_guest_key, sorted(left))),
+            hint="Wait for the shutdown, or force it: slipway guest stop NAME --force. Then repeat "
+            "the command.",
+        )
 
 
 def _power_off(late: Collection[str], seconds: float) -> None:

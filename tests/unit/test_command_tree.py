@@ -29,7 +29,9 @@ ONLY_ONE_KIND = {
     "rollback": {"--disks-only"},
     "exec": {"--dry-run", "--explain"},
     # A container is restarted to move it, and a VM's disks keep their storages.
-    "migrate": {"--timeout", "--storage", "--delete-snapshots"},
+    "migrate": {"--timeout", "--force-after-timeout", "--storage", "--delete-snapshots"},
+    # A VM reboots without stopping, unless it has pending changes.
+    "reboot": {"--force-after-timeout"},
 }
 
 

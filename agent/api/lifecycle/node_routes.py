@@ -30,7 +30,8 @@ class StartParameters(NodeParameters):
 class StopParameters(NodeParameters):
     """The shutdown of a node's guests."""
 
-    timeout: int | None = Field(None, ge=1, le=86400, description="The seconds until a power-off.")
+    timeout: int | None = Field(None, ge=1, le=86400, description="The seconds to shut down.")
+    force_stop: Flag = Field(False, alias="force-stop", description="Power off after the timeout.")
 
 
 @route("POST", "/nodes/{node}/status", Role.ADMINISTRATOR)
@@ -54,7 +55,8 @@ def start_all(params: StartParameters) -> str:
 @route("POST", "/nodes/{node}/stopall", Role.OPERATOR)
 def stop_all(params: StopParameters) -> str:
     """Shut down a node's guests, except those that are HA-managed."""
-    step = (node_power.stop_guests, node_power.StopRequest(timeout=params.timeout))
+    request = node_power.StopRequest(timeout=params.timeout, force_after_timeout=params.force_stop)
+    step = (node_power.stop_guests, request)
     return start_task("stopall", "", params.node, [step])
 
 

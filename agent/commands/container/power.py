@@ -32,20 +32,23 @@ def add_parsers(actions: Subcommands) -> None:
     )
     set_handler(parser, start_container, report="Started container {name}.")
 
-    description = "Shut down a container. If it is HA-managed, it stays stopped."
+    description = (
+        "Shut down a container. If it is HA-managed, it stays stopped, and Pacemaker kills it if "
+        "it has not shut down after 5 minutes."
+    )
     parser = add_power_command(actions, "container", "stop", "shut down a container", description)
     add_request_options(parser, model.StopRequest)
     parser.add_argument(
-        "--force-after-timeout",
-        dest="no_kill",
+        "--no-kill",
+        dest="force_after_timeout",
         action="store_false",
-        help="kill it after the timeout; this is the default",
+        help="fail after the timeout, and leave it running; this is the default",
     )
     set_handler(parser, stop_container, report="Stopped container {name}.")
 
     description = (
-        "Shut down a container and start it. This applies all pending changes. After the timeout, "
-        "it is killed."
+        "Shut down a container and start it. This applies all pending changes. The command fails "
+        "if the container has not shut down after the timeout."
     )
     parser = add_power_command(actions, "container", "reboot", "restart a container", description)
     add_request_options(parser, model.RebootRequest)
@@ -63,9 +66,9 @@ def add_parsers(actions: Subcommands) -> None:
         actions,
         "migrate",
         "move a container to another node",
-        "Move a container to another member. A running container is restarted, and killed if it "
-        "has not shut down after the timeout. Its local disks are copied before it stops. If this "
-        "fails, it continues on its old node.",
+        "Move a container to another member. A running container is restarted. Its local disks are "
+        "copied before it stops. If this fails, or it has not shut down after the timeout, it "
+        "stays on its old node.",
         "slipway container migrate web node2",
     )
     add_guests_arguments(parser, "container", with_destination=True)

@@ -136,7 +136,8 @@ def _explain_timeout(name: str, seconds: int, stop: Callable[[], object]) -> Non
             raise
         raise ContainerError(
             f"the container {name} has not shut down within {seconds} seconds, and keeps running",
-            hint=f"To kill it, run: slipway container stop {name} --force",
+            hint="It may still finish its shutdown, and then stays stopped. Allow more time with "
+            f"--timeout, or kill it: slipway container stop {name} --force",
             code=ErrorCode.FAILED,
         ) from error
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Annotated, ClassVar, Literal
+from typing import Annotated, Any, ClassVar, Literal
 
-from pydantic import AfterValidator, Field, SecretStr
+from pydantic import AfterValidator, Field, SecretStr, model_validator
 
 from agent.access.model import NEW_POOL, PoolName
 from agent.core.model import LenientModel, Model
@@ -32,6 +32,7 @@ ShutdownSeconds = Annotated[
     OPEN,
     Option("time that it has to shut down; default: 60", "SECONDS"),
 ]
+ForceAfterTimeout = Annotated[bool, OPEN, Option("kill it after the timeout instead of failing")]
 _MEMORY = Option("RAM limit", "SIZE")
 _SWAP = Option("swap limit, or 0", "SIZE")
 _CORES = Option("CPU time quota, such as 0.5, or all", "NUMBER")
@@ -54,16 +55,28 @@ class RebootRequest(ContainerRequest):
 
     timeout: ShutdownSeconds = None
     force: Annotated[bool, OPEN, Option("kill its processes immediately")] = False
+    force_after_timeout: ForceAfterTimeout = False
 
 
 class StopRequest(RebootRequest):
     """Names a container to shut down, or with `force` to kill.
 
-    With `no_kill`, a container that has not shut down after the timeout keeps running, unless
-    Pacemaker kills it.
+    Between members, `force_after_timeout` travels as its opposite, `no_kill`. Slipway 0.4.0 knows
+    only that, and kills the container unless it is sent.
     """
 
-    no_kill: Annotated[bool, OPEN, Option("fail after the timeout, and leave it running")] = False
+    @model_validator(mode="before")
+    @classmethod
+    def _read_no_kill(cls, values: Any) -> Any:
+        if isinstance(values, dict) and isinstance(values.get("no_kill"), bool):
+            values = dict(values)
+            values["force_after_timeout"] = not values.pop("no_kill")
+        return values
+
+    def dump_given_values(self) -> dict[str, Any]:
+        values = super().dump_given_values()
+        values["no_kill"] = not values.pop("force_after_timeout", False)
+        return values
 
 
 class SnapshotRequest(ContainerRequest):

@@ -210,7 +210,7 @@ def boot_container(request: ContainerRequest) -> Plan:
 )
 def shut_down_container(request: StopRequest) -> Plan:
     """Shut down a container, and wait until it has stopped."""
-    how = Shutdown(request.force, request.timeout, kill=not request.no_kill)
+    how = Shutdown(request.force, request.timeout, request.force_after_timeout)
     return stop("container", request.name, how, dry_run=request.dry_run)
 
 
@@ -223,7 +223,8 @@ def reboot_container(request: RebootRequest) -> Plan:
         if local_daemons.is_cluster_configured():
             # Without quorum, the container would stay stopped.
             require_quorate_cluster(local_node_name())
-        return _apply(request, power.plan_reboot(container, request.timeout, force=request.force))
+        how = Shutdown(request.force, request.timeout, request.force_after_timeout)
+        return _apply(request, power.plan_reboot(container, how))
 
 
 @operation(

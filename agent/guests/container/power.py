@@ -13,12 +13,10 @@ from agent.guests.driver import Shutdown
 HA_SECONDS = {"started": 240, "stopped": 960}
 
 
-def plan_reboot(
-    container: Container, timeout: int | None = None, *, force: bool = False
-) -> list[Command]:
+def plan_reboot(container: Container, how: Shutdown = Shutdown()) -> list[Command]:
     """Plan to stop and start a running container, which applies all pending changes."""
     check_state(container, "RUNNING")
-    return [*power.plan_restart("container", container.name, Shutdown(force, timeout, kill=True))]
+    return [*power.plan_restart("container", container.name, how)]
 
 
 def check_state(container: Container, wanted: str) -> None:

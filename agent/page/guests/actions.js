@@ -26,6 +26,13 @@ function powerForm(guest, verb, title, extra) {
 }
 
 const FORCE = { name: "force", type: "checkbox", label: "Power off immediately, without a shutdown" };
+export const FORCE_LATER = { name: "force_after_timeout", type: "checkbox", label: "Power off if the shutdown takes too long" };
+
+/* Pacemaker decides how long an HA-managed guest has. */
+const shutdownFields = guest => guest.ha ? [] : [
+    { name: "timeout", type: "number", label: "Seconds to shut down", min: 1, max: 86400, placeholder: guest.kind === "vm" ? "180" : "60", advanced: true },
+    FORCE_LATER,
+];
 
 export const startForm = guest => powerForm(guest, "start", "Start", { success: `Started ${guest.name}` });
 export const suspendForm = guest => powerForm(guest, "suspend", "Pause", { success: `Paused ${guest.name}` });
@@ -35,15 +42,15 @@ export const hibernateForm = guest => powerForm(guest, "hibernate", "Hibernate",
 export const resumeForm = guest => powerForm(guest, "resume", "Resume", { success: `Resumed ${guest.name}` });
 
 export const stopForm = guest => powerForm(guest, "stop", "Stop", {
-    text: `The guest will be shut down on ${guest.node}.${guest.ha ? " HA will not restart it until you start it." : ""}`,
-    fields: [FORCE],
+    text: `The guest will be shut down on ${guest.node}.${guest.ha ? " HA powers it off if that takes more than 5 minutes, and will not restart it until you start it." : ""}`,
+    fields: [FORCE, ...shutdownFields(guest)],
     danger: ({ force }) => force && `Unsaved data in ${guest.name} is lost.`,
     success: `Stopped ${guest.name}`,
 });
 
 export const rebootForm = guest => powerForm(guest, "reboot", "Reboot", {
     text: "The guest will be rebooted. This applies its pending changes.",
-    fields: [guest.kind === "vm" && { ...FORCE, label: "Reset immediately, without a shutdown" }],
+    fields: guest.kind === "vm" ? [{ ...FORCE, label: "Reset immediately, without a shutdown" }] : shutdownFields(guest),
     danger: ({ force }) => force && `Unsaved data in ${guest.name} is lost.`,
     success: `Rebooted ${guest.name}`,
 });
@@ -79,6 +86,7 @@ export function migrateForm(guest, offerOn = node => queryOffer(node).value) {
             !isVm && {
                 name: "delete_snapshots", type: "checkbox", label: "Delete the snapshots of copied disks",
             },
+            ...(isVm || guest.state === "stopped" ? [] : shutdownFields(guest)),
         ],
         danger: values => values.delete_snapshots && `The snapshots of the local disks of ${guest.name} are deleted.`,
         request,

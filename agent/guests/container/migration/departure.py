@@ -31,7 +31,7 @@ from agent.core.request_fields import OPEN, Option
 from agent.definitions.claims import ClaimConflictError, write_claim
 from agent.definitions.guest_model.policy import GuestOperation
 from agent.definitions.keys import OwnershipClaim, parse_claims
-from agent.definitions.lxc import config
+from agent.definitions.lxc import query
 from agent.definitions.lxc.model import ContainerMetadata, container_dir
 from agent.definitions.lxc.state import RUNNING, STOPPED, DiskState
 from agent.definitions.mappings import check_mapped_on, list_used_mappings
@@ -45,17 +45,25 @@ from agent.guests.container.definition import Container, lock_container
 from agent.guests.container.disks import check_can_lose_snapshots
 from agent.guests.container.migration import leftovers, target
 from agent.guests.container.migration.arrival import RSYNC_MODULE
-from agent.guests.container.model import ContainerRequest, ShutdownSeconds
+from agent.guests.container.migration.room import list_needs
+from agent.guests.container.model import ContainerRequest, ForceAfterTimeout, ShutdownSeconds
 from agent.guests.container.operations import boot_container
 from agent.guests.container.renaming import check_not_renaming, plan_delete_own_files
-from agent.guests.driver import load_driver
+from agent.guests.driver import Shutdown, load_driver
 from agent.guests.vm.migration.plan import check_target_node, plan_ha_move
 from agent.guests.vm.migration.query import read_migrating_guest, read_migration_members
 from agent.ha.node_dependencies import describe_node_dependencies
 from agent.ha.query import read_storage_kinds
-from agent.ha.replication.jobs import has_replicated, replicate_guest, run_final_replication
+from agent.ha.replication.jobs import (
+    has_replicated,
+    read_guest_disks,
+    replicate_guest,
+    require_replica_room,
+    run_final_replication,
+)
 from agent.ha.transfers.model import Route
 from agent.ha.transfers.query import find_route
+from agent.ha.transfers.room import Room, require_room
 from agent.runtime.dispatch import router
 from agent.runtime.dispatch.ssh_sessions import SessionKey, make_session_key
 
@@ -73,6 +81,7 @@ class MigrateRequest(ContainerRequest):
     )
     delete_snapshots: Annotated[bool, OPEN, Option("delete the snapshots of copied disks")] = False
     timeout: ShutdownSeconds = None
+    force_after_timeout: ForceAfterTimeout = False
 
 
 def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> Plan:
@@ -109,6 +118,9 @@ def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> P
             replica=bool(job or container.resource),
         )
         record = router.call(target.check_arrival, check, request.node)
+        if job:
+            require_replica_room(read_guest_disks(request.name), request.node)
+        room = require_room(request.node, list_needs(copied, record))
         keys = {disk.disk.id: stack.enter_context(make_session_key()) for disk in copied}
         route = find_route("migration", request.node) if copied else Route()
         move = _Move(
@@ -120,7 +132,8 @@ def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> P
             bool(job),
             stopped,
             route,
-            request.timeout,
+            room,
+            Shutdown(timeout=request.timeout, kill=request.force_after_timeout),
         )
         if resource := container.read_ha_resource():
             ha_move = plan_ha_move(read_migrating_guest(request.name), resource, move.node, members)
@@ -198,7 +211,8 @@ class _Move:
     is_replicated: bool
     stopped: Path | None
     route: Route
-    timeout: int | None
+    room: Room
+    how: Shutdown
     may_restart: bool = field(default=True, init=False)
 
     def plan_handover(self, stack: ExitStack) -> Iterator[Command]:
@@ -209,11 +223,9 @@ class _Move:
         if runs:
             yield from self._plan_copies(self.copied, final=False)
             yield from self.plan_replication(final=False)
-            stop = config.plan_lxc_stop(name, force=False)
-            if self.timeout:
-                stop = config.plan_lxc_shutdown(name, self.timeout, kill=True)
+            (stop,) = load_driver("container").plan_shutdown(name, self.how, is_paused=False)
             stop = replace(stop, undo_call=self._restart)
-            yield replace(stop, call=self._shut_down) if self.stopped else stop
+            yield replace(stop, call=self._shut_down, guard=None) if self.stopped else stop
         release = plan_call(
             partial(attachment.release_disks, name, self.container.seen.record),
             *("container", "release", name),
@@ -264,7 +276,7 @@ class _Move:
             shell = {"RSYNC_RSH": shlex.join((*self.keys[disk.disk.id].ssh, *options))}
             yield from disk.plan_open()
             copy = plan_file_copy(disk, f"{self.node}::{RSYNC_MODULE}", final=final)
-            yield replace(copy, env=shell | limit)
+            yield self.room.guard(replace(copy, env=shell | limit))
             yield from disk.plan_close()
 
     def _plan_remote(self, function: Callable[[], object], step: str) -> Command:
@@ -291,12 +303,15 @@ class _Move:
 
     def _shut_down(self) -> None:
         seconds, only = shutdown.read_shutdown_timeout(), {self.container.key}
-        shutdown.shut_down_local_guests(seconds, self.stopped or shutdown.RESUME_DIR, only=only)
+        markers = self.stopped or shutdown.RESUME_DIR
+        shutdown.shut_down_local_guests(seconds, markers, only=only, spared=("container",))
 
     def _restart(self) -> None:
         try:
-            if self.may_restart and not self.stopped:
-                run_plan(power.plan_local_start("container", self.container.name))
+            name = self.container.name
+            # A container that was too slow to shut down still runs.
+            if self.may_restart and not self.stopped and query.read_state(name) != RUNNING:
+                run_plan(power.plan_local_start("container", name))
         except (SlipwayError, OSError) as error:
             warn(f"{self.container.name} did not start again: {error}")
 

@@ -115,10 +115,14 @@ def test_vms_and_containers_have_the_same_dns_options(sent, option, text, server
 )
 def test_vms_and_containers_have_the_same_options_for_a_timeout(sent, option, kills):
     assert sent(f"vm stop web {option}").force_after_timeout is kills
-    assert sent(f"container stop web {option}").no_kill is not kills
+    assert sent(f"container stop web {option}").force_after_timeout is kills
+    # Slipway 0.4.0 kills a container unless it is told not to.
+    forwarded = sent(f"container stop web {option}").dump_given_values()
+    assert forwarded == {"name": "web", "no_kill": not kills}
+    assert container.StopRequest(**forwarded).force_after_timeout is kills
 
 
-def test_the_defaults_after_a_timeout_are_the_released_ones(sent):
+def test_the_defaults_after_a_timeout_are_those_of_the_operations(sent):
     assert sent("vm stop web") == model.StopRequest(name="web")
     assert sent("container stop web") == container.StopRequest(name="web")
 

@@ -2,6 +2,7 @@
 
 import mmap
 import os
+import re
 import stat
 import subprocess
 import threading
@@ -26,8 +27,8 @@ from agent.definitions.claims import write_claim
 from agent.definitions.keys import OwnershipClaim, parse_claims
 from agent.definitions.lxc import query
 from agent.definitions.lxc.model import container_dir
-from agent.guests import power
-from agent.guests.container import definition, driver
+from agent.guests import power, shutdown
+from agent.guests.container import definition, driver, operations
 from agent.guests.container.migration import departure
 from agent.guests.vm import definition as vm_definition
 from agent.runtime.dispatch import router, ssh_sessions
@@ -146,7 +147,7 @@ def test_local_disks_are_copied_and_shared_ones_released(cluster, monkeypatch):
     (root / "hard").hardlink_to(root / "data")
     os.mkfifo(root / "pipe")
     os.mknod(root / "whiteout", stat.S_IFCHR)
-    plan_stop = departure.config.plan_lxc_stop
+    plan_stop = driver.DRIVER.plan_shutdown
     with (root / "data").open("r+b") as file, mmap.mmap(file.fileno(), 0) as mapped:
 
         def change_without_new_time(stop):
@@ -157,9 +158,9 @@ def test_local_disks_are_copied_and_shared_ones_released(cluster, monkeypatch):
             stop()
 
         def plan_changing_stop(*arguments, **options):
-            return replace(plan_stop(*arguments, **options), guard=change_without_new_time)
+            return [replace(*plan_stop(*arguments, **options), guard=change_without_new_time)]
 
-        monkeypatch.setattr(departure.config, "plan_lxc_stop", plan_changing_stop)
+        monkeypatch.setattr(driver.DRIVER, "plan_shutdown", plan_changing_stop)
         container(f"migrate {WEB} node2 --dry-run")
         assert cluster.there(has_nothing)
         container(f"migrate {WEB} node2")
@@ -211,6 +212,47 @@ def test_a_refusal_comes_before_the_stop(cluster, capsys):
     container(f"migrate {WEB} node2 --delete-snapshots", 1)
     assert "vmbr1 is not a bridge" in capsys.readouterr().err
     assert query.read_state(WEB) == "RUNNING" and cluster.there(has_nothing)
+
+
+def test_a_container_that_does_not_fit_is_refused_before_the_stop(cluster, capsys):
+    cluster.create("--volume /var/db:64M:files")
+    cluster.there(lambda: mount("tmpfs", "/var/tmp", "tmpfs", options="size=10m"))
+    root = DISKS / f"container-{WEB}"
+    (root / "large").write_bytes(os.urandom(12 << 20))
+    inside(WEB, "cat /large >/var/db/large")
+    for state in ("RUNNING", "STOPPED"):
+        for options, size in (("--dry-run", "12"), ("", "12"), ("--storage files", "2[4-9]")):
+            container(f"migrate {WEB} node2 {options}", 1)
+            sizes = rf"files on node2: .* {size}\.\d MiB are needed, but only 9.5 MiB are free"
+            assert re.search(sizes, capsys.readouterr().err)
+        assert query.read_state(WEB) == state and cluster.there(has_nothing)
+        container(f"stop {WEB}")
+
+
+def test_a_slow_container_is_killed_only_on_request(cluster, capsys, monkeypatch):
+    def read_pid():
+        return run(["lxc-info", "--name", WEB, "--pid", "--no-humanize"]).stdout
+
+    monkeypatch.setattr(operations, "require_quorate_cluster", lambda _: None)
+    monkeypatch.setattr(driver.config, "STOP_TIMEOUT_SECONDS", 1)
+    monkeypatch.setattr(shutdown.hypervisor, "list_active_vms", dict)
+    cluster.create()
+    container(f"stop {WEB}")
+    (DISKS / f"container-{WEB}/sbin/init").write_text("#!/bin/sh\nexec sleep 1000\n")
+    container(f"start {WEB}")
+    before = read_pid()
+    for line in ("container stop", "guest stop", "container reboot", "container migrate"):
+        assert main([*line.split(), WEB, *(["node2"] if "migrate" in line else [])]) == 1
+        said = capsys.readouterr().err
+        assert "keeps running" in said and "did not start" not in said
+        assert read_pid() == before
+    with pytest.raises(shutdown.StillRunningError, match=WEB):
+        shutdown.shut_down_local_guests(1, only={KEY}, spared=["container"])
+    assert read_pid() == before and cluster.there(has_nothing)
+    container(f"reboot {WEB} --force-after-timeout")
+    assert read_pid() != before
+    container(f"migrate {WEB} node2 --force-after-timeout")
+    assert cluster.owner == "node2"
 
 
 def test_a_command_runs_once_through_ssh(cluster, monkeypatch, capfd):

@@ -81,8 +81,8 @@ class Node:
     def say(self, what: str) -> None:
         self.ran.append(what)
 
-    def shut_down(self, seconds: float, ran: Path, only: set[str]) -> None:
-        assert (seconds, ran) == (9, self.stopped)
+    def shut_down(self, seconds: float, ran: Path, only: set[str], spared: object) -> None:
+        assert (seconds, ran, spared) == (9, self.stopped, ("container",))
         self.ran += [f"stop {key}" for key in sorted(only)]
 
     def needed(self) -> bool:

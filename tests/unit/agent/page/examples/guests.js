@@ -12,6 +12,7 @@ export default [
     ]),
     [hibernateForm, [VM], {}],
     [rebootForm, [VM], { force: true }],
+    ...[stopForm, rebootForm].map(form => [form, [CONTAINER], { timeout: "600", force_after_timeout: true }]),
     [migrateForm, [CONTAINER, () => OFFER], { node: "node2", storage: "nas", delete_snapshots: true }],
     [bulkForm, ["start", [VM, CONTAINER]], {}],
     [bulkForm, ["stop", [VM, { ...CONTAINER, ha: {} }]], { force: true }],
