@@ -12,6 +12,7 @@ OPERATIONS = (
     "agent.api.spellings.operations",
     "agent.backup.boot_test",
     "agent.backup.coverage",
+    "agent.backup.job_operations",
     "agent.backup.job_results",
     "agent.backup.name_problems",
     "agent.backup.operations",

@@ -25,9 +25,12 @@ from agent.access.section import SECTION as ACCESS
 from agent.access.sign_in.second_factors import files as second_factors
 from agent.backup import executor
 from agent.backup.files import check_inside_target
-from agent.backup.model import is_backup_name, make_backup_name
+from agent.backup.job_model import BackupJobs
+from agent.backup.labels import read_label
+from agent.backup.model import Retention, is_backup_name, make_backup_name
 from agent.backup.repository.section import SECTION as REPOSITORIES
-from agent.backup.schedule import SCHEDULES, list_local_schedules, parse_schedules
+from agent.backup.schedule_formats import parse_records
+from agent.backup.section import read_jobs
 from agent.cluster import local_daemons
 from agent.cluster.floating_ip import find_virtual_ip
 from agent.cluster.local_store import LOCAL_API_TOKENS, LocalRecordStore
@@ -42,6 +45,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path, write_atomically, write_if_changed
 from agent.core.model import LenientModel
 from agent.core.process import run
+from agent.core.progress import report_output
 from agent.definitions.guest_model.disks import list_disks
 from agent.definitions.guest_model.excluded_disks import list_excluded_disks
 from agent.definitions.guest_model.vm import Vm
@@ -66,6 +70,8 @@ from agent.storage.zvols import ZVOLS
 
 CERTIFICATE = Path("/etc/slipway/backup.crt")
 ARCHIVE_SUFFIX = ".cms"
+# The file beside an archive that names its job.
+LABEL_SUFFIX = ".json"
 NODE_CONFIG_PATH, STORAGES_DIR = Path("/etc/slipway/node.toml"), Path("/etc/slipway/storages")
 DEFINITIONS_DIR = Path("/var/lib/slipway/definitions")
 CONFIGURATION_NAME = "configuration.toml"
@@ -81,13 +87,15 @@ class LocalState(LenientModel):
 
     Attributes:
         guests: The keys of a standalone node's guests.
-        records: Its own records: schedules, and on a standalone node numbers and API tokens.
+        records: A standalone node's numbers and API tokens.
+        jobs: The backup jobs; null if they are among the records.
     """
 
     schema_version: Literal[1] = 1
     node: str = ""
     guests: tuple[str, ...] = ()
     records: dict[str, str] = {}
+    jobs: BackupJobs | None = None
 
 
 def set_backup_encryption_cert(certificate: str, shared: RecordStore = Cib()) -> None:
@@ -132,7 +140,7 @@ def list_saved_times(place: Path) -> list[str]:
     return sorted(path.stem for path in paths if is_backup_name(path.stem))
 
 
-def back_up_configuration(place: Path, keep: int) -> Path:
+def back_up_configuration(place: Path, retention: Retention) -> Path:
     """Back up the configuration of this node and its cluster. Raises SlipwayError."""
     _require_certificate()
     folder = place / "cluster" / local_node_name()
@@ -143,9 +151,14 @@ def back_up_configuration(place: Path, keep: int) -> Path:
     # The name is random, so it cannot be a planted symbolic link that openssl would follow.
     partial = temporary_path(made)
     write_encrypted_settings(partial)
+    label = retention.model_dump_json(exclude_defaults=True)
+    write_atomically(made.with_suffix(LABEL_SUFFIX), label, mode=0o600)
     partial.replace(made)
-    for old in before[: max(len(before) + 1 - keep, 0)]:
+    own = [x for x in before if read_label(folder, f"{x}{LABEL_SUFFIX}").job == retention.job]
+    for old in retention.select_expired(own, added=1):
         (folder / f"{old}{ARCHIVE_SUFFIX}").unlink()
+        (folder / f"{old}{LABEL_SUFFIX}").unlink()
+        report_output(f"deleted the expired backup {old} of the settings")
     return made
 
 
@@ -159,13 +172,13 @@ def _files() -> dict[str, bytes]:
     }
     for user, secret in second_factors.read_secrets().items():
         found[f"{SECOND_FACTORS_NAME}/{user}"] = secret.encode()
-    state = LocalState(node=local_node_name(), records=_read_local_schedules())
+    state = LocalState(node=local_node_name(), jobs=read_jobs())
     if local_daemons.is_cluster_configured():
         found["cib.xml"] = run(["cibadmin", "--query"]).stdout.encode()
     else:
         guests = _read_standalone_guests()
-        records = state.records | numbers.STORE.texts() | LocalRecordStore(LOCAL_API_TOKENS).texts()
-        state = LocalState(node=state.node, guests=tuple(guests), records=records)
+        records = numbers.STORE.texts() | LocalRecordStore(LOCAL_API_TOKENS).texts()
+        state = state.model_copy(update={"guests": tuple(guests), "records": records})
         found |= {
             f"{DEFINITIONS_DIR.name}/{definition_copy_path(key).name}": text.encode()
             for key, text in guests.items()
@@ -176,10 +189,6 @@ def _files() -> dict[str, bytes]:
     if repositories := export_with_secrets(load_sections().keys() - {REPOSITORIES.name}):
         found[REPOSITORIES_NAME] = repositories.encode()
     return found
-
-
-def _read_local_schedules() -> dict[str, str]:
-    return {SCHEDULES[name].name: str(each) for name, each in list_local_schedules().items()}
 
 
 def _read_standalone_guests() -> dict[str, str]:
@@ -220,7 +229,7 @@ def build_recovery_commands(folder: Path, place: str) -> tuple[str, ...]:
         *_apply_configuration(folder / CONFIGURATION_NAME),
         # This replaces the repository from which the guests are restored, which may be a copy.
         *_apply_configuration(folder / REPOSITORIES_NAME),
-        *_schedules(texts),
+        *_jobs(state.jobs if state and state.jobs is not None else parse_records(texts)),
         *_second_factors(folder / SECOND_FACTORS_NAME),
         *_tokens(texts, folder),
     )
@@ -397,7 +406,8 @@ def _tokens(texts: Mapping[str, str], folder: Path) -> Iterator[str]:
         yield shlex.join(["slipway", "api", "token", "restore", str(folder)])
 
 
-def _schedules(texts: Mapping[str, str]) -> Iterator[str]:
-    for name, made in parse_schedules(texts).items():
-        words = ["slipway", "backup", "schedule", name, *made.guests, "--on", made.calendar]
-        yield shlex.join([*words, "--to", made.place, "--keep", str(made.keep)])
+def _jobs(jobs: BackupJobs) -> Iterator[str]:
+    for name, job in jobs.items():
+        words = ["slipway", "backup", "job", "create", name, *job.guests, "--on", job.on]
+        words += ["--to", job.to, *(["--keep", str(job.keep)] if job.keep else [])]
+        yield shlex.join([*words, *(["--nodes", ",".join(job.nodes)] if job.nodes else [])])

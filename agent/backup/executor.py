@@ -3,32 +3,31 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 
-from agent.backup import containers, files, labels, local_guests, permissions, plan, vms
+from agent.backup import containers, files, labels, local_guests, permissions, vms
 from agent.backup.checksums import with_checksums
-from agent.backup.holding import lock_folder_retention
 from agent.backup.model import (
     KINDS,
     TEST_COPY_PATTERN,
     Backup,
     BackupKind,
+    Retention,
     guest_backup_dir,
     list_backups,
     make_backup_name,
     select_backup,
-    select_expired_backups,
 )
-from agent.core.cancellation import uninterruptible
+from agent.backup.retention import delete_expired, plan_delete_expired
 from agent.core.command_plan import Command, run_plan
 from agent.core.errors import SlipwayError
 from agent.core.lock import file_lock
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import report_note
 from agent.definitions.keys import check_name, make_guest_key
-from agent.node.guest_lock import GuestBusy, lock_guest
+from agent.node.guest_lock import lock_guest
 
 UNKNOWN_GUEST = "there is no guest"
 LOCK = Path("/run/slipway-backup.lock")
@@ -52,35 +51,37 @@ def report_busy() -> None:
 def back_up_guests(
     names: Sequence[str],
     place: Path,
-    keep: int,
+    retention: Retention,
     *,
     lock: Path = LOCK,
     notes: Mapping[str, str] | None = None,
 ) -> tuple[str, ...]:
     """Back up the guests one after the other, and return a message for each failure.
 
-    `keep` is the retention per guest. Older backups are deleted after the new one is complete.
+    Expired backups are deleted after the new one is complete.
     """
 
     def back_up(name: str, kind: BackupKind) -> None:
         with lock_guest(name, "backup"):
-            label = labels.make_label(make_guest_key(kind, name), (notes or {}).get(name, ""))
+            label = labels.make_label(
+                make_guest_key(kind, name), (notes or {}).get(name, ""), retention
+            )
             run_plan(labels.with_label(with_checksums(_plan(name, kind, place)), label))
-        # A partly deleted backup would look complete. During a hold, the next backup catches up.
-        with suppress(GuestBusy), lock_folder_retention(name, "retention", 0), uninterruptible():
-            run_plan(plan.plan_prune(_outdated(name, kind, place, keep)))
+        delete_expired(name, kind, place, retention)
 
     with file_lock(lock, report_busy):
         return try_each_guest(names, back_up)
 
 
-def plan_backups(names: Sequence[str], place: Path, keep: int) -> tuple[Plan, tuple[str, ...]]:
+def plan_backups(
+    names: Sequence[str], place: Path, retention: Retention
+) -> tuple[Plan, tuple[str, ...]]:
     """Return the dry run of `back_up_guests`, and a message for each guest that would fail."""
     commands: list[Command] = []
 
     def add(name: str, kind: BackupKind) -> None:
         commands.extend(with_checksums(_plan(name, kind, place)))
-        commands.extend(plan.plan_prune(_outdated(name, kind, place, keep)))
+        commands.extend(plan_delete_expired(name, kind, place, retention))
 
     failed = try_each_guest(names, add)
     return apply_plan(commands, dry_run=True), failed
@@ -108,13 +109,6 @@ def _collecting(failed: list[str], name: str) -> Iterator[None]:
         yield
     except (SlipwayError, OSError) as error:
         failed.append(f"{name}: {error}")
-
-
-def _outdated(name: str, kind: BackupKind, place: Path, keep: int) -> tuple[Backup, ...]:
-    """Return the expired backups of the guest that owns the newest backup of this name."""
-    # A pool's user can give a new container the name and the MAC address of a deleted one.
-    own = list(filter(permissions.is_own_backup, list_backups(place, kind, name)))
-    return select_expired_backups(own, kind, name, keep, own[-1].owner) if own else ()
 
 
 def _plan(name: str, kind: BackupKind, place: Path) -> tuple[Command, ...]:

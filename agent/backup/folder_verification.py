@@ -7,10 +7,11 @@ from pathlib import Path
 
 from pydantic import TypeAdapter, ValidationError
 
-from agent.backup import checksums, files, local_guests, schedule
+from agent.backup import checksums, files, local_guests
 from agent.backup.folders import resolve_backup_target
 from agent.backup.model import list_all_backups
 from agent.backup.repository.access import is_repository
+from agent.backup.section import list_own_jobs
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
@@ -41,7 +42,7 @@ def _read_results() -> dict[str, FolderResult]:
 
 def list_due_targets() -> tuple[str, ...]:
     """Return the directories and storages of this node's schedules that it must verify again."""
-    targets = {each.place for each in schedule.list_local_schedules().values()}
+    targets = {each.to for each in list_own_jobs().values()}
     results, now = _read_results(), time.time()
     recent = {name for name, x in results.items() if abs(now - x.verified) < INTERVAL_SECONDS}
     return tuple(sorted(each for each in targets - recent if not is_repository(each)))

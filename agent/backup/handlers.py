@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
+from agent.backup.job_model import BackupJob, BackupJobs
+from agent.backup.model import DEFAULT_RETENTION
 from agent.backup.repository.model import Repositories
 from agent.backup.repository.section import SECTION as REPOSITORIES
-from agent.backup.section import SECTION, BackupJob, BackupJobs
+from agent.backup.section import SECTION, read_jobs
 from agent.configuration import change_section, read_section
 from agent.core.progress import report_note
 from agent.definitions.handler import Handler
@@ -15,14 +17,17 @@ from agent.definitions.identity import GuestId
 
 def _read_jobs(guest: GuestId) -> dict[str, Any] | None:
     """A schedule ends with its last guest, so its settings are kept too."""
-    jobs = read_section(SECTION).items()
+    jobs = read_jobs().items()
     return {x: y.model_dump(exclude={"guests"}) for x, y in jobs if guest.name in y.guests} or None
 
 
 def _join_jobs(guest: GuestId, saved: dict[str, Any]) -> None:
     def edit(jobs: BackupJobs) -> BackupJobs:
         for name, values in saved.items():
-            job = jobs.get(name) or BackupJob(**values, guests=(guest.name,))
+            # Without `nodes`, the values are from a format in which 7 stands for the default.
+            is_default = "nodes" not in values and values["keep"] == DEFAULT_RETENTION
+            own = {"guests": (guest.name,), "keep": None if is_default else values["keep"]}
+            job = jobs.get(name) or BackupJob(**values | own)
             # Without guests, a schedule covers all.
             guests = job.guests and tuple(dict.fromkeys((*job.guests, guest.name)))
             jobs[name] = job.model_copy(update={"guests": guests})
@@ -39,7 +44,7 @@ def _leave_jobs(guest: GuestId) -> None:
             if set(job.guests) != {guest.name}
         }
 
-    before = read_section(SECTION)
+    before = read_jobs()
     change_section(SECTION, edit, summary=f"remove {guest.name} from the backup schedules")
     for name in sorted(before.keys() - edit(before).keys()):
         report_note(f"The backup schedule {name} had no other guest, and is removed.")

@@ -9,9 +9,9 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Literal
 
-from agent.backup import schedule
-from agent.backup.operations import ListedSchedule, list_schedules
-from agent.backup.section import BackupJob
+from agent.backup.job_model import BackupJob
+from agent.backup.job_operations import ListedSchedule, list_schedules
+from agent.backup.section import list_own_jobs
 from agent.backup.status import GuestBackupStatus, read_status_rows
 from agent.cluster.pacemaker import corosync_conf
 from agent.core.caller import Role
@@ -41,7 +41,7 @@ def read_local_results(_request: Request) -> dict[str, list[GuestBackupStatus]]:
     """Return the status of this node's guests in each job."""
     return {
         name: [row for row in read_status_rows({name: job}) if row.schedules]
-        for name, job in schedule.list_local_schedules().items()
+        for name, job in list_own_jobs().items()
     }
 
 

@@ -10,11 +10,11 @@ from pydantic import ValidationError
 
 from agent.access.references import read_definition
 from agent.access.rights import pool_of
+from agent.backup.model import Retention
 from agent.backup.plan import insert_before_flush
 from agent.core.bounded import read_bounded
 from agent.core.command_plan import Command, plan_write_file
 from agent.core.errors import SlipwayError
-from agent.core.model import LenientModel
 from agent.definitions.guest_model.excluded_disks import DISK_KINDS, list_excluded_disks
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.keys import parse_guest_key
@@ -26,8 +26,8 @@ LABEL_FILE = "label.json"
 MAX_LABEL_BYTES = 1 << 16
 
 
-class BackupLabel(LenientModel):
-    """The guest's number and pool at the time of the backup, and the user's notes.
+class BackupLabel(Retention):
+    """The guest's number and pool at the time of the backup, the user's notes, and its job.
 
     `excluded` has a line for each disk that was excluded from the backup.
     """
@@ -38,13 +38,14 @@ class BackupLabel(LenientModel):
     excluded: str = ""
 
 
-def make_label(key: str, notes: str) -> BackupLabel:
+def make_label(key: str, notes: str, retention: Retention) -> BackupLabel:
     """Return the label for a new backup. A backup does not depend on the cluster store."""
     number = None
     with suppress(SlipwayError, OSError):
         number = read_number(key)
     excluded = "\n".join(disk for disk, is_saved in read_backup_flags(key).items() if not is_saved)
-    return BackupLabel(number=number, pool=pool_of(key), notes=notes, excluded=excluded)
+    values = {"number": number, "pool": pool_of(key), "notes": notes, "excluded": excluded}
+    return BackupLabel.model_validate(values | retention.model_dump())
 
 
 def read_backup_flags(key: str) -> dict[str, bool]:
@@ -60,16 +61,14 @@ def read_backup_flags(key: str) -> dict[str, bool]:
 
 
 def with_label(commands: Sequence[Command], label: BackupLabel) -> tuple[Command, ...]:
-    """Add the label to the plan of a backup, unless it is empty."""
-    if label == BackupLabel():
-        return tuple(commands)
+    """Add the label to the plan of a backup."""
     text = f"{label.model_dump_json(exclude_defaults=True)}\n"
     return insert_before_flush(commands, LABEL_FILE, lambda path: plan_write_file(path, text))
 
 
-def read_label(folder: Path) -> BackupLabel:
+def read_label(folder: Path, file_name: str = LABEL_FILE) -> BackupLabel:
     """Return a backup's label, which is empty if it is missing or damaged."""
-    path = folder / LABEL_FILE
+    path = folder / file_name
     with suppress(SlipwayError, OSError, ValidationError):
         if path.is_file() and not path.is_symlink():
             return BackupLabel.model_validate_json(read_bounded(path, MAX_LABEL_BYTES))

@@ -9,8 +9,11 @@ from datetime import MAXYEAR, UTC, datetime, timedelta
 from pathlib import Path
 from typing import Literal, Protocol, TypeVar
 
+from pydantic import PositiveInt
+
 from agent.core.bounded import read_bounded
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.model import LenientModel
 from agent.definitions.guest_model.identity import abbreviate, qualify
 from agent.definitions.identity import GuestId, parse_identity
 
@@ -21,7 +24,7 @@ TIME_FORMAT = "%Y%m%dT%H%M%SZ"
 BACKUP_NAME_PATTERN = re.compile(r"\d{8}T\d{6}Z", re.ASCII)
 PARTIAL_SUFFIX = ".partial"
 DEFAULT_RETENTION = 7
-# The largest retention that a schedule's record can hold.
+# A count that keeps all backups.
 KEEP_ALL = 10**9 - 1
 # The name of the temporary VM of a restore test.
 TEST_COPY_PATTERN = re.compile(r"restore-test-[0-9a-f]{8}")
@@ -29,6 +32,27 @@ TEST_COPY_PATTERN = re.compile(r"restore-test-[0-9a-f]{8}")
 DEFINITION_FILES: dict[BackupKind, str] = {"vm": "vmconfig.copy.xml", "container": "config"}
 # The limit for a definition or a record in a backup.
 MAX_TEXT_BYTES = 10 << 20
+T = TypeVar("T")
+
+
+class Retention(LenientModel):
+    """What a backup was made for. It displaces only earlier backups with the same `job`.
+
+    Attributes:
+        job: The job's name; empty for a manual backup, and None if the backup does not record it.
+        keep: How many of these backups are kept of its guest; None if it has no count.
+        repository: The repository to which `keep` applies. A copy in another ignores it.
+    """
+
+    job: str | None = None
+    keep: PositiveInt | None = None
+    repository: str = ""
+
+    def select_expired(self, oldest_first: Sequence[T], added: int = 0) -> Sequence[T]:
+        """Return those of its backups that the count does not keep once more are `added`."""
+        if self.job is None or self.keep is None:
+            return ()
+        return oldest_first[: max(len(oldest_first) + added - self.keep, 0)]
 
 
 @dataclass(frozen=True)
@@ -175,15 +199,3 @@ def select_backup(backups: Sequence[BackupT], guest: str, time: str | None) -> B
             hint=f"choose one with --time; the newest of each is: {times}",
         )
     return matching[-1]
-
-
-def select_expired_backups(
-    backups: Sequence[Backup], kind: BackupKind, guest: str, keep: int, owner: str | None = None
-) -> tuple[Backup, ...]:
-    """Apply retention: return the guest's backups other than the newest `keep`.
-
-    `owner` tells the guest from others of the same name, see `Backup`.
-    """
-    named = [backup for backup in backups if (backup.kind, backup.guest) == (kind, guest)]
-    own = sorted((b for b in named if owner in (None, b.owner)), key=lambda each: each.time)
-    return tuple(own[: max(len(own) - keep, 0)])

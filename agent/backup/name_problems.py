@@ -6,7 +6,7 @@ from collections import Counter
 
 from agent.access.references import list_existing_keys
 from agent.access.scopes import ListScope
-from agent.backup.schedule import list_local_schedules
+from agent.backup.section import list_own_jobs
 from agent.core.caller import Role
 from agent.core.errors import CommandFailed, CommandTimeout
 from agent.core.model import LenientModel
@@ -33,7 +33,7 @@ def find_name_problems(_request: Request) -> NameProblems:
         counts = Counter(parse_guest_key(key)[1] for key in list_existing_keys())
     except (CommandFailed, CommandTimeout):
         return NameProblems()
-    jobs = list_local_schedules().items()
+    jobs = list_own_jobs().items()
     unknown = {name: [x for x in job.guests if x not in counts] for name, job in jobs}
     return NameProblems(
         shared=sorted(name for name, count in counts.items() if count > 1),

@@ -6,28 +6,24 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from typing import Annotated
+from typing import Annotated, Any
 
 from pydantic import Field, PositiveInt
 
 from agent.access.scopes import SHARED, GuestsScope, ListScope, Visibility
-from agent.backup import executor, failures, schedule, status
+from agent.backup import executor, failures, labels, status
 from agent.backup.folders import resolve_backup_target
-from agent.backup.job_references import check_schedule_references
-from agent.backup.model import DEFAULT_RETENTION, KEEP_ALL, BackupKind, list_all_backups
+from agent.backup.model import KEEP_ALL, BackupKind, Retention, list_all_backups
 from agent.backup.options import FROM, KEEP, KIND, NAMED_TARGET, TO
 from agent.backup.plan import plan_delete_backup
 from agent.backup.repository import access, editing, snapshots
-from agent.backup.section import SECTION, BackupJob
+from agent.backup.section import list_own_jobs
 from agent.backup.settings import save_settings
 from agent.backup.transfer import executor as transfer
-from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
-from agent.configuration import read_section
 from agent.core.caller import Role, current_caller
 from agent.core.cancellation import uninterruptible
-from agent.core.errors import ErrorCode, SlipwayError, blaming
-from agent.core.lock import file_lock
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
 from agent.core.progress import report_output, warn
@@ -49,7 +45,7 @@ class BackupRequest(ChangeRequest):
 
     target: Annotated[str, NAMED_TARGET, TO]
     guests: Open[tuple[str, ...]] = ()
-    keep: Annotated[PositiveInt, OPEN, KEEP] = DEFAULT_RETENTION
+    keep: Annotated[PositiveInt | None, OPEN, KEEP] = None
     all: Annotated[
         bool, Restriction("backing up all guests"), Option("back up every guest of this node")
     ] = False
@@ -65,6 +61,15 @@ class BackupRequest(ChangeRequest):
         OPEN,
         Option("notes for a guest's backup", "GUEST=TEXT"),
     ] = {}
+
+    def dump_given_values(self) -> dict[str, Any]:
+        """Always give a count, because a member with 0.4.0 would otherwise keep only 7 backups."""
+        return {"keep": KEEP_ALL} | super().dump_given_values()
+
+    @property
+    def retention(self) -> Retention:
+        """That of a manual backup."""
+        return Retention(job="", keep=None if self.keep == KEEP_ALL else self.keep)
 
 
 class DeleteRequest(ChangeRequest):
@@ -82,30 +87,13 @@ class TargetRequest(Request):
     target: Annotated[str, FROM]
 
 
-class ScheduleRequest(ChangeRequest):
-    """A schedule. Without `guests`, it covers all."""
-
-    name: str
-    calendar: Annotated[
-        str, Option('systemd calendar event, such as daily or "Sat 03:00"', "TIME", "on")
-    ] = ""
-    target: Annotated[str, TO] = ""
-    guests: tuple[str, ...] = ()
-    keep: Annotated[PositiveInt, KEEP] = DEFAULT_RETENTION
-
-
-class RemoveScheduleRequest(ChangeRequest):
-    """The schedule to remove."""
-
-    name: str
-
-
 @dataclass(frozen=True)
 class ListedBackup:
-    """A row of `slipway backup list`. Only a repository reports more than the first three fields.
+    """A row of `slipway backup list`. Only a repository reports notes and the flags.
 
     Attributes:
         unchecked: restic has saved it again, and the listing had no time to count its contents.
+        job: The job that has made it; empty for a manual backup, and null if that is unknown.
     """
 
     kind: BackupKind
@@ -115,21 +103,13 @@ class ListedBackup:
     protected: bool = False
     damaged: bool = False
     unchecked: bool = False
-
-
-@dataclass(frozen=True)
-class ListedSchedule:
-    """A schedule, and the time of its next run; 0 if it will not run again."""
-
-    name: str
-    job: BackupJob
-    next_run: int
+    job: str | None = None
 
 
 def _group_by_node(request: BackupRequest) -> dict[str, list[str]]:
     """Return the named guests by the member that backs them up; "" is this node."""
     caller = current_caller()
-    # A schedule's unit has no caller, and never forwards.
+    # A systemd unit has no caller, and never forwards.
     forward = request.forward and not request.here and bool(caller.name or caller.origin)
     groups = defaultdict(list)
     for name in request.guests:
@@ -158,12 +138,9 @@ def create_backups(request: BackupRequest) -> Plan:
     """Back up each guest on its node. Raises SlipwayError at the end if any backup failed."""
     if bool(request.guests) is request.all and (request.guests or not request.cluster):
         raise SlipwayError("name the guests, or give --all", code=ErrorCode.INVALID)
-    # `slipway config apply` can give a schedule a retention, which must not prevent its backups.
-    if _has_unused_retention(request.target, request.keep):
-        warn(f"the repository {request.target} has its own retention, so --keep has no effect")
     groups = _group_by_node(request)
     if not any(groups):
-        return _back_up_here(request)
+        return back_up_here(request, request.retention)
     if request.cluster:
         groups.setdefault("", [])
     plan, errors = Plan(), []
@@ -171,49 +148,47 @@ def create_backups(request: BackupRequest) -> Plan:
         update = {"guests": tuple(names), "forward": False, "cluster": request.cluster and not node}
         part = request.model_copy(update=update)
         try:
-            plan += router.call(create_backups, part, node) if node else _back_up_here(part)
+            if node:
+                plan += router.call(create_backups, part, node)
+            else:
+                plan += back_up_here(part, request.retention)
         except (SlipwayError, OSError) as error:
             errors.append(f"on {node or local_node_name()} ({', '.join(names)}): {error}")
-    return _return_unless_failed(plan, errors)
+    return return_unless_failed(plan, errors)
 
 
-def _has_unused_retention(target: str, keep: int) -> bool:
-    """A schedule's units always give `--keep`, so its default does not count."""
-    return keep not in (DEFAULT_RETENTION, KEEP_ALL) and access.is_repository(target)
-
-
-def _back_up_here(request: BackupRequest) -> Plan:
-    settings = request.cluster or request.all
+def back_up_here(request: BackupRequest, retention: Retention) -> Plan:
+    """Back up this node's guests for a job or a user. Raises SlipwayError at the end."""
+    settings = request.cluster or request.all or bool(retention.job)
     own = executor.list_guests_to_back_up() if request.all or request.here else {}
     names = [name for name in request.guests if name in own or not request.here]
     names = sorted(own) if request.all else names
     if request.here and not names and not settings:
         return Plan()
-    if access.is_repository(request.target):
-        return _back_up_to_repository(request, names, settings=settings)
+    target, is_repository = request.target, access.is_repository(request.target)
+    if is_repository and retention.keep:
+        retention = retention.model_copy(update={"repository": target})
+        if access.read_repository(target).append_only:
+            warn(f"the repository {target} is append-only, so no backup is deleted")
     if request.dry_run:
-        place = resolve_backup_target(request.target)
-        return _return_unless_failed(*executor.plan_backups(names, place, request.keep))
-    with _recording_failure(request.target, names):
-        place = resolve_backup_target(request.target)
-        failed = executor.back_up_guests(names, place, request.keep, notes=request.notes)
-    _record_result(request.target, names, dict(line.split(": ", 1) for line in failed))
+        return return_unless_failed(
+            *(
+                transfer.plan_backups(names, access.open_repository(target), retention)
+                if is_repository
+                else executor.plan_backups(names, resolve_backup_target(target), retention)
+            )
+        )
+    with _recording_failure(target, names):
+        if is_repository:
+            restic = access.open_repository(target)
+            failed = transfer.back_up_guests(names, restic, request.notes, retention)
+        else:
+            place = resolve_backup_target(target)
+            failed = executor.back_up_guests(names, place, retention, notes=request.notes)
+    _record_result(target, names, dict(line.split(": ", 1) for line in failed))
     if settings:
-        failed += save_settings(request.target, request.keep, required=request.cluster)
-    return _return_unless_failed(Plan(), failed)
-
-
-def _back_up_to_repository(request: BackupRequest, names: list[str], *, settings: bool) -> Plan:
-    if request.dry_run:
-        restic = access.open_repository(request.target)
-        return _return_unless_failed(*transfer.plan_backups(names, restic))
-    with _recording_failure(request.target, names):
-        restic = access.open_repository(request.target)
-        failed = transfer.back_up_guests(names, restic, request.notes)
-    _record_result(request.target, names, dict(line.split(": ", 1) for line in failed))
-    if settings:
-        failed += save_settings(request.target, request.keep, required=request.cluster)
-    return _return_unless_failed(Plan(), failed)
+        failed += save_settings(target, retention, required=request.cluster)
+    return return_unless_failed(Plan(), failed)
 
 
 @contextmanager
@@ -226,7 +201,7 @@ def _recording_failure(target: str, names: Sequence[str]) -> Iterator[None]:
         raise
 
 
-def _return_unless_failed(plan: Plan, failed: Sequence[str]) -> Plan:
+def return_unless_failed(plan: Plan, failed: Sequence[str]) -> Plan:
     """Return the plan, or else report the part that could be planned and raise the failures."""
     if not failed:
         return plan
@@ -237,8 +212,8 @@ def _return_unless_failed(plan: Plan, failed: Sequence[str]) -> Plan:
 
 
 def _record_result(target: str, tried: Sequence[str], failed: Mapping[str, str]) -> None:
-    """Record the result for `slipway problems`, if a schedule uses this backup target."""
-    if target in {each.place for each in schedule.list_local_schedules().values()}:
+    """Record the result for `slipway problems`, if a job uses this backup target."""
+    if target in {each.to for each in list_own_jobs().values()}:
         failures.record_results(target, tried, failed)
 
 
@@ -264,12 +239,21 @@ def list_target_backups(request: TargetRequest) -> tuple[ListedBackup, ...]:
         saved = snapshots.list_counted_snapshots(restic, seconds=COUNTING_SECONDS)
         return tuple(
             ListedBackup(
-                x.kind, x.time, x.guest, x.label.notes, x.protected, x.is_damaged, x.needs_count
+                x.kind,
+                x.time,
+                x.guest,
+                x.label.notes,
+                x.protected,
+                x.is_damaged,
+                x.needs_count,
+                x.label.job,
             )
             for x in snapshots.select_backups(saved, with_damaged=True)
         )
     found = list_all_backups(resolve_backup_target(request.target))
-    return tuple(ListedBackup(each.kind, each.time, each.guest) for each in found)
+    return tuple(
+        ListedBackup(x.kind, x.time, x.guest, job=labels.read_label(x.path).job) for x in found
+    )
 
 
 def _keep_status(found: status.BackupStatus, visible: Visibility) -> object:
@@ -281,48 +265,3 @@ def _keep_status(found: status.BackupStatus, visible: Visibility) -> object:
 def read_status(_request: Request) -> status.BackupStatus:
     """Return the backup status of each guest of this node."""
     return status.read_backup_status()
-
-
-@operation("backup.schedule.list", role=Role.VIEWER, changes=False)
-def list_schedules(_request: Request) -> tuple[ListedSchedule, ...]:
-    """List the schedules."""
-    jobs = read_section(SECTION).items()
-    return tuple(ListedSchedule(name, job, schedule.find_next_run(job.on)) for name, job in jobs)
-
-
-@operation("backup.schedule", role=Role.ADMINISTRATOR, changes=True)
-def save_schedule(request: ScheduleRequest) -> Plan:
-    """Create or replace a schedule; in a cluster, for every member."""
-    if not request.calendar or not request.target:
-        raise SlipwayError("a schedule needs --on and --to", code=ErrorCode.INVALID)
-    schedule.check_calendar(request.calendar)
-    if not access.is_repository(request.target):
-        with blaming("target"):
-            resolve_backup_target(request.target)
-    if _has_unused_retention(request.target, request.keep):
-        raise SlipwayError(
-            f"the repository {request.target} has its own retention, so --keep does not apply",
-            hint=f"See: slipway backup repository set {request.target} --help",
-            code=ErrorCode.INVALID,
-        )
-    new = schedule.BackupSchedule(request.keep, request.target, request.guests, request.calendar)
-    check_schedule_references(request.name, new, read_section)
-    shared = local_daemons.is_cluster_configured()
-    commands = schedule.plan_install_units(request.name, new, shared=shared)
-    with file_lock(schedule.LOCK):
-        if shared:
-            schedule.publish_schedule(request.name, new, show=request.dry_run)
-        return apply_plan(commands, dry_run=request.dry_run, undo=True)
-
-
-@operation("backup.schedule.remove", role=Role.ADMINISTRATOR, changes=True)
-def remove_schedule(request: RemoveScheduleRequest) -> Plan:
-    """Remove a schedule, and keep its backups."""
-    name = request.name
-    with file_lock(schedule.LOCK):
-        # An invalid record has no units.
-        only_record = not schedule.has_units(name) and schedule.is_cluster_schedule(name)
-        commands = () if only_record else schedule.plan_remove_schedule(name)
-        plan = apply_plan(commands, dry_run=request.dry_run, undo=True)
-        schedule.delete_cluster_schedule(name, show=request.dry_run)
-    return plan

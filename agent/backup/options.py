@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from agent.backup.model import DEFAULT_RETENTION
 from agent.core.request_fields import Option, Restriction
 
 TARGET_HELP = "backup target: a repository, a directory, or the name of a storage"
@@ -20,5 +21,13 @@ FROM_REPOSITORY = Option("name of the repository", "REPOSITORY", "from", dest="p
 TIME = Option("time of the backup, as `list` shows it; default: the newest", "TIME")
 KIND = Option("kind of the guest, if a VM and a container have the name")
 KEEP = Option(
-    "number of backups to keep per guest; a repository has its own retention", "N", parse=_positive
+    "delete each guest's manual backups except the newest N; default: delete none",
+    "N",
+    parse=_positive,
+)
+JOB_KEEP = Option(
+    f"number of this job's backups to keep of each guest; default: {DEFAULT_RETENTION}, or a "
+    "repository's retention",
+    "N",
+    parse=_positive,
 )

@@ -213,13 +213,6 @@ def insert_before_flush(
     return *steps, plan_write(Path(get_partial_path(end), file_name)), flush, end
 
 
-def plan_prune(backups: Sequence[Backup]) -> tuple[Command, ...]:
-    """Plan to delete backups."""
-    return tuple(
-        destructive_command(*delete_tree_argv(backup.path), proofs=()) for backup in backups
-    )
-
-
 def plan_delete_backup(backup: Backup) -> tuple[Command, ...]:
     """Plan to delete one backup. It first becomes a partial one, so that no rest looks complete."""
     partial = backup.path.with_name(f"{backup.time}.{local_node_name()}{PARTIAL_SUFFIX}")

@@ -1,112 +1,70 @@
-"""The section `backup-jobs` of the cluster's configuration: the backup schedules.
-
-The value is kept where `slipway backup job` keeps it: in the schedules' records, which every
-member turns into units, or on a standalone node in the units themselves.
-"""
+"""The section `backup-jobs` of the cluster's configuration."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from contextlib import suppress
-from typing import Annotated
-
-from pydantic import Field, ValidationError
-
-from agent.backup import schedule
-from agent.backup.job_references import check_schedule_references
-from agent.backup.model import DEFAULT_RETENTION
-from agent.backup.schedule import NAME_PATTERN, SAFE_TARGET_PATTERN, BackupSchedule
-from agent.cluster.store.records import Transaction
-from agent.configuration import NodeFiles, ReleasedRecords, Section
-from agent.configuration.model import SectionReader
-from agent.core.command_plan import run_plan
-from agent.core.errors import SlipwayError
-from agent.core.model import Model
-
-JobName = Annotated[str, Field(pattern=f"^{NAME_PATTERN.pattern}$")]
-
-
-class BackupJob(Model):
-    """A backup schedule. The keys are the options of `slipway backup job`."""
-
-    on: str = Field(description="A systemd calendar expression, such as `daily`")
-    to: str = Field(
-        pattern=f"^{SAFE_TARGET_PATTERN.pattern}$", description="A storage, or an absolute path"
-    )
-    keep: int = Field(
-        DEFAULT_RETENTION, ge=1, lt=10**9, description="Number of backups to keep of each guest"
-    )
-    guests: tuple[str, ...] = Field((), description="Guests to back up; default: all")
-
-    def to_schedule(self) -> BackupSchedule:
-        """Return the schedule in its stored form."""
-        return BackupSchedule(self.keep, self.to, self.guests, self.on)
-
-
-BackupJobs = dict[str, BackupJob]
-
-
-def _convert(schedules: Mapping[str, BackupSchedule]) -> BackupJobs:
-    """An invalid schedule is left out, and therefore never deleted."""
-    jobs = {}
-    for name, x in sorted(schedules.items()):
-        if NAME_PATTERN.fullmatch(name):
-            with suppress(ValidationError):
-                jobs[name] = BackupJob(on=x.calendar, to=x.place, keep=x.keep, guests=x.guests)
-    return jobs
-
-
-def _select_changed(old: BackupJobs, new: BackupJobs) -> dict[str, BackupSchedule]:
-    return {name: job.to_schedule() for name, job in new.items() if old.get(name) != job}
-
-
-def _read_records(texts: Mapping[str, str]) -> BackupJobs:
-    return _convert(schedule.parse_schedules(texts))
-
-
-def _write_records(transaction: Transaction, texts: Mapping[str, str], new: BackupJobs) -> None:
-    old = _read_records(texts)
-    for name, changed in _select_changed(old, new).items():
-        transaction.require_unchanged(schedule.SCHEDULES[name], texts)
-        transaction.write(schedule.SCHEDULES[name], changed)
-    for name in old.keys() - new.keys():
-        transaction.require_unchanged(schedule.SCHEDULES[name], texts)
-        transaction.delete(schedule.SCHEDULES[name])
-
-
-def _read_units() -> BackupJobs:
-    return _convert(schedule.list_local_schedules())
-
-
-def _write_units(new: BackupJobs) -> None:
-    old = _read_units()
-    for name, changed in _select_changed(old, new).items():
-        run_plan(schedule.plan_install_units(name, changed), undo=True)
-    for name in sorted(old.keys() - new.keys()):
-        run_plan(schedule.plan_remove_schedule(name), undo=True)
+from agent.backup import job_migration, schedule
+from agent.backup.job_model import BackupJob, BackupJobs, JobName
+from agent.backup.job_references import check_job_references
+from agent.cluster.names import local_node_name
+from agent.configuration import ReleasedRecords, Section, read_local_section, read_section
+from agent.configuration.store import decode_section, read_local_origin, read_local_snapshot
+from agent.definitions.keys import check_name
 
 
 def check_jobs(old: BackupJobs, new: BackupJobs) -> None:
     """Raise SlipwayError if a new or changed job has an invalid time or guest name."""
-    for name, changed in _select_changed(old, new).items():
-        schedule.check_calendar(changed.calendar)
-        schedule.render_units(name, changed, shared=True)
+    for name, job in new.items():
+        if job != old.get(name):
+            schedule.check_calendar(job.on)
+            for guest in job.guests:
+                check_name(guest)
 
 
-def _check_references(old: BackupJobs, new: BackupJobs, read: SectionReader) -> Iterator[str]:
-    for name, changed in _select_changed(old, new).items():
-        try:
-            check_schedule_references(name, changed, read)
-        except SlipwayError as error:
-            where = f"{error.where}: " if error.where else ""
-            yield f"the job {name} has an invalid target: {where}{error.message}"
+def take_over_jobs(jobs: BackupJobs, node: str) -> BackupJobs:
+    """Add the jobs that this node has had for itself. In a cluster, they stay on this node."""
+    own = read_local_snapshot()
+    origin, in_units = read_local_origin(SECTION, own), job_migration.read_standalone_units()
+    if not own.cluster:
+        # Until the first take-over, only the units tell which jobs exist.
+        return (jobs if origin is not None else job_migration.select_installed(jobs)) | in_units
+    before_join = read_local_section(SECTION) if origin == "" else {}
+    nodes = () if own.cluster.is_founder and origin == "" else (node,)
+    jobs = dict(jobs)
+    for name, job in (before_join | in_units).items():
+        limited = job.model_copy(update={"nodes": nodes})
+        if jobs.get(name) != job and jobs.setdefault(name, limited) != limited:
+            jobs.setdefault(f"{name[:20]}-{node.lower()[:20]}", limited)
+    return jobs
 
 
-SECTION = Section[BackupJobs](
+def read_jobs() -> BackupJobs:
+    """Return all jobs, also before this node's own are taken over. Raises SlipwayError."""
+    return _with_own_jobs(read_section(SECTION))
+
+
+def list_own_jobs() -> BackupJobs:
+    """Return the jobs that this node runs, without waiting for Pacemaker. Raises SlipwayError."""
+    jobs, node = _with_own_jobs(read_local_section(SECTION)), local_node_name()
+    return {name: job for name, job in jobs.items() if job.runs_on(node)}
+
+
+def _with_own_jobs(jobs: BackupJobs) -> BackupJobs:
+    is_pending = read_local_snapshot().needs_take_over(SECTION)
+    return take_over_jobs(jobs, local_node_name()) if is_pending else jobs
+
+
+SECTION: Section[BackupJobs] = Section(
     name="backup-jobs",
     type=dict[JobName, BackupJob],
     default={},
+    apply=schedule.apply_jobs,
     check=check_jobs,
-    check_references=_check_references,
-    records=ReleasedRecords(_read_records, _write_records, NodeFiles(_read_units, _write_units)),
+    check_references=check_job_references,
+    take_over=take_over_jobs,
+    records=ReleasedRecords(
+        lambda texts: job_migration.merge_records(decode_section(SECTION, texts), texts),
+        job_migration.update_records,
+    ),
+    version=2,
+    has_own_settings=lambda: bool(job_migration.read_standalone_units()),
 )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from agent.backup import disaster_recovery, failures
 from agent.backup.folders import resolve_backup_target
+from agent.backup.model import Retention
 from agent.backup.repository import access, settings_backup
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import SlipwayError
@@ -19,7 +20,7 @@ def can_hold_settings(target: str) -> bool:
     return disaster_recovery.CERTIFICATE.exists() or access.is_repository(target)
 
 
-def save_settings(target: str, keep: int, *, required: bool) -> tuple[str, ...]:
+def save_settings(target: str, retention: Retention, *, required: bool) -> tuple[str, ...]:
     """Save the settings, and return the message of a failure.
 
     Unless they are `required`, a target that cannot hold them causes only a warning.
@@ -32,10 +33,10 @@ def save_settings(target: str, keep: int, *, required: bool) -> tuple[str, ...]:
         return ()
     try:
         if access.is_repository(target):
-            settings_backup.back_up_settings(access.open_repository(target))
+            settings_backup.back_up_settings(access.open_repository(target), retention)
         else:
             with uninterruptible():
-                disaster_recovery.back_up_configuration(resolve_backup_target(target), keep)
+                disaster_recovery.back_up_configuration(resolve_backup_target(target), retention)
     except (SlipwayError, OSError) as error:
         if can_hold_settings(target):
             reason = describe_error_with_remedy(error).what

@@ -8,8 +8,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
-from agent.backup import executor, failures, folder_verification, schedule
+from agent.backup import executor, failures, folder_verification
 from agent.backup.folders import resolve_backup_target
+from agent.backup.job_model import BackupJob
 from agent.backup.model import (
     TIME_FORMAT,
     NamedBackup,
@@ -18,7 +19,7 @@ from agent.backup.model import (
     list_all_backups,
 )
 from agent.backup.repository import access, query, snapshots
-from agent.backup.schedule import BackupSchedule
+from agent.backup.section import list_own_jobs
 from agent.cluster.names import local_node_name
 from agent.core.errors import SlipwayError
 from agent.core.model import Model
@@ -87,17 +88,17 @@ def _list_target(place: str) -> Sequence[NamedBackup]:
     return list_all_backups(resolve_backup_target(place))
 
 
-def read_status_rows(known: Mapping[str, BackupSchedule]) -> tuple[GuestBackupStatus, ...]:
+def read_status_rows(known: Mapping[str, BackupJob]) -> tuple[GuestBackupStatus, ...]:
     """Return the status of this node's guests in the targets of these schedules."""
     own = executor.list_kinds_to_back_up()
     found: dict[str, Sequence[NamedBackup]] = {}
     errors: dict[str, str] = {}
-    for place in {each.place for each in known.values()} if own else ():
+    for place in {each.to for each in known.values()} if own else ():
         try:
             found[place] = _list_target(place)
         except (SlipwayError, OSError) as error:
             errors[place] = str(error)
-    pauses = {name: _pause(each.calendar) for name, each in known.items()}
+    pauses = {name: find_longest_interval(each.on) for name, each in known.items()}
     guests = [identify(make_guest_key(kind, name)) for kind, name in own]
     return build_status_rows(
         guests, known, found, errors, pauses, datetime.now(UTC), failures.load()
@@ -105,7 +106,7 @@ def read_status_rows(known: Mapping[str, BackupSchedule]) -> tuple[GuestBackupSt
 
 
 def read_backup_status() -> BackupStatus:
-    rows = read_status_rows(schedule.list_local_schedules())
+    rows = read_status_rows(list_own_jobs())
     repositories = tuple(
         RepositoryStatus(
             name=each.name,
@@ -122,7 +123,7 @@ def read_backup_status() -> BackupStatus:
 
 def build_status_rows(
     guests: Iterable[GuestId],
-    known: Mapping[str, BackupSchedule],
+    known: Mapping[str, BackupJob],
     found: Mapping[str, Sequence[NamedBackup]],
     errors: Mapping[str, str],
     pauses: Mapping[str, float],
@@ -146,10 +147,10 @@ def build_status_rows(
     for own in sorted(guests, key=lambda each: (each.name, each.key)):
         guest, kind = own.name, own.kind
         mine = {name: each for name, each in known.items() if guest in (each.guests or (guest,))}
-        places = {each.place for each in mine.values()}
+        places = {each.to for each in mine.values()}
         likely = (each for place in places for each in index[place, own.identity or guest])
         made = [each for each in likely if is_backup_of(each, own)]
-        age = min((_age(each, now) for each in made), default=None)
+        age = min((measure_age(each.time, now) for each in made), default=None)
         pause = min((pauses[name] for name in mine), default=0)
         reasons = (failed.get(place, {}).get(guest) for place in sorted(places))
         rows.append(
@@ -167,12 +168,13 @@ def build_status_rows(
     return tuple(rows)
 
 
-def _age(backup: NamedBackup, now: datetime) -> int:
-    made = datetime.strptime(backup.time, TIME_FORMAT).replace(tzinfo=UTC)
+def measure_age(time: str, now: datetime) -> int:
+    """Return the age of a backup with this name, in seconds."""
+    made = datetime.strptime(time, TIME_FORMAT).replace(tzinfo=UTC)
     return max(int((now - made).total_seconds()), 0)
 
 
-def _pause(calendar: str) -> float:
+def find_longest_interval(calendar: str) -> float:
     """Return the longest interval between two runs of a schedule, in seconds."""
     argv = ["systemd-analyze", "calendar", f"--iterations={CALENDAR_ITERATIONS}", calendar]
     times = [datetime.fromisoformat(each) for each in _TIME.findall(_run_in_utc(argv))]

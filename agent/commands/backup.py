@@ -67,7 +67,7 @@ def add_parser(commands: Subcommands) -> None:
         actions,
         "list",
         "list the backups in a backup target",
-        "List the backups in a backup target, with their kind, time and guest.",
+        "List the backups in a backup target, with their kind, time, guest and job.",
         "slipway backup list --from nas",
     )
     parser.add_argument("guests", metavar="GUEST", nargs="*", help="only the backups of these")
@@ -101,9 +101,8 @@ def _add_run(actions: Subcommands) -> None:
         actions,
         "run",
         "back up guests now",
-        "Back up guests while they run, then delete their oldest backups beyond the retention "
-        "count (--keep). Each guest is backed up by its own node. The exit "
-        "status is 1 if any backup fails.",
+        "Back up guests while they run. No backup is deleted without --keep, and never one of a "
+        "job. Each guest is backed up by its own node. The exit status is 1 if any backup fails.",
         "slipway backup run web db --to nas --keep 14",
         "slipway backup run --all --to /mnt/backups",
         "slipway backup run --pool shop --to nas",
@@ -306,6 +305,7 @@ def show_backups(options: argparse.Namespace) -> int:
 
 def _format_backup(backup: operations.ListedBackup) -> tuple[str, ...]:
     remarks = [x for x in ("protected", "damaged", "unchecked") if getattr(backup, x)]
+    remarks += [f"job {backup.job}"] if backup.job else ["job unknown"] * (backup.job is None)
     remarks += [repr(backup.notes)] if backup.notes else []
     return f"{backup.kind:9}", backup.time, backup.guest, "  ".join(remarks)
 

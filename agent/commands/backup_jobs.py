@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import argparse
 
-from agent.backup import operations
+from agent.backup import job_operations as operations
+from agent.backup.job_model import BackupJob
+from agent.backup.job_operations import JobRequest, RunJobRequest, ScheduleRequest
 from agent.backup.job_results import JobStatus, list_jobs
-from agent.backup.operations import RemoveScheduleRequest, ScheduleRequest
 from agent.backup.repository.access import is_repository
-from agent.backup.section import BackupJob
-from agent.commands.calls import call_change, call_operation
+from agent.commands.backup_repository import call_and_refresh
+from agent.commands.calls import add_no_wait_option, call_change, call_operation
 from agent.commands.guest_options import split_guests
 from agent.commands.output import (
     add_list_command,
@@ -46,6 +47,18 @@ def add_parsers(backup: Subcommands) -> None:
     parser = _add_change(actions, "set", "change a backup job", description, example)
     parser.add_argument("--all", action="store_true", help="back up all guests")
     set_handler(parser, change_job, report="Changed backup job {name}.")
+
+    description = (
+        "Run a backup job now, on one member after the other. As at its scheduled time, it then "
+        "deletes its own backups that have expired."
+    )
+    example = "slipway backup job run nightly"
+    parser = add_command(actions, "run", "run a backup job now", description, example)
+    parser.add_argument("name", metavar="NAME", help="name of the job")
+    add_request_options(parser, RunJobRequest)
+    add_dry_run_option(parser)
+    add_no_wait_option(parser)
+    set_handler(parser, run_job, report="Finished backup job {name}.")
 
     description = "Delete a backup job. Its backups are kept."
     example = "slipway backup job delete nightly"
@@ -94,7 +107,8 @@ def show_job(options: argparse.Namespace) -> int:
     jobs = {x.name: x.model_dump() for x in call_operation(options, list_jobs, Request())}
     for job in () if options.json else jobs.values():
         job |= {key: format_minute(job[key]) for key in ("next_run", "last_backup")}
-        job["guests"] = job["guests"] or "all"
+        job |= {key: job[key] or "all" for key in ("guests", "nodes")}
+        job["keep"] = job["keep"] or "as in the repository"
     return print_entry(options, "backup job", jobs)
 
 
@@ -120,7 +134,7 @@ def change_job(options: argparse.Namespace) -> int:
     old = find_entry("backup job", options.name, _read_jobs(options))
     kept: dict[str, object] = {"calendar": old.on, "target": old.to, "keep": old.keep}
     given = read_values(ScheduleRequest, options)
-    if is_repository(str(given.get("target", ""))):
+    if (target := given.get("target", old.to)) != old.to and is_repository(target):
         del kept["keep"]
     if not (options.all or options.guests):
         kept["guests"] = old.guests
@@ -130,13 +144,18 @@ def change_job(options: argparse.Namespace) -> int:
 def _save(options: argparse.Namespace, **values: object) -> int:
     values.setdefault("guests", split_guests(options.guests))
     request = read_request(ScheduleRequest, options, **values)
-    return call_change(options, operations.save_schedule, request)
+    return call_change(options, operations.save_job, request)
+
+
+def run_job(options: argparse.Namespace) -> int:
+    """Run a job now. Raises SlipwayError if any backup failed."""
+    return call_and_refresh(options, operations.run_job, read_request(RunJobRequest, options))
 
 
 def delete_job(options: argparse.Namespace) -> int:
     """Delete a job."""
-    request = read_request(RemoveScheduleRequest, options)
-    return call_change(options, operations.remove_schedule, request)
+    request = read_request(JobRequest, options)
+    return call_change(options, operations.delete_job, request)
 
 
 def change_schedule(options: argparse.Namespace) -> int:

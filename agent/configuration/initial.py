@@ -32,12 +32,12 @@ def import_initial_file() -> None:
     texts, transaction = open_local_store().texts(), Transaction()
     origins, new_secrets = ORIGINS.read(texts) or {}, dict[str, str]()
     for section, value in values.items():
-        if section.name in origins:
+        if section.origin_key in origins:
             log.warning("the section %s is in use, so %s does not replace it", section.name, path)
             continue
         data = make_references(dump_value(section, value), None, new_secrets)
         transaction.write(SECTIONS[section.name], StoredSection(value=data))
-        origins[section.name] = INITIAL
+        origins[section.origin_key] = INITIAL
     transaction.write(ORIGINS, origins)
     files.save_secrets(new_secrets)
     transaction.commit(open_local_store())

@@ -80,6 +80,9 @@ class Section(Generic[T]):
             confirmation. Until then, the section accepts only the change back to `old`.
         table: The key of a table without secrets that has an entry for each guest; see
             agent.configuration.large_sections.
+        version: A release raises it to make every node run `take_over` once more.
+        has_own_settings: Returns whether the node's files have settings for `take_over` again,
+            as they can after a rollback and a second upgrade.
     """
 
     name: str
@@ -92,6 +95,13 @@ class Section(Generic[T]):
     confirm_within: Callable[[T, T], int] | None = None
     check_references: Callable[[T, T, SectionReader], Iterable[str]] | None = None
     table: str = ""
+    version: int = 1
+    has_own_settings: Callable[[], bool] = bool
+
+    @property
+    def origin_key(self) -> str:
+        """Its key in the record of the sections that a node has taken over."""
+        return self.name if self.version == 1 else f"{self.name}.{self.version}"
 
     @cached_property
     def adapter(self) -> TypeAdapter[T]:

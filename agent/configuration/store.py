@@ -114,7 +114,16 @@ class Snapshot:
 
     def is_taken_over(self, section: Section[Any]) -> bool:
         """Return whether the committed value includes what this node had before."""
-        return (ORIGINS.read(self.local) or {}).get(section.name) == self.origin
+        return read_local_origin(section, self) == self.origin
+
+    def needs_take_over(self, section: Section[Any]) -> bool:
+        """Return whether this node may have settings that the committed value lacks."""
+        return not self.is_taken_over(section) or section.has_own_settings()
+
+
+def read_local_origin(section: Section[Any], snapshot: Snapshot) -> str | None:
+    """Return where this node's copy of a section belongs; None before its first take-over."""
+    return (ORIGINS.read(snapshot.local) or {}).get(section.origin_key)
 
 
 def read_snapshot(*, for_change: bool = False) -> Snapshot:

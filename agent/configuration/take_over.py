@@ -14,7 +14,13 @@ from agent.configuration.initial import INITIAL
 from agent.configuration.model import Section
 from agent.configuration.records import HISTORY, ORIGINS, SECTIONS
 from agent.configuration.secrets.references import resolve_references
-from agent.configuration.store import Snapshot, decode_section, open_local_store, read_snapshot
+from agent.configuration.store import (
+    Snapshot,
+    decode_section,
+    open_local_store,
+    read_local_origin,
+    read_snapshot,
+)
 from agent.configuration.values import dump_value, parse_value
 from agent.core.files import write_atomically
 
@@ -24,9 +30,9 @@ T = TypeVar("T")
 def read_with_own_settings(section: Section[T], snapshot: Snapshot) -> T:
     """Return the value that a section has after this node's take-over. Raises SlipwayError."""
     value = snapshot.read(section)
-    if snapshot.is_taken_over(section):
+    if not snapshot.needs_take_over(section):
         return value
-    is_initial = (ORIGINS.read(snapshot.local) or {}).get(section.name) == INITIAL
+    is_initial = read_local_origin(section, snapshot) == INITIAL
     is_shared = snapshot.cluster and SECTIONS[section.name].exists(snapshot.texts)
     # The local copy of released records may be older than the node's own files.
     is_founder = snapshot.cluster and snapshot.cluster.is_founder and not section.records
@@ -43,7 +49,7 @@ def take_over_sections(sections: Collection[Section[Any]], snapshot: Snapshot) -
     The caller holds the node's lock. Raises SlipwayError or OSError.
     """
     for _ in range(MAX_ATTEMPTS):
-        pending = [each for each in sections if not snapshot.is_taken_over(each)]
+        pending = [each for each in sections if snapshot.needs_take_over(each)]
         if not pending:
             return snapshot
         updates = [
@@ -55,7 +61,8 @@ def take_over_sections(sections: Collection[Section[Any]], snapshot: Snapshot) -
         if changed and not commit_updates(snapshot, changed, summary):
             snapshot = read_snapshot(for_change=True)
             continue
-        _record_origin(pending, snapshot)
+        if first := [each for each in pending if not snapshot.is_taken_over(each)]:
+            _record_origin(first, snapshot)
         if changed:
             return read_snapshot(for_change=True)
         return Snapshot(snapshot.cluster, snapshot.texts, open_local_store().texts())
@@ -65,7 +72,7 @@ def take_over_sections(sections: Collection[Section[Any]], snapshot: Snapshot) -
 def _record_origin(sections: Collection[Section[Any]], snapshot: Snapshot) -> None:
     transaction = Transaction()
     origins = ORIGINS.read(snapshot.local) or {}
-    transaction.write(ORIGINS, origins | {each.name: snapshot.origin for each in sections})
+    transaction.write(ORIGINS, origins | {each.origin_key: snapshot.origin for each in sections})
     if snapshot.cluster:
         for each in sections:
             if stored := SECTIONS[each.name].read(snapshot.local):

@@ -10,8 +10,9 @@ from agent.access import plan as access
 from agent.access.handlers import HANDLERS as ACCESS
 from agent.access.model import AccessConfig, strip_identity
 from agent.backup import failures
+from agent.backup.job_model import BackupJob
 from agent.backup.model import NamedBackup
-from agent.backup.schedule import BackupSchedule, list_local_schedules
+from agent.backup.section import list_own_jobs
 from agent.backup.status import BackupStatus, build_status_rows
 from agent.cluster.pacemaker.guard import plan_target_role
 from agent.configuration import read_section
@@ -141,7 +142,7 @@ def plan_vm_deletion(vm: VmState, clean: removal.Cleaner) -> Commands:
 
 def warn_of_backup_schedules(name: str) -> None:
     """Warn of the backup schedules that list a name."""
-    for schedule, each in sorted(list_local_schedules().items()):
+    for schedule, each in sorted(list_own_jobs().items()):
         if name in each.guests:
             warn(f"the backup schedule {schedule} lists {name}; see: slipway backup schedule")
 
@@ -212,7 +213,7 @@ def with_renamed_guest(config: AccessConfig, old: str, new: str) -> AccessConfig
 
 def build_backup_status(
     own: Mapping[str, GuestKind],
-    known: Mapping[str, BackupSchedule],
+    known: Mapping[str, BackupJob],
     found: Mapping[str, Sequence[NamedBackup]],
     errors: Mapping[str, str],
     pauses: Mapping[str, float],

@@ -8,7 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from agent.backup import failures, local_guests, schedule
+from agent.backup import failures, local_guests
+from agent.backup.job_model import BackupJob
+from agent.backup.section import SECTION as JOBS
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker.cib import Cib
 from agent.core import event_log, process
@@ -122,8 +124,8 @@ def test_replication():
 
 
 def test_backup_schedules_and_failures():
-    nightly = schedule.BackupSchedule(7, "nas", ("web", "mail"), "Sat 03:00")
-    assert schedule.parse_schedules(Cib().texts()) == {"nightly": nightly}
+    nightly = BackupJob(on="Sat 03:00", to="nas", guests=("web", "mail"))
+    assert JOBS.records.read(Cib().texts()) == {"nightly": nightly}
     assert failures.load() == {"nas": {"web": "No space left on device"}}
 
 

@@ -20,8 +20,8 @@ from xml.etree import ElementTree
 import pytest
 
 from agent.backup import local_guests as own_guests
-from agent.backup import schedule
-from agent.backup.schedule import BackupSchedule
+from agent.backup.job_model import BackupJob
+from agent.backup.section import list_own_jobs
 from agent.cluster import floating_ip
 from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.membership_lock import lock_membership
@@ -327,9 +327,9 @@ def test_templates_schedules_and_second_factors() -> None:
     assert [each.name for each in stored] == ["debian/13/amd64", "debian/trixie/amd64"]
     for each in stored:
         assert hashlib.sha256(each.path.read_bytes()).hexdigest() == each.sha256
-    assert schedule.list_local_schedules() == {
-        "nightly": BackupSchedule(7, "nas", (), "Sat 03:00"),
-        "web": BackupSchedule(2, "/srv/backups", ("web", "mail"), "*:0/15"),
+    assert list_own_jobs() == {
+        "nightly": BackupJob(on="Sat 03:00", to="nas"),
+        "web": BackupJob(on="*:0/15", to="/srv/backups", keep=2, guests=("web", "mail")),
     }
     with pytest.raises(SlipwayError, match="root has a second factor"):
         second_factor.enrol_user("root", "node1.example.org")

@@ -1,4 +1,4 @@
-"""Backup jobs, which are Slipway's backup schedules."""
+"""Backup jobs, which are those of `slipway backup job`."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field
 
-from agent.api.backups.options import BackupOptions, check_target, parse_retention
+from agent.api.backups.options import BackupOptions, parse_retention
 from agent.api.errors import ApiError, invalid
 from agent.api.guests import find_guest, list_guests
 from agent.api.parameters import Flag, Parameters, Words
@@ -18,12 +18,11 @@ from agent.api.routing import route
 from agent.api.spellings.operations import Text
 from agent.api.spellings.texts import check_deletable, merge_texts, read_texts, write_texts
 from agent.api.storages.catalogue import find_storage
-from agent.backup import operations
+from agent.backup import job_operations as operations
+from agent.backup.job_model import NAME_PATTERN, BackupJob
+from agent.backup.job_operations import ListedSchedule
 from agent.backup.model import KEEP_ALL
-from agent.backup.operations import ListedSchedule
 from agent.backup.repository.access import is_repository
-from agent.backup.schedule import NAME_PATTERN
-from agent.backup.section import BackupJob
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
@@ -114,7 +113,7 @@ def change_job(params: UpdateParameters) -> None:
 def delete_job(params: IdParameters) -> None:
     """Delete a backup job, and keep its backups."""
     _find_job(params.id)
-    call(operations.remove_schedule, operations.RemoveScheduleRequest(name=params.id))
+    call(operations.delete_job, operations.JobRequest(name=params.id))
     write_texts("backup-job", params.id, {})
 
 
@@ -136,10 +135,10 @@ def _save(name: str, old: BackupJob, params: JobOptions) -> None:
         raise invalid("repeat-missed", "a missed job always runs at the node's next boot")
     if params.vmid and params.all:
         raise invalid("vmid", "give either vmid or all")
-    if params.storage or is_repository(old.to):
-        storage = find_storage(params.storage or old.to)
-        check_target(storage, params.retention)
-        if storage.is_repository or is_repository(old.to):
+    if params.storage:
+        storage = find_storage(params.storage)
+        storage.require_content("backup", "storage")
+        if storage.name != old.to and (storage.is_repository or is_repository(old.to)):
             old = old.model_copy(update={"keep": KEEP_ALL})
     visible = {guest.vmid: guest for guest in list_guests()} if params.vmid else {}
     names = [(visible.get(vmid) or find_guest(vmid)).name for vmid in dict.fromkeys(params.vmid)]
@@ -151,7 +150,7 @@ def _save(name: str, old: BackupJob, params: JobOptions) -> None:
         keep=old.keep if params.retention is None else parse_retention(params.retention),
     )
     try:
-        call(operations.save_schedule, request)
+        call(operations.save_job, request)
     except SlipwayError as error:
         if error.code != ErrorCode.INVALID or not params.schedule or error.where:
             raise
@@ -167,7 +166,7 @@ def _describe(
 ) -> dict[str, object]:
     job = found.job
     vmids = ",".join(str(numbers[name]) for name in job.guests if name in numbers)
-    keeps_all = job.keep == KEEP_ALL or is_repository(job.to)
+    keeps_all = job.keep in (None, KEEP_ALL)
     return {
         **texts,
         "id": found.name,

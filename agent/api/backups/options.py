@@ -9,7 +9,7 @@ from pydantic import BeforeValidator, Field
 from agent.api.errors import invalid
 from agent.api.parameters import Flag, Parameters, Vmid, split_words
 from agent.api.properties import parse_flag_property, parse_properties
-from agent.api.storages.catalogue import ListedStorage, StorageId
+from agent.api.storages.catalogue import StorageId
 from agent.backup.model import KEEP_ALL
 
 Vmids = Annotated[tuple[Vmid, ...], BeforeValidator(split_words)]
@@ -41,10 +41,3 @@ def parse_retention(text: str | None) -> int:
     if int(last) and parse_flag_property(name, values, "keep-all", False):
         raise invalid(name, "keep-all cannot be combined with keep-last")
     return int(last) or KEEP_ALL
-
-
-def check_target(storage: ListedStorage, retention: str | None) -> None:
-    """Raise ApiError unless the storage holds backups, and can apply `prune-backups`."""
-    storage.require_content("backup", "storage")
-    if storage.is_repository and parse_retention(retention) != KEEP_ALL:
-        raise invalid("prune-backups", f"the repository {storage.id} has its own retention")

@@ -8,7 +8,7 @@ from typing import Literal
 from pydantic import Field
 
 from agent.access.rights import pool_of, read_rights
-from agent.api.backups.options import BackupOptions, Vmids, check_target, parse_retention
+from agent.api.backups.options import BackupOptions, Vmids, parse_retention
 from agent.api.errors import invalid
 from agent.api.guests import GuestRef, find_guest, list_guests
 from agent.api.inventory import call_as_reader
@@ -50,7 +50,7 @@ def back_up_guests(params: DumpParameters) -> str:
     if not guests:
         return "OK"
     storage = find_storage(params.storage or DEFAULT_STORAGE, params.node)
-    check_target(storage, params.retention)
+    storage.require_content("backup", "storage")
     if params.mode != "snapshot":
         active = call_as_reader(read_node_usage, Request(), params.node).active
         if running := [guest.vmid for guest in guests if guest.key in active]:
@@ -58,7 +58,7 @@ def back_up_guests(params: DumpParameters) -> str:
     request = BackupRequest(
         target=storage.name,
         guests=tuple(guest.name for guest in guests),
-        keep=keep if params.remove else parse_retention(None),
+        keep=keep if params.remove else None,
         notes={guest.name: _expand_notes(params.notes, guest) for guest in guests if params.notes},
         forward=False,
     )

@@ -25,7 +25,10 @@ def copy_backups(source: Restic, target: Restic) -> int:
 
     def list_missing() -> list[str]:
         found = select_uncopied(
-            list_counted_snapshots(source), list_counted_snapshots(target), target.settings
+            list_counted_snapshots(source),
+            list_counted_snapshots(target),
+            target.name,
+            target.settings,
         )
         return [each.id for each in found]
 

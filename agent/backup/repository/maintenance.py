@@ -13,6 +13,7 @@ from agent.backup.repository.copying import copy_backups
 from agent.backup.repository.model import Repository
 from agent.backup.repository.restic import Restic
 from agent.backup.repository.state import RepositoryState, read_state, update_state
+from agent.backup.section import read_jobs
 from agent.core.errors import SlipwayError
 from agent.core.lock import file_lock
 from agent.core.progress import report_note, report_output
@@ -103,11 +104,16 @@ def _apply_retention(restic: Restic, *, started: int, always_prune: bool) -> Non
     if restic.settings.append_only or restic.settings.read_only or state.damage:
         return
     restic.check_writable()
-    expired = retention.select_expired(snapshots.list_counted_snapshots(restic), restic.settings)
+    saved, jobs = snapshots.list_counted_snapshots(restic), read_jobs().items()
+    counts = {x: job.find_keep(in_repository=True) for x, job in jobs if job.to == restic.name}
+    expired = retention.select_expired(saved, restic.name, restic.settings, counts)
     if restic.settings.copy_to and state.copied < started:
         report_note(f"{restic.name}: no backup expires until the off-site copy succeeds")
         expired = [each for each in expired if not each.is_complete]
     snapshots.delete_snapshots(restic, [each.id for each in expired])
+    for each in expired:
+        reason = "expired" if each.is_complete else "incomplete"
+        report_output(f"{restic.name}: deleted the {reason} backup {each.subject}")
     report_output(f"{restic.name}: deleted {len(expired)} expired or incomplete backups")
     if always_prune or abs(time.time() - state.pruned) > PRUNE_SECONDS:
         report_note(f"pruning {restic.name}")

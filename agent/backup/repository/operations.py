@@ -24,7 +24,7 @@ from agent.backup.repository import (
 )
 from agent.backup.repository.model import Repositories, Repository
 from agent.backup.repository.section import SECTION
-from agent.backup.section import SECTION as JOBS
+from agent.backup.section import read_jobs
 from agent.cluster.names import local_node_name
 from agent.configuration import change_section, read_section
 from agent.core.caller import Role
@@ -171,9 +171,9 @@ def change_repository(request: SetRequest) -> Plan:
 def remove_repository(request: RepositoryRequest) -> Plan:
     """Remove a repository and its password from the configuration. Its data is kept."""
     access.read_repository(request.name)
-    if jobs := [name for name, job in read_section(JOBS).items() if job.to == request.name]:
+    if jobs := [name for name, job in read_jobs().items() if job.to == request.name]:
         raise SlipwayError(
-            f"these schedules back up to the repository {request.name}: {', '.join(jobs)}",
+            f"these jobs back up to the repository {request.name}: {', '.join(jobs)}",
             hint="First delete them, or give them another target: "
             f"slipway backup job set {jobs[0]} --to TARGET",
             code=ErrorCode.CONFLICT,
@@ -240,10 +240,7 @@ def repair_repository(request: RepairRequest) -> Plan:
     with maintenance.lock_maintenance(request.name):
         damaged = verification.repair(restic, delete_damaged=request.delete_damaged)
     for each in damaged:
-        subject = " ".join(each.group.split("/")[:2])
-        report_output(
-            f"{'deleted' if request.delete_damaged else 'damaged'}: {subject} {each.time}"
-        )
+        report_output(f"{'deleted' if request.delete_damaged else 'damaged'}: {each.subject}")
     if damaged and not request.delete_damaged:
         raise SlipwayError(
             "the listed backups have lost data",

@@ -12,6 +12,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from agent.backup import disaster_recovery, keys
+from agent.backup.model import Retention
 from agent.backup.repository import sealing, snapshots
 from agent.backup.repository.restic import Restic
 from agent.cluster.names import local_node_name
@@ -24,7 +25,7 @@ SEALED_NAME, PLAIN_NAME = f"settings{disaster_recovery.ARCHIVE_SUFFIX}", "settin
 PLAIN_TAG = "plain"
 
 
-def back_up_settings(restic: Restic) -> None:
+def back_up_settings(restic: Restic, retention: Retention) -> None:
     """Save the settings. Raises SlipwayError."""
     restic.check_writable()
     group = GROUP_PREFIX + local_node_name()
@@ -37,7 +38,7 @@ def back_up_settings(restic: Restic) -> None:
             Path(folder, PLAIN_NAME).write_bytes(disaster_recovery.archive_settings())
             source = [f"--tag={PLAIN_TAG}", PLAIN_NAME]
         time = snapshots.make_snapshot_name(restic, group)
-        arguments = snapshots.make_backup_arguments(group, time, 1)
+        arguments = snapshots.make_backup_arguments(group, time, 1, retention)
         snapshots.create_snapshot(restic, [*arguments, *source], cwd=Path(folder))
 
 

@@ -21,7 +21,14 @@ from urllib.parse import quote, unquote
 from pydantic import ValidationError
 
 from agent.backup.labels import BackupLabel
-from agent.backup.model import KINDS, TIME_FORMAT, BackupKind, is_backup_name, make_backup_name
+from agent.backup.model import (
+    KINDS,
+    TIME_FORMAT,
+    BackupKind,
+    Retention,
+    is_backup_name,
+    make_backup_name,
+)
 from agent.backup.repository import counting
 from agent.backup.repository.counting import Contents
 from agent.backup.repository.restic import (
@@ -51,7 +58,7 @@ class Snapshot:
 
     Attributes:
         group: restic's host name: KIND/GUEST/OWNER, or cluster/NODE for a node's settings.
-            Retention applies to each group separately.
+            Retention applies separately to each job's snapshots in a group.
         time: The backup's name. It is unique in its group, and a copy has the same.
         tags: The value of each tag; "" for a tag without one.
         clock: The time of the node's clock at the backup, in the format of `time`.
@@ -83,6 +90,16 @@ class Snapshot:
     def made(self) -> str:
         """When it was made. After one backup with a clock in the future, all names lie there."""
         return min(self.time, self.clock or self.time)
+
+    @property
+    def subject(self) -> str:
+        """Its kind, its guest or node, and its time."""
+        return " ".join([*self.group.split("/")[:2], self.time])
+
+    @property
+    def retention(self) -> Retention:
+        """The job that has made it, and that job's count at the time."""
+        return _parse_label(self.tags)
 
     @property
     def protected(self) -> bool:
@@ -222,7 +239,7 @@ def make_backup_arguments(
     group: str,
     time: str,
     files: int,
-    label: BackupLabel = BackupLabel(),
+    label: Retention = Retention(),
     *,
     protected: bool = False,
 ) -> tuple[str, ...]:

@@ -158,8 +158,10 @@ CEPH_ADMISSIONS = _declare_family("ceph-admitted-", NUMBER)
 # ceph-error-NODE: why the member cannot set up its part of Ceph.
 CEPH_ERRORS = _declare_family("ceph-error-", TEXT)
 
-# schedule-NAME: a backup schedule for the whole cluster.
-BACKUP_SCHEDULES = _declare_family("schedule-", TEXT, Watcher.GUESTS)
+# schedule-NAME: a backup job for members with 0.4.0; see agent.backup.job_migration.
+BACKUP_SCHEDULES = _declare_family("schedule-", TEXT, Watcher.CONFIGURATION)
+# It exists once the configuration alone holds the backup jobs.
+BACKUP_JOBS_MIGRATED = _declare("backup-jobs-migrated", TEXT)
 # repository-NAME: the results of the maintenance of a backup repository.
 REPOSITORY_STATES = _declare_family("repository-", TEXT)
 # restore-tests-NAME: the results of the scheduled restore tests of a backup repository.

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import chain
 
-from agent.backup import schedule
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
@@ -166,7 +165,7 @@ def detach_guests(seen: GuestStateBeforeLeave, shared: RecordStore) -> None:
 
 
 def delete_cluster_guest_state() -> None:
-    """Delete the cluster's guest data, and keep the backup schedules for this node's guests.
+    """Delete the cluster's guest data.
 
     Copies of definitions are archived first. This is safe to repeat. Raises SlipwayError, OSError.
     """
@@ -178,5 +177,3 @@ def delete_cluster_guest_state() -> None:
     for key in definitions_query.list_ha_markers():
         (definitions_query.HA_MARKER_DIR / key).unlink()
     ssh_keys.write_changed_files(ssh_keys.render_ssh_files({}, {}, ""))
-    for name, made in schedule.list_local_schedules().items():
-        run_plan(schedule.plan_install_units(name, made), undo=False)

@@ -20,7 +20,7 @@ export const addToJobForm = (guest, jobs) => ({
     fields: [{ name: "name", label: "Job", type: "select", options: jobs.map(one => one.name), value: jobs[0]?.name, required: true }],
     request({ name }) {
         const { job } = jobs.filter(one => one.name === name)[0];
-        return { name, calendar: job.on, target: job.to, keep: job.keep, guests: [...job.guests, guest] };
+        return { name, calendar: job.on, target: job.to, keep: job.keep ?? undefined, guests: [...job.guests, guest] };
     },
 });
 

@@ -1,10 +1,8 @@
 /* The backup jobs, with their last results. */
 
 import { actionColumn, adminButton, formItem, guestNames, nameField } from "../cluster/controls.js";
-import { nodes } from "../core/cluster.js";
 import { count, time } from "../core/format.js";
 import { query } from "../core/store.js";
-import { KEEP_ALL } from "../guest/backups.js";
 import { holdsFiles, isShared } from "../storage/kinds.js";
 import { listStorages } from "../storage/list.js";
 import { card, failure, label, loaded } from "../widgets/basic.js";
@@ -12,6 +10,7 @@ import { table } from "../widgets/table.js";
 import { queryRepositories } from "./repositories.js";
 
 const CALENDARS = ["daily", "weekly", "hourly", "02:30", "Mon..Fri 22:00", "Sat 03:00"];
+const KEEP_ALL = 999999999;
 const RESULT_COLORS = { ok: "green", failed: "red" };
 
 export function queryJobs() {
@@ -37,28 +36,32 @@ export function backupJobForm(choices, schedule) {
                 help: "A systemd calendar event, such as daily (at midnight) or Sat 03:00.",
             },
             {
-                name: "target", label: "Backup target", value: job?.to ?? repositories[0] ?? targets[0], options: [...repositories, ...targets], required: true, help: "A repository, a storage, or the path of a directory.",
+                name: "target", label: "Backup target", value: job?.to ?? repositories[0] ?? targets[0], options: [...repositories, ...targets], required: true, help: "A repository, a storage, or the path of a directory. Only a repository is encrypted, and holds the settings without a backup certificate.",
             },
-            !repositories.includes(target) && { name: "keep", label: "Backups to keep per guest", type: "number", min: 1, value: job?.keep ?? 7, required: true },
+            {
+                name: "keep", label: "Backups to keep per guest", type: "number", min: 1, value: job?.keep ?? undefined,
+                placeholder: repositories.includes(target) ? "As in the repository" : "7", help: "Only this job's own backups count.",
+            },
             { name: "all", label: "Back up all guests, also future ones", type: "checkbox", value: !job?.guests.length },
             all === false && { name: "guests", label: "Guests", type: "checkboxes", options: guests, value: job?.guests, required: true },
         ],
-        danger: ({ keep }) => job && keep < job.keep && `The next run will delete all but the newest ${count(keep, "backup")} of each guest.`,
-        request: ({ all: _all, ...values }) => ({ name: schedule?.name, keep: values.target === job?.to && job.keep === KEEP_ALL ? KEEP_ALL : undefined, ...values }),
+        danger: ({ keep, target }, left = keep ?? (choices().repositories.includes(target) ? null : 7)) =>
+            job && left && left < (job.keep ?? Infinity) && `The next run will delete all but this job's newest ${count(left, "backup")} of each guest.`,
+        request: ({ all: _all, ...values }) => ({ name: schedule?.name, ...values }),
         command: ({ guests: chosen }) => [`backup job ${job ? "set" : "create"}`, { all: !chosen?.length }],
     };
 }
 
-export function runBackupJobForm({ name, job: { to: target, keep, guests } }, members, repositories = []) {
-    const step = (request, node) => ({
-        operation: "backup.run", node, request: { target, keep, ...request },
-    });
-    return {
-        title: `Run backup job ${name}?`, submit: "Run now", success: `Finished backup job ${name}`,
-        text: `This backs up ${guests.join(", ") || `all guests on ${members.join(", ")}`} to ${target}. ` +
-            (repositories.includes(target) ? "" : `Afterwards, it deletes all but the newest ${count(keep, "backup")} of each guest.`),
-        steps: () => guests.length ? [step({ guests })] : members.map(node => step({ all: true }, node)),
-    };
+export const runBackupJobForm = ({ name, job: { to, keep, guests, nodes } }) => ({
+    title: `Run backup job ${name}?`, submit: "Run now", success: `Finished backup job ${name}`, operation: "backup.job.run", request: { name },
+    text: `This backs up ${guests.join(", ") || "all guests"}${nodes.length ? ` on ${nodes.join(", ")}` : ""} to ${to}.` +
+        (keep && keep < KEEP_ALL ? ` Afterwards, all but this job's newest ${count(keep, "backup")} of each guest are deleted.` : ""),
+});
+
+function describeRetention({ keep }) {
+    if (!keep)
+        return "as in the repository";
+    return keep < KEEP_ALL ? count(keep, "backup") : "all";
 }
 
 export const removeBackupJobForm = ({ name }) => ({
@@ -82,11 +85,9 @@ function describeResult(status) {
 
 function jobsCard(rows) {
     const key = schedule => `backup-job-${schedule.name}`;
-    const { repositories } = listChoices();
     // This reads every target, so the jobs do not wait for it.
     const statusOf = row => query("backup.job.list", {}, { seconds: 60 }).value?.find(one => one.name === row.name);
     const listProblems = row => Object.entries(statusOf(row)?.problems ?? {}).filter(([, text]) => text !== "no backup").map(pair => pair.join(": "));
-    const online = () => nodes().filter(node => node.online).map(node => node.name);
     return card({ id: "backup", title: "Backup jobs", actions: adminButton("backup-jobs-add", "Add job", () => backupJobForm(listChoices)) }, table({
         id: "backup-jobs", label: "Backup jobs", rows, key, empty: "There are no backup jobs.",
         below: row => listProblems(row).length > 0 && failure({ message: "Some backups are missing", hint: listProblems(row).slice(0, 10).join("\n") }, "warning"),
@@ -96,10 +97,10 @@ function jobsCard(rows) {
             { title: "Last result", cell: row => describeResult(statusOf(row)) },
             { title: "Next run", kind: "optional", cell: row => row.next_run ? time(row.next_run) : "never" },
             { title: "Target", cell: row => row.job.to },
-            { title: "Retention", kind: "optional", cell: row => repositories.includes(row.job.to) ? "as in the repository" : count(row.job.keep, "backup") },
-            { title: "Guests", cell: row => row.job.guests.join(", ") || "all" },
+            { title: "Retention", kind: "optional", cell: row => describeRetention(row.job) },
+            { title: "Guests", cell: row => (row.job.guests.join(", ") || "all") + (row.job.nodes.length ? ` on ${row.job.nodes.join(", ")}` : "") },
             actionColumn(key, row => row.name, row => [
-                formItem("run", "Run now", () => runBackupJobForm(row, online(), repositories)),
+                formItem("run", "Run now", () => runBackupJobForm(row)),
                 formItem("edit", "Edit", () => backupJobForm(() => listChoices(row.job.guests), row)),
                 formItem("delete", "Delete", () => removeBackupJobForm(row), true),
             ]),

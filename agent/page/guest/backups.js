@@ -16,9 +16,6 @@ import { queryDisks } from "./disks.js";
 import { listPools, newNameField, offerOf, poolField, proposeStorage, queryOffer, storageField } from "./fields.js";
 import { thenGo } from "./lifecycle.js";
 
-/* backup.run always applies a retention, by default of 7 backups. */
-export const KEEP_ALL = 999999999;
-
 function targetField(offer) {
     const repositories = offer?.repositories ?? [];
     const field = storageField(offer, "files", { name: "target", label: "Target", value: repositories[0] ?? proposeStorage(offer, "files"), half: true });
@@ -27,12 +24,12 @@ function targetField(offer) {
 
 export const backupForm = ({ name }, offer) => ({
     title: `Back up ${name}`, submit: "Back up", success: `Backed up ${name}`, operation: "backup.run",
-    fields: ({ target }) => [
+    fields: () => [
         targetField(offer()),
-        !offer()?.repositories?.includes(target) && { name: "keep", label: "Backups to keep", type: "number", min: 1, placeholder: "All", half: true },
+        { name: "keep", label: "Manual backups to keep", type: "number", min: 1, placeholder: "All", half: true },
     ],
-    danger: ({ keep, target }) => keep && `All but the newest ${count(keep, "backup")} of ${name} in ${target} will be deleted.`,
-    request: ({ target, keep = KEEP_ALL }) => ({ guests: [name], target, keep }),
+    danger: ({ keep, target }) => keep && `All but the newest ${count(keep, "manual backup")} of ${name} in ${target} will be deleted.`,
+    request: ({ target, keep }) => ({ guests: [name], target, keep }),
 });
 
 function copyRequest(guest, backup, { isolate: _isolate, ...values }) {

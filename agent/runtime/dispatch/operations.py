@@ -25,6 +25,7 @@ BMC_FENCING = "bmc-fencing"
 DEVICE_MAPPINGS = "device-mappings"
 TASK_WARNINGS = "task-warnings"
 FIREWALL_EXCEPTIONS = "firewall-exceptions"
+JOBS_IN_CONFIGURATION = "jobs-in-configuration"
 PLACEMENT, CANDIDATE_NODES = "placement", "candidate-nodes"
 # Each storage type that 0.3.0 lacks is a feature of that name.
 NEW_STORAGE_TYPES = ("cephfs", "drbd")
@@ -55,7 +56,7 @@ def list_tasks(request: TaskListRequest) -> TaskList:
 def list_features(_request: Request) -> tuple[str, ...]:
     """List the shared settings that this release can read, and that an earlier one cannot."""
     # These are used without being asked for, so a rollback must no longer be possible.
-    automatic = LARGE_SECTIONS, CANDIDATE_NODES, FIREWALL_EXCEPTIONS
+    automatic = LARGE_SECTIONS, CANDIDATE_NODES, FIREWALL_EXCEPTIONS, JOBS_IN_CONFIGURATION
     lasting = () if ROLLBACK_SNAPSHOT_MARKER.exists() else automatic
     requested = READ_ONLY_REPOSITORIES, POOL_FIREWALLS, GROWING_GROUPS, BMC_FENCING, DEVICE_MAPPINGS
     return *requested, PLACEMENT, TASK_WARNINGS, *NEW_STORAGE_TYPES, *lasting

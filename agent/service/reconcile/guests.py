@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 
-from agent.backup import disaster_recovery, schedule
+from agent.backup import disaster_recovery
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import SlipwayError
@@ -33,10 +33,9 @@ def reconcile_guests() -> list[str]:
 
 
 def apply_guest_records() -> None:
-    """Bring replication, schedules, maintenance and upgrades into line with the records."""
+    """Bring replication, maintenance and upgrades into line with the records."""
     reconcile_replication()
     records, own = Cib().texts(), local_node_name()
-    schedule.reconcile_units(records)
     disaster_recovery.sync_encryption_certificate(records)
     start_maintenance_if_needed(own, records)
     start_upgrade_if_needed(own, records)

@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 from agent import __version__
-from agent.backup import schedule
 from agent.cluster import kit, kit_tables
 from agent.cluster.clock import peers
 from agent.cluster.forming import member_files
@@ -241,12 +240,10 @@ def schedules(folder: Path) -> Iterator[Path]:
     jobs = {key: ReplicationJob(900, ("node1", "node2")) for key in ("vm-Web_1.x", "container-web")}
     units = replication.render_units(jobs, {key: own for key in jobs}, "node1")
     put(folder / "etc/systemd/system", units)
-    for names in (["web"], []):
-        for step in schedule.plan_add_schedule(
-            f"every-{len(names)}", names, "/srv/a+b", 7, "Mon..Fri 22:30"
-        ):
-            if step.writes:
-                put(folder, {step.writes: step.input})
+    names = {"name": "nightly", "calendar": "Mon..Fri 22:30", "fallback": "web --to /a+b --keep 7"}
+    for kind in ("service", "timer"):
+        text = render(f"agent/etc/systemd/system/backup.{kind}", **names)
+        put(folder, {f"/etc/systemd/system/slipway-backup-nightly.{kind}": text})
     yield folder
 
 

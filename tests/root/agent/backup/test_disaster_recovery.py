@@ -12,6 +12,7 @@ import pytest
 
 from agent.__main__ import make_parser
 from agent.backup import disaster_recovery
+from agent.backup.model import Retention
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.configuration import change_section
@@ -70,14 +71,14 @@ def key(tmp_path: Path) -> Iterator[Path]:
         disaster_recovery.DEFINITIONS_DIR.mkdir(parents=True)
         (disaster_recovery.DEFINITIONS_DIR / "vm-web.xml").write_text(WEB)
         with pytest.raises(SlipwayError, match="no backup encryption certificate"):
-            disaster_recovery.back_up_configuration(tmp_path, 1)
+            disaster_recovery.back_up_configuration(tmp_path, Retention(job="", keep=1))
         disaster_recovery.set_backup_encryption_cert(certificate.read_text())
         corosync_conf.PATH.write_text("a cluster")
         yield made
 
 
 def test_a_key_and_the_backups_say_what_brings_the_cluster_back(key: Path, tmp_path: Path) -> None:
-    made = disaster_recovery.back_up_configuration(tmp_path, 2)
+    made = disaster_recovery.back_up_configuration(tmp_path, Retention(job="", keep=2))
     assert b"top secret" not in made.read_bytes()
     folder = tmp_path / "found"
     folder.mkdir()
@@ -107,7 +108,7 @@ def test_a_key_and_the_backups_say_what_brings_the_cluster_back(key: Path, tmp_p
         "slipway ha add web --group prod",
         "# on node2",
         "slipway backup restore mail --from nas",
-        "slipway backup schedule nightly --on 'Mon..Fri 22:30' --to nas --keep 7",
+        "slipway backup job create nightly --on 'Mon..Fri 22:30' --to nas",
     )
     for line in (line for line in lines if not line.startswith("#")):
         _, *words = shlex.split(line)
@@ -119,7 +120,10 @@ def test_the_shared_configuration_is_restored_with_its_secrets(key, tmp_path, mo
     monkeypatch.setattr("agent.configuration.backup.load_sections", lambda: sections)
     for name in ("share", "storages"):
         change_section(sections[name], put("a", share(password="hunter2")))
-    made, folder = disaster_recovery.back_up_configuration(tmp_path, 2), tmp_path / "found"
+    made, folder = (
+        disaster_recovery.back_up_configuration(tmp_path, Retention(job="", keep=2)),
+        tmp_path / "found",
+    )
     folder.mkdir()
     decrypt = f"openssl cms -decrypt -inform DER -inkey {key} -in {made} | tar -x -C {folder}"
     run(["sh", "-c", decrypt])
@@ -130,7 +134,10 @@ def test_the_shared_configuration_is_restored_with_its_secrets(key, tmp_path, mo
 
 
 def test_as_many_stay_as_were_asked_for(key: Path, tmp_path: Path) -> None:
-    made = [disaster_recovery.back_up_configuration(tmp_path, 2) for _ in range(3)]
+    made = [
+        disaster_recovery.back_up_configuration(tmp_path, Retention(job="", keep=2))
+        for _ in range(3)
+    ]
     assert [path.exists() for path in made] == [False, True, True]
 
 
@@ -193,7 +200,9 @@ def test_settings_are_not_written_through_a_link(key: Path, tmp_path: Path) -> N
     (folder / "29000101T000000Z.cms").touch()
     (folder / "29000101T000001Z.partial").symlink_to(other)
     assert (
-        disaster_recovery.back_up_configuration(tmp_path / "place", 2).is_file()
+        disaster_recovery.back_up_configuration(
+            tmp_path / "place", Retention(job="", keep=2)
+        ).is_file()
         and not other.exists()
     )
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from agent.backup import executor, folders
-from agent.backup.model import BackupKind
+from agent.backup.model import BackupKind, Retention
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.node import storage as kinds
@@ -34,7 +34,7 @@ def test_backups_wait_for_each_other(
     monkeypatch.setattr(executor, "list_kinds_to_back_up", guests)
 
     def back_up() -> None:
-        executor.back_up_guests([], tmp_path, 1, lock=tmp_path / "lock")
+        executor.back_up_guests([], tmp_path, Retention(job="", keep=1), lock=tmp_path / "lock")
 
     threads = [threading.Thread(target=back_up) for _ in range(2)]
     for thread in threads:

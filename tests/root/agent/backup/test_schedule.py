@@ -1,33 +1,41 @@
-"""Schedules: what systemd does with them, now and after the next start."""
+"""Backup jobs: what systemd does with them, now and after the next boot."""
 
 from __future__ import annotations
 
 import re
 import shlex
+import shutil
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 
 from agent.__main__ import main, make_parser
-from agent.backup import executor, operations, schedule, status
-from agent.backup.schedule import BackupSchedule
-from agent.cluster.pacemaker import corosync_conf
-from agent.cluster.pacemaker.cib import Cib
-from agent.core.command_plan import run_plan
+from agent.backup import executor, schedule, status
+from agent.backup.job_model import BackupJob
+from agent.backup.section import SECTION, read_jobs
+from agent.configuration import change_section
+from agent.configuration.model import StoredSection
+from agent.configuration.records import ORIGINS, SECTIONS
+from agent.configuration.store import open_local_store, read_snapshot
+from agent.configuration.sync import synchronize
 from agent.core.errors import SlipwayError
-from agent.core.lock import file_lock
 from agent.core.process import run
 from agent.monitoring.overview.model import NodeReport, ReportSection
 from agent.monitoring.overview.problems.node import evaluate_node
+from agent.node.config import ROLLBACK_SNAPSHOT_MARKER
 from tests.accidents.actions import CUTS, Incident
-from tests.places import TOP
-from tests.unit.agent.cluster.shared import Memory
+from tests.places import DATA, TOP
 from tests.unit.agent.own_node import ACTIVE, install, own_folders, stand_in
 
 UNITS = Path("/etc/systemd/system")
+SERVICE = UNITS / "slipway-backup-nightly.service"
+STORED_UNITS = DATA / "released/formats/node1/etc/systemd/system"
+STORED_JOBS = {
+    "nightly": BackupJob(on="Sat 03:00", to="nas"),
+    "web": BackupJob(on="*:0/15", to="/srv/backups", keep=2, guests=("web", "mail")),
+}
 
 
 @pytest.fixture(autouse=True)
@@ -37,11 +45,21 @@ def node(tmp_path: Path) -> Iterator[None]:
         yield
 
 
-def begin(calendar: str, *guests: str, keep: int = 7) -> list[str]:
-    """Begin or change the schedule `nightly`; gives what its service runs."""
-    run_plan(schedule.plan_add_schedule("nightly", guests, "/srv/backups", keep, calendar))
-    lines = (UNITS / "slipway-backup-nightly.service").read_text().splitlines()
-    return next(shlex.split(line) for line in lines if line.startswith("ExecStart="))
+def apply(**jobs: BackupJob) -> list[str]:
+    return list(schedule.apply_jobs(jobs, "node1"))
+
+
+def begin(calendar: str = "daily", **values) -> None:
+    assert apply(nightly=BackupJob(on=calendar, to="/srv/backups", **values)) == []
+
+
+def list_commands() -> list[list[str]]:
+    return [shlex.split(x) for x in re.findall("(?m)^ExecStart=(.*)", SERVICE.read_text())]
+
+
+def copy_stored_units() -> None:
+    for path in STORED_UNITS.glob("slipway-backup-*"):
+        shutil.copy(path, UNITS)
 
 
 def test_a_schedule_comes_due_now_and_after_a_start_of_the_node() -> None:
@@ -55,13 +73,21 @@ def test_a_schedule_comes_due_now_and_after_a_start_of_the_node() -> None:
 
 
 def test_it_runs_a_command_that_there_is() -> None:
-    program, *words = begin("daily", "web", "mail", keep=3)
-    assert program == "ExecStart=/usr/bin/slipway"
+    begin()
+    [[program, *words]] = list_commands()
     options = make_parser("backup").parse_args(words)
-    assert (options.guests, options.all, options.keep) == (["web", "mail"], False, 3)
-    assert options.place == "/srv/backups"
-    options = make_parser("backup").parse_args(begin("daily")[1:])
-    assert (options.guests, options.all) == ([], True)
+    assert (program, options.name, options.here) == ("/usr/bin/slipway", "nightly", True)
+
+
+@pytest.mark.parametrize("has_rolled_back", [True, False])
+def test_a_job_keeps_running_after_a_rollback(has_rolled_back) -> None:
+    ROLLBACK_SNAPSHOT_MARKER.parent.mkdir(parents=True)
+    ROLLBACK_SNAPSHOT_MARKER.touch()
+    begin(guests=("web", "mail"), keep=3)
+    stand_in("slipway", f'[ "$2" != job ] || exit {2 * has_rolled_back}; echo "$*"')
+    expected = "backup run web mail --to /srv/backups --keep 3\n" * has_rolled_back
+    assert run(list_commands()[1]).stdout == expected
+    assert not read_jobs(), "the fallback must not count as a job in the earlier format"
 
 
 def test_a_backup_that_fails_is_a_problem_until_one_works(
@@ -79,7 +105,7 @@ def test_a_backup_that_fails_is_a_problem_until_one_works(
 
     monkeypatch.setattr(executor, "list_kinds_to_back_up", lambda: [("vm", "web"), ("vm", "db")])
     place = tmp_path / "nas"
-    run_plan(schedule.plan_add_schedule("nightly", (), str(place), 7, "daily"))
+    change_section(SECTION, lambda _: {"nightly": BackupJob(on="daily", to=str(place))})
     back_up("--all", "--to", "/mistyped")
     assert dangers() == []
     back_up("--all", "--to", str(place))
@@ -95,8 +121,8 @@ def test_a_backup_that_fails_is_a_problem_until_one_works(
 
 def test_an_ended_schedule_leaves_nothing() -> None:
     before = sorted(UNITS.rglob("*"))
-    begin("daily")
-    run_plan(schedule.plan_remove_schedule("nightly"))
+    begin()
+    apply()
     assert sorted(UNITS.rglob("*")) == before and list(ACTIVE.iterdir()) == []
     assert not list(Path("/etc/systemd/loaded").glob("slipway-backup-*"))
 
@@ -110,67 +136,72 @@ def test_a_schedule_whose_end_was_cut_off_can_be_ended(how: str) -> None:
         incident = Incident(number, how)
         for end in (incident.meet, lambda function: function()):
             with suppress(SlipwayError, KeyboardInterrupt):
-                end(lambda: run_plan(schedule.plan_remove_schedule("nightly")))
+                end(apply)
         assert sorted(UNITS.rglob("*")) == before and list(ACTIVE.iterdir()) == []
         number, happened = number + 1, incident.happened
     assert number > 3
 
 
 @pytest.mark.parametrize(
-    ("name", "guests", "place"),
+    ("name", "guest", "folder", "reason"),
     [
-        ("a b", [], "/b"),
-        ("a", ["x y"], "/b"),
-        ("a", [], "/b c"),
-        ("a", [], "/b%n"),
-        ("..", [], "/b"),
+        ("a b", "web", "b", "a job's name"),
+        ("..", "web", "b", "a job's name"),
+        ("a", "x y", "b", "x y"),
+        ("a", "Büro", "b", "Büro"),
+        ("a", "web", "b c", "may contain only"),
+        ("a", "web", "b%n", "may contain only"),
     ],
 )
-def test_what_a_unit_would_read_otherwise(name: str, guests: list[str], place: str) -> None:
-    with pytest.raises(SlipwayError):
-        schedule.plan_add_schedule(name, guests, place, 7, "daily")
+def test_what_a_unit_would_read_otherwise(tmp_path, capsys, name, guest, folder, reason) -> None:
+    (tmp_path / folder).mkdir()
+    words = [name, guest, "--on", "daily", "--to", str(tmp_path / folder)]
+    assert main(["backup", "job", "create", *words]) == 1
+    assert reason in capsys.readouterr().err and not read_jobs() and not schedule.read_services()
 
 
-def test_a_schedule_that_is_not_there() -> None:
-    with pytest.raises(SlipwayError, match="no schedule never"):
-        schedule.plan_remove_schedule("never")
+@pytest.mark.parametrize("verb", ["delete", "run"])
+def test_a_job_that_is_not_there(capsys, verb) -> None:
+    assert main(["backup", "job", verb, "never"]) == 1
+    assert "no backup job never" in capsys.readouterr().err
 
 
-def test_every_member_has_the_schedules_of_its_cluster() -> None:
-    """A schedule that was made on this node before the cluster stays."""
-    begin("daily", "web")
-    shared = Memory()
-    made = BackupSchedule(3, "nas", ("db",), "Sat 03:00")
-    schedule.publish_schedule("weekly", made, show=False, shared=shared)
-    schedule.publish_schedule(
-        "all", BackupSchedule(7, "nas", (), "daily"), show=False, shared=shared
-    )
-    schedule.reconcile_units(shared.texts())
-    assert "OnCalendar=Sat 03:00\n" in (ACTIVE / "slipway-backup-weekly.timer").read_text()
-    assert set(schedule.list_local_schedules()) == {"nightly", "weekly", "all"}
-    assert schedule.list_local_schedules()["weekly"] == made
-    service = (UNITS / "slipway-backup-all.service").read_text()
-    words = next(line.split()[1:] for line in service.splitlines() if line.startswith("ExecStart"))
-    options = make_parser("backup").parse_args(words)
-    assert options.all and options.here
-    shared.delete("schedule-weekly")
-    schedule.reconcile_units(shared.texts())
-    assert set(schedule.list_local_schedules()) == {"nightly", "all"}
+def test_a_job_of_other_members_has_no_units() -> None:
+    begin(nodes=("node1", "node2"))
+    assert SERVICE.exists()
+    begin(nodes=("node2",))
+    assert not SERVICE.exists()
 
 
-def test_a_command_and_the_reconciler_change_units_one_at_a_time(monkeypatch):
-    def check_lock(*_commands, **_options):
-        with pytest.raises(RuntimeError), file_lock(schedule.LOCK, Mock(side_effect=RuntimeError)):
-            pass
-        checked.append(True)
+def test_every_change_of_a_job_is_a_revision(tmp_path, capsys) -> None:
+    file = tmp_path / "cluster.toml"
+    file.write_text("[backup-jobs]\n")
+    for line in (f"create nightly --on daily --to {tmp_path}", "set nightly --keep 60"):
+        revision = str(read_snapshot().revision)
+        assert main(["backup", "job", *line.split()]) == 0
+        assert main(["config", "apply", "--if-revision", revision, str(file)]) == 1
+    assert main(["backup", "job", "delete", "nightly"]) == 0 and not SERVICE.exists()
+    assert main(["config", "revert", str(read_snapshot().revision - 1)]) == 0
+    assert read_jobs()["nightly"].keep == 60 and SERVICE.exists()
 
-    checked = []
-    begin("daily")
-    monkeypatch.setattr(schedule, "run_plan", check_lock)
-    monkeypatch.setattr(operations, "apply_plan", check_lock)
-    schedule.reconcile_units({"schedule-all": "3|nas||daily"})
-    operations.remove_schedule(operations.RemoveScheduleRequest(name="nightly"))
-    assert len(checked) == 2
+
+def test_the_jobs_in_a_standalone_nodes_units_are_migrated() -> None:
+    """`slipway backup job` of 0.4.0 changed the units, but not the section."""
+    copy_stored_units()
+    outdated = {name: {"on": "daily", "to": "/old"} for name in ("web", "deleted")}
+    SECTIONS[SECTION.name].write(open_local_store(), StoredSection(value=outdated))
+    ORIGINS.write(open_local_store(), {SECTION.name: ""})
+    assert read_jobs() == STORED_JOBS
+    assert not synchronize([SECTION]).list_obstacles()
+    assert read_snapshot().read(SECTION) == STORED_JOBS
+    assert [x[1:] for x in list_commands()] == ["backup job run nightly --here".split()]
+
+
+def test_what_was_changed_after_a_rollback_survives_the_second_upgrade() -> None:
+    change_section(SECTION, lambda _: {"web": BackupJob(on="daily", to="/srv", keep=1)})
+    copy_stored_units()
+    synchronize([SECTION])
+    assert read_snapshot().read(SECTION) == STORED_JOBS
 
 
 def test_times_are_systemds() -> None:
@@ -179,73 +210,26 @@ def test_times_are_systemds() -> None:
         schedule.check_calendar("whenever")
 
 
-def test_a_schedule_of_the_cluster_ends_for_all_and_is_begun_once() -> None:
-    """A timer that starts anew would forget when it is due."""
-    shared, made = Memory(), BackupSchedule(3, "nas", (), "daily")
-    corosync_conf.PATH.touch()
-    schedule.publish_schedule("all", made, show=True, shared=shared)
-    assert not shared.texts()
-    schedule.publish_schedule("all", made, show=False, shared=shared)
-    schedule.reconcile_units(shared.texts())
-    (ACTIVE / "slipway-backup-all.timer").unlink()
-    schedule.reconcile_units(shared.texts())
+def test_an_unchanged_timer_is_not_restarted() -> None:
+    """It would forget when it is due."""
+    begin()
+    (ACTIVE / "slipway-backup-nightly.timer").unlink()
+    begin()
     assert not list(ACTIVE.iterdir())
-    schedule.delete_cluster_schedule("all", show=True, shared=shared)
-    assert shared.texts()
-    schedule.delete_cluster_schedule("all", show=False, shared=shared)
-    assert not shared.texts()
 
 
-def test_no_member_is_told_of_a_schedule_that_none_can_have() -> None:
-    shared = Memory()
-    with pytest.raises(SlipwayError, match="invalid schedule name: 'a b'"):
-        schedule.publish_schedule(
-            "a b", BackupSchedule(3, "nas", (), "daily"), show=False, shared=shared
-        )
-    assert not shared.texts()
-
-
-def test_units_of_the_clusters_schedule_stay_when_its_timer_does_not_start() -> None:
-    """It does at the next start of the node."""
-    stand_in("systemctl", '[ "$1" != restart ]')
-    with pytest.raises(SlipwayError, match="systemctl"):
-        schedule.reconcile_units({"schedule-all": "3|nas||daily"})
-    assert schedule.list_local_schedules() == {"all": BackupSchedule(3, "nas", (), "daily")}
+def test_a_timer_that_does_not_start_is_reported_and_tried_again() -> None:
+    job = BackupJob(on="daily", to="nas")
+    stand_in("systemctl", '[ "$1 $2" != "restart slipway-backup-bad.timer" ]')
+    for _ in range(2):
+        [problem] = apply(bad=job, good=job)
+        assert "the job bad is not scheduled" in problem and schedule.read_timer("good")
 
 
 @pytest.mark.parametrize("calendar", ["--help", "1970-01-01", "*-02-30", "daily\n"])
 def test_a_schedule_that_would_never_run_is_rejected(calendar: str) -> None:
     with pytest.raises(SlipwayError, match="invalid calendar expression|never run"):
         schedule.check_calendar(calendar)
-
-
-@pytest.fixture
-def records(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
-    """The records of the cluster that this node is a member of."""
-    shared = Memory()
-    corosync_conf.PATH.touch()
-    for method in ("texts", "replace", "delete"):
-        monkeypatch.setattr(Cib, method, staticmethod(getattr(shared, method)))
-    return shared.kept
-
-
-@pytest.mark.parametrize(("folder", "guest"), [("my backups", "web"), ("backups", "Büro")])
-def test_a_rejected_schedule_is_not_stored(records, tmp_path: Path, folder, guest) -> None:
-    (tmp_path / folder).mkdir()
-    words = ["nightly", guest, "--on", "daily", "--to", str(tmp_path / folder)]
-    assert main(["backup", "schedule", *words]) == 1
-    assert records == {}
-
-
-@pytest.mark.parametrize("record", ["7|/my backups||daily", "7|/a|b||daily", "7|nas||--help", "x"])
-def test_an_invalid_record_is_skipped_and_can_be_removed(records, caplog, record: str) -> None:
-    """Earlier releases stored such records."""
-    records.update({"schedule-bad": record, "schedule-good": "3|nas||daily"})
-    schedule.reconcile_units(records)
-    assert set(schedule.list_local_schedules()) == {"good"}
-    assert "slipway backup job delete bad" in caplog.text
-    assert main(["backup", "schedule", "bad", "--remove"]) == 0
-    assert set(records) == {"schedule-good"}
 
 
 def test_viewers_may_run_backup_status() -> None:

@@ -7,6 +7,7 @@ import pytest
 from agent.backup import executor
 from agent.backup import files as backup_files
 from agent.backup.checksums import CHECKSUM_FILE
+from agent.backup.model import Retention
 from agent.core.process import run
 from agent.definitions.guest_model import firmware
 from agent.definitions.guest_model.vm import Vm
@@ -50,7 +51,7 @@ def read_vm(name):
 
 
 def back_up(name, place):
-    assert executor.back_up_guests([name], place, 1) == ()
+    assert executor.back_up_guests([name], place, Retention(job="", keep=1)) == ()
     (made,) = place.glob(f"vm/{name}/*")
     return made
 

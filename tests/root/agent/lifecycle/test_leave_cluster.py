@@ -7,9 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from agent.backup import schedule
-from agent.backup.schedule import BackupSchedule
-from agent.core.command_plan import run_plan
 from agent.core.errors import OperatorRequiredError
 from agent.definitions import archive, query
 from agent.definitions.keys import OwnershipClaim, definition_copy_path
@@ -89,14 +86,12 @@ def test_what_keeps_it() -> None:
     assert "vm lost belongs to node1, which has no definition of it" in said
 
 
-def test_alone_it_keeps_its_schedules_and_nothing_of_others(tmp_path: Path) -> None:
-    nightly = BackupSchedule(3, "/backup", (), "daily")
+def test_alone_it_keeps_nothing_of_others(tmp_path: Path) -> None:
     with own_folders(tmp_path):
         install("systemctl")
         for path in (definition_copy_path("vm-there"), query.HA_MARKER_DIR / "vm-here"):
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text("<domain/>")
-        run_plan(schedule.plan_install_units("nightly", nightly, shared=True))
         ssh_keys.write_changed_files(
             ssh_keys.render_ssh_files(
                 {"node2": ("key", "host")}, {"node2": ("192.0.2.2",)}, "node1"
@@ -108,7 +103,4 @@ def test_alone_it_keeps_its_schedules_and_nothing_of_others(tmp_path: Path) -> N
         assert [path.name.partition(".")[0] for path in archive.ARCHIVE_DIR.iterdir()] == [
             "vm-there"
         ]
-        assert schedule.list_local_schedules() == {"nightly": nightly}
-        service = schedule.UNIT_DIR / "slipway-backup-nightly.service"
-        assert schedule.CLUSTER_SCHEDULE_OPTION not in service.read_text().split()
         assert ssh_keys.AUTHORIZED_KEYS.read_text() == ""

@@ -2,9 +2,9 @@
 
 import pytest
 
+from agent.backup.job_model import BackupJob
+from agent.backup.job_operations import ListedSchedule
 from agent.backup.job_results import summarize_job
-from agent.backup.operations import ListedSchedule
-from agent.backup.section import BackupJob
 from agent.backup.status import GuestBackupStatus
 
 JOB = ListedSchedule("nightly", BackupJob(on="daily", to="nas", guests=("web", "db")), 0)

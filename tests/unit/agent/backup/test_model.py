@@ -10,10 +10,10 @@ import pytest
 from agent.backup.model import (
     Backup,
     BackupKind,
+    Retention,
     list_all_backups,
     make_backup_name,
     select_backup,
-    select_expired_backups,
 )
 from agent.core.errors import SlipwayError
 
@@ -60,9 +60,10 @@ def test_the_newest_or_the_one_of_a_time_is_chosen() -> None:
     ("keep", "gone"), [(1, TIMES[:2]), (2, TIMES[:1]), (3, ()), (4, ()), (5, ())]
 )
 def test_the_oldest_go(keep: int, gone: tuple[str, ...]) -> None:
-    found = select_expired_backups(backups(*TIMES), "vm", "web", keep)
-    assert tuple(each.time for each in found) == gone
-    assert select_expired_backups(backups(*TIMES), "container", "web", keep) == ()
+    assert Retention(job="nightly", keep=keep).select_expired(TIMES) == gone
+    assert (
+        Retention(keep=keep).select_expired(TIMES) == Retention(job="").select_expired(TIMES) == ()
+    )
 
 
 def test_backups_of_two_guests_with_one_name_are_told_apart(tmp_path: Path) -> None:

@@ -70,6 +70,11 @@ def test_a_schedule_never_forwards(backed_up, tmp_path, monkeypatch):
     assert backed_up == {"node1": ["mail"]}
 
 
+def test_a_member_with_0_4_0_is_told_to_keep_all_backups():
+    assert BackupRequest(target="nas").dump_given_values()["keep"] == 999999999
+    assert BackupRequest(target="nas", keep=7).dump_given_values()["keep"] == 7
+
+
 def test_an_unknown_storage_is_not_found():
     with pytest.raises(SlipwayError, match="--node") as caught:
         operations.list_target_backups(operations.TargetRequest(target="missing"))

@@ -7,11 +7,12 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from agent.backup.model import (
+    Retention,
     list_all_backups,
     make_backup_name,
     select_backup,
-    select_expired_backups,
 )
+from agent.backup.retention import delete_expired
 from agent.core.errors import SlipwayError
 
 NOW = datetime(2026, 3, 1, 12, tzinfo=UTC)
@@ -23,6 +24,7 @@ def make(place, owner, *times, kind="vm"):
         folder = place / kind / "web" / time
         folder.mkdir(parents=True)
         text = MACHINE.format(owner) if kind == "vm" else f"lxc.net.0.hwaddr = {owner}\n"
+        (folder / "label.json").write_text('{"job": "nightly"}')
         (folder / ("vmconfig.copy.xml" if kind == "vm" else "config")).write_text(text)
 
 
@@ -34,9 +36,9 @@ def names(backups):
 def test_another_nodes_guest_of_the_same_name_keeps_its_backups(tmp_path, kind):
     make(tmp_path, "one", "20260101T000000Z", "20260103T000000Z", "20260105T000000Z", kind=kind)
     make(tmp_path, "two", "20260102T000000Z", "20260104T000000Z", kind=kind)
+    delete_expired("web", kind, tmp_path, Retention(job="nightly", keep=1))
     found = list_all_backups(tmp_path)
-    assert names(select_expired_backups(found, kind, "web", 2, "one")) == ["20260101T000000Z"]
-    assert select_expired_backups(found, kind, "web", 2, "two") == ()
+    assert names(found) == ["20260102T000000Z", "20260104T000000Z", "20260105T000000Z"]
     with pytest.raises(SlipwayError, match="backups of 2 guests named web") as caught:
         select_backup(found, "web", None)
     assert "20260104T000000Z (two)" in str(caught.value)
@@ -49,9 +51,8 @@ def test_a_new_backup_is_the_newest_whatever_the_clock_says(tmp_path, days):
     before = [make_backup_name(NOW + timedelta(days=each)) for each in (-2, -1, 0)]
     new = make_backup_name(NOW + timedelta(days=days), before)
     make(tmp_path, "one", *before, new)
-    found = list_all_backups(tmp_path)
-    assert found[-1].time == new
-    assert new not in names(select_expired_backups(found, "vm", "web", 1, "one"))
+    delete_expired("web", "vm", tmp_path, Retention(job="nightly", keep=1))
+    assert names(list_all_backups(tmp_path)) == [new]
 
 
 @pytest.mark.parametrize("name", ["20261399T000000Z", "00000101T000000Z", "99991231T235959Z"])

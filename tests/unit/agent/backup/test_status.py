@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from agent.backup import status
+from agent.backup.job_model import BackupJob
 from agent.backup.model import Backup, make_backup_name
-from agent.backup.schedule import BackupSchedule
 
 NOW = datetime(2026, 3, 1, 12, tzinfo=UTC)
 DAY = 86400.0
@@ -24,7 +24,7 @@ def made(guest: str, days: float) -> Backup:
     [(0.5, 43200, False), (1.9, 164160, False), (2.1, 181440, True), (3.1, 267840, True)],
 )
 def test_a_guest_may_miss_one_turn(days: float, age: int, late: bool) -> None:
-    known = {"nightly": BackupSchedule(7, "nas", (), "daily")}
+    known = {"nightly": BackupJob(on="daily", to="nas")}
     found = {"nas": (made("web", 9), made("web", days), made("mail", 0))}
     (row,) = status.build_backup_status(
         {"web": "vm"}, known, found, {}, {"nightly": DAY}, NOW, {}
@@ -34,7 +34,7 @@ def test_a_guest_may_miss_one_turn(days: float, age: int, late: bool) -> None:
 
 
 def test_guests_that_nobody_backs_up_are_told() -> None:
-    known = {"mail": BackupSchedule(7, "nas", ("mail",), "daily")}
+    known = {"mail": BackupJob(on="daily", to="nas", guests=("mail",))}
     own = {"web": "vm", "mail": "container"}
     errors = {"nas": "the storage is not mounted"}
     found = status.build_backup_status(own, known, {}, errors, {"mail": DAY}, NOW, {})
@@ -54,7 +54,7 @@ def test_the_longest_pause_of_a_week_counts() -> None:
 
 
 def test_late_is_who_has_missed_more_than_a_turn_and_no_backup_is_of_tomorrow() -> None:
-    known = {"nightly": BackupSchedule(7, "nas", (), "daily")}
+    known = {"nightly": BackupJob(on="daily", to="nas")}
     found = {"nas": (made("db", -1), made("mail", 3), made("web", 2))}
     own = dict.fromkeys(("db", "mail", "web"), "vm")
     rows = status.build_backup_status(own, known, found, {}, {"nightly": DAY}, NOW, {}).guests
@@ -70,11 +70,11 @@ def test_ages_are_those_in_the_places_of_the_schedules(tmp_path: Path, monkeypat
         parents=True
     )
     known = {
-        "a": BackupSchedule(7, str(tmp_path), (), "daily"),
-        "b": BackupSchedule(7, "/gone", (), "weekly"),
+        "a": BackupJob(on="daily", to=str(tmp_path)),
+        "b": BackupJob(on="weekly", to="/gone"),
     }
     monkeypatch.setattr(status.executor, "list_kinds_to_back_up", lambda: [("vm", "web")])
-    monkeypatch.setattr(status.schedule, "list_local_schedules", lambda: known)
+    monkeypatch.setattr(status, "list_own_jobs", lambda: known)
     (row,) = status.read_backup_status().guests
     assert (row.age // DAY, row.very_late) == (9, True)
     assert row.error == "/gone: the backup directory does not exist"

@@ -5,8 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 
 from agent.backup import plan
+from agent.backup.model import Retention
 
 IMAGES = Path("/var/lib/libvirt/images")
+KEEP_ONE = Retention(job="", keep=1)
 SETTINGS = f"""fqdn = "node1.example.org"
 [storage]
 kind = "directory"

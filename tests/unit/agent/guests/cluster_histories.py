@@ -89,7 +89,7 @@ class Years(World):
         patch.setattr(process.sh, "Command", self.program)
         patch.setattr(time, "time", lambda: self.time + self.nodes[self.here].ahead)
         patch.setattr(backup, "datetime", Clock)
-        patch.setattr(backup.labels, "make_label", lambda *_: backup.labels.BackupLabel())
+        patch.setattr(backup.labels, "make_label", lambda *_: backup.labels.BackupLabel(job=""))
         patch.setattr(backup.vms, "plan_backup", plan_backup)
         patch.setattr(socket, "gethostname", lambda: self.nodes[self.here].hostname)
         patch.setattr(ClusterStateDir, "read", lambda *_: self.here)

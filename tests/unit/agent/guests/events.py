@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from agent.backup import executor as backup
+from agent.backup.model import Retention
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.definitions.disk_locations import list_vm_disks
@@ -157,7 +158,9 @@ def backup_run(world: Years, name: str, guest: str) -> None:
     if guest in {*world.nodes[name].definitions, *world.nodes[name].active}:
         with world.on(name) as node:
             lock = world.place / "lock"
-            failed = backup.back_up_guests([guest[3:]], world.place, KEEP, lock=lock)
+            failed = backup.back_up_guests(
+                [guest[3:]], world.place, Retention(job="", keep=KEEP), lock=lock
+            )
         # Only a guest that belongs to another member may be refused.
         assert all(backup.UNKNOWN_GUEST in each for each in failed), failed
         if not failed:

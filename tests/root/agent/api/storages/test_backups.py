@@ -11,10 +11,12 @@ from agent.api.backups import restore_steps
 from agent.api.errors import ApiError
 from agent.api.guests import find_guest
 from agent.api.tasks import start_task
-from agent.backup import operations, schedule
+from agent.backup import operations
+from agent.backup.job_model import BackupJob
 from agent.backup.labels import BackupLabel
 from agent.backup.replacement.operations import ReplaceRequest, replace_guest
 from agent.backup.restore import operations as restore_operations
+from agent.backup.section import read_jobs
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
@@ -287,7 +289,9 @@ def test_a_job_is_created_changed_and_deleted(api):
     assert 0 < job["next-run"] - time.time() < 4 * 86400
     changes = {"vmid": "101,100", "prune-backups": "keep-last=3", "delete": "comment"}
     assert api.put("/cluster/backup/nightly", changes).data is None
-    assert str(schedule.list_local_schedules()["nightly"]) == "3|files|web,mail|mon..fri 22:30"
+    assert read_jobs()["nightly"] == BackupJob(
+        on="mon..fri 22:30", to="files", keep=3, guests=("web", "mail")
+    )
     assert "comment" not in api.get("/cluster/backup/nightly").data
     for name, value in {"schedule": "soon", "enabled": 0, "mode": "stop", "node": "node1"}.items():
         assert list(api.put("/cluster/backup/nightly", {name: value}).errors) == [name]

@@ -3,9 +3,9 @@
 import pytest
 
 from agent.api.storages import status_routes
-from agent.backup import schedule
 from agent.backup.replacement import operations as replacement
 from agent.backup.repository.operations import ChangeBackupRequest, change_backup
+from agent.backup.section import read_jobs
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
 from agent.runtime.dispatch.router import call
@@ -61,15 +61,16 @@ def test_a_verification_is_a_task_that_fails_on_damage(api, tmp_path):
     assert api.get("/slipway/backup/repository/list").data[0]["state"]["damage"]
 
 
-def test_a_job_leaves_retention_to_the_repository(api):
+def test_a_job_leaves_retention_to_the_repository_unless_it_has_a_count(api):
     retention = {"prune-backups": "keep-last=3"}
     job = {"id": "nightly", "schedule": "daily", "storage": "files", "all": 1, **retention}
     assert api.post("/cluster/backup", job).data is None
     assert api.put("/cluster/backup/nightly", storage="vault").data is None
-    assert schedule.list_local_schedules()["nightly"].place == "vault"
+    assert read_jobs()["nightly"].to == "vault"
     assert "prune-backups" not in api.get("/cluster/backup/nightly").data
-    assert list(api.put("/cluster/backup/nightly", retention).errors) == ["prune-backups"]
-    assert list(api.post(DUMP, retention, vmid=MAIL, storage="vault").errors) == ["prune-backups"]
+    assert api.put("/cluster/backup/nightly", retention).data is None
+    assert api.put("/cluster/backup/nightly", storage="vault", schedule="weekly").data is None
+    assert api.get("/cluster/backup/nightly").data["prune-backups"] == {"keep-last": "3"}
 
 
 def test_a_forced_restore_locks_the_repository_until_its_end(api, tmp_path, monkeypatch):

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.backup import disaster_recovery, schedule
+from agent.backup import disaster_recovery
 from agent.backup.repository import access, section
 from agent.configuration import paths
 from agent.core.process import run
@@ -87,9 +87,7 @@ def test_a_repository_in_use_is_not_removed(slipway):
     slipway.add("offsite")
     slipway.add("vault", "--copy-to", "offsite")
     create = ("backup", "schedule", "nightly", "--on", "daily", "--to", "vault")
-    assert "its own retention" in slipway(*create, "--keep", "3", status=1)
     slipway(*create)
-    assert schedule.list_local_schedules()["nightly"].place == "vault"
     assert "nightly" in slipway.repository("remove", "vault", status=1)
     assert "copied to offsite" in slipway.repository("remove", "offsite", status=1)
     assert list_names(slipway) == ["offsite", "vault"]

@@ -10,6 +10,7 @@ from agent.access.section import SECTION
 from agent.api.authentication import operations as tokens
 from agent.api.authentication import records
 from agent.backup import disaster_recovery, schedule
+from agent.backup.model import Retention
 from agent.configuration import read_section
 from agent.core.process import run
 from tests.unit.agent.backup.transfer.guests import MIB, make_disk
@@ -41,12 +42,12 @@ def test_guests_schedules_and_tokens_are_recovered(tmp_path, monkeypatch):
     ):
         assert main(line.split()) == 0
     saved = records.find_token("root", "ci")
-    archive = disaster_recovery.back_up_configuration(tmp_path, 1)
+    archive = disaster_recovery.back_up_configuration(tmp_path, Retention(job="", keep=1))
     folder = unpack(archive, administrator.key, tmp_path / "found")
     lines = [x for x in disaster_recovery.build_recovery_commands(folder, "vault") if x[0] != "#"]
     assert {
         "slipway backup restore shop --from vault --number 345",
-        "slipway backup schedule nightly shop --on 02:00 --to vault --keep 7",
+        "slipway backup job create nightly shop --on 02:00 --to vault",
         f"slipway api token restore {folder}",
     } <= set(lines)
     assert any(line.startswith("slipway backup restore web ") for line in lines)
@@ -69,7 +70,7 @@ def test_a_recovered_guest_keeps_its_grants(tmp_path):
     for line in ("backup run web --to vault", "acl grant operator --user nobody --guest web"):
         assert main(line.split()) == 0
     (grant,) = read_section(SECTION).grants
-    archive = disaster_recovery.back_up_configuration(tmp_path, 1)
+    archive = disaster_recovery.back_up_configuration(tmp_path, Retention(job="", keep=1))
     folder = unpack(archive, administrator.key, tmp_path / "found")
     run(["virsh", "undefine", "web"])
     for line in disaster_recovery.build_recovery_commands(folder, "vault"):

@@ -28,8 +28,13 @@ def keep(**counts):
     return Repository(location="/srv/vault", password="x").model_copy(update=counts)
 
 
-def list_kept(snapshots, settings):
-    expired = select_expired(snapshots, settings)
+def make_for_job(days, job, count=None):
+    own = {"keep": str(count), "repository": "vault"} if count else {}
+    return replace(make(days), tags={"job": job, **own})
+
+
+def list_kept(snapshots, settings, name="vault", **counts):
+    expired = select_expired(snapshots, name, settings, counts)
     return [each for each in snapshots if each not in expired]
 
 
@@ -89,9 +94,33 @@ def test_a_container_does_not_displace_its_namesake_in_another_pool():
     assert list_kept(saved, keep(keep_last=1)) == [saved[0], saved[2]]
 
 
+def test_the_repositorys_counts_apply_to_each_job_separately():
+    saved = [*(make_for_job(n, job) for n, job in enumerate(["a", "", "a", "b", ""])), make(5)]
+    assert list_kept(saved, keep(keep_last=1)) == [saved[n] for n in (0, 1, 3, 5)]
+
+
+@pytest.mark.parametrize(
+    ("name", "counts", "kept"),
+    [
+        ("vault", {"a": 3}, 3),
+        ("vault", {}, 3),
+        ("vault", {"a": 4}, 4),
+        ("vault", {"a": 2}, 3),
+        ("offsite", {}, 1),
+    ],
+    ids=["unchanged", "deleted", "raised", "lowered", "copied"],
+)
+def test_a_jobs_own_count_replaces_the_repositorys(name, counts, kept):
+    saved = [make_for_job(days, "a", 3) for days in range(5)]
+    assert list_kept(saved, keep(keep_last=1), name, **counts) == saved[:kept]
+
+
 def test_a_copy_gets_only_what_it_lacks_and_would_keep():
     source = [make(0, complete=False), make(1), make(2), make(3), make(4, "protected")]
-    assert select_uncopied(source, [make(2)], keep(keep_last=2)) == [source[1], source[4]]
+    assert select_uncopied(source, [make(2)], "offsite", keep(keep_last=2)) == [
+        source[1],
+        source[4],
+    ]
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ const RULE = {
     destination: [], interface: "net0", log: true, enabled: false, comment: "The shop's site",
 };
 const CHOICES = () => ({ repositories: ["vault"], guests: ["db", "web"], targets: ["nas"], taken: [] });
-const JOB = { name: "old", job: { on: "Sat 03:00", to: "/srv/backups", keep: 3, guests: ["web"] } };
+const JOB = { name: "old", job: { on: "Sat 03:00", to: "/srv/backups", keep: 3, guests: ["web"], nodes: [] } };
 const NAT = { name: "lab", nat: "10.10.0.1/24", dhcp: true, nodes: ["node1"] };
 const ALERTS = { mail: ["root"], sender: "a@example.org", webhook_format: "auto", heartbeat: "********" };
 
@@ -41,8 +41,8 @@ export default [
     [backup.backupJobForm, [CHOICES], { name: "nightly", target: "nas", keep: "3" }],
     [backup.backupJobForm, [CHOICES, JOB], { calendar: "daily" }],
     [backup.backupJobForm, [CHOICES, { ...JOB, job: { ...JOB.job, to: "vault", keep: 999999999 } }], { calendar: "daily" }],
-    [backup.runBackupJobForm, [JOB, NODES], {}],
-    [backup.runBackupJobForm, [{ ...JOB, job: { ...JOB.job, guests: [] } }, NODES], {}],
+    [backup.runBackupJobForm, [JOB], {}],
+    [backup.runBackupJobForm, [{ ...JOB, job: { ...JOB.job, guests: [] } }], {}],
     [backup.removeBackupJobForm, [JOB], {}],
     [addToJobForm, ["db", [JOB]], {}],
     [rules.addRuleForm, [CLUSTER, FIREWALL], { protocol: "tcp", ports: "22, 80", position: "1" }],
