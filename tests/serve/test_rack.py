@@ -1,10 +1,12 @@
 """`slipway serve install` and the page Power, with simulated servers behind emulated BMCs."""
 
+import pty
 import re
+import signal
 import subprocess
 import sys
 import threading
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 
 import httpx
@@ -14,10 +16,21 @@ from agent.core.wait import wait_until
 from image.serve.netboot_scripts import BLANK_MENU, BOOT_IMAGE
 from image.tryout.bmc import USERNAME
 from tests.bmcs import PASSWORD, Recorded, redfish
-from tests.serve.process import TOP, free_ports, make_site, serving, site_text
+from tests.serve.process import (
+    TOP,
+    Serving,
+    fork,
+    free_ports,
+    make_site,
+    serving,
+    site_text,
+    stop,
+    wait_until_it_answers,
+)
 from tests.serve.simulated import SimulatedMachine, mac_of, trusting
 
 SECONDS = 120
+INSTALL = (sys.executable, "-m", "image", "serve", "install")
 
 
 @dataclass
@@ -79,7 +92,7 @@ class Rack:
         if not (self.folder / "site.toml").exists():
             make_site(self.folder, self.format_site(*self.ports))
             (self.folder / "netboot" / BOOT_IMAGE).write_bytes(bytes(100) + BLANK_MENU + bytes(100))
-        argv = [sys.executable, "-m", "image", "serve", "install", *words, "--site"]
+        argv = [*INSTALL, *words, "--site"]
         done = subprocess.run(
             [*argv, self.folder / "site.toml"],
             cwd=TOP,
@@ -91,6 +104,27 @@ class Rack:
         said = done.stdout + done.stderr
         assert PASSWORD not in said and "Traceback" not in said and "/media/" not in said
         return done.returncode, said
+
+    @contextmanager
+    def serving(self):
+        """Run the netboot server with the site and the state that `install` has left."""
+        http, https = f"http://127.0.0.1:{self.ports[0]}", f"https://127.0.0.1:{self.ports[1]}"
+        server = Serving(self.folder, http, https, fork(self.folder))
+        try:
+            wait_until_it_answers(server)
+            yield server
+        finally:
+            stop(server.process, signal.SIGTERM)
+
+    def decline(self):
+        """Answer the command's question with no, on a terminal, and return the question."""
+        ours, theirs = pty.openpty()
+        with open(ours, "r+b", buffering=0) as keyboard, open(theirs, "r+b", 0) as terminal:
+            keyboard.write(b"n\n")
+            argv = [*INSTALL, "--site", self.folder / "site.toml"]
+            done = subprocess.run(argv, cwd=TOP, stdin=terminal, stderr=terminal, timeout=SECONDS)
+            assert done.returncode == 1
+            return keyboard.read(4096).decode()
 
 
 @pytest.fixture
@@ -142,3 +176,38 @@ def test_the_page_asks_before_it_cuts_the_power(rack, client):
         client.post("/power/off", data=form | {"sure": "yes"})
         wait_until(lambda: "Power on server1" in client.get("/power").text, SECONDS, "power-off")
         assert mock.events == ["off"] and "Qx7" not in page + server.log
+
+
+def test_a_node_is_erased_only_after_a_question_that_counts_it(rack, client):
+    """The node is held, and later its erasure is pending while it is off."""
+    mock = rack.add(1)
+    assert rack.install("--yes")[0] == 0
+    machine, mock.machine, mock.is_on = mock.machine, None, False
+    with rack.serving() as server:
+        client.base_url, client.follow_redirects = server.https, True
+        client.post("/login", data={"password": "let me in"})
+        wait_until(lambda: "Power on server1" in client.get("/power").text, SECONDS, "the BMC")
+
+        def read_form(page):
+            return dict(re.findall(r'name="(token|server|sure)" value="(.*?)"', page))
+
+        token = {"token": read_form(client.get("/power").text)["token"]}
+        client.post("/machines/1/retry", data=token | {"erase": "yes"})
+        client.post("/machines/1/hold", data=token)
+        page = client.get("/power").text
+        assert "erasure pending" in page
+        question = client.post("/power/install", data=read_form(page)).text
+        assert "<h1>Install again and erase 1 node?" in question and "are erased" in question
+        # A question is void once somebody else has decided.
+        for command in ("keep", "retry", "hold"):
+            client.post(f"/machines/1/{command}", data=token | {"erase": "yes"})
+        client.post("/power/install", data=read_form(question))
+        assert client.get("/api/machines").json()["machines"][0]["state"] == "held"
+        question = client.post("/power/install", data=read_form(client.get("/power").text)).text
+        client.post("/power/install", data=read_form(question))
+        wait_until(lambda: mock.events == ["Pxe", "Pxe"], SECONDS, "the boot")
+    mock.machine, mock.is_on = machine, False
+    assert "This erases 1 node, with all guests: server1." in rack.decline()
+    assert mock.events == ["Pxe", "Pxe"]
+    status, said = rack.install("--yes")
+    assert (status, machine.installs) == (0, 2) and "install; erases its node" in said
