@@ -75,7 +75,7 @@ def test_a_running_container_with_volumes(host: Host) -> None:
     assert host.run("cat", "/root/b") == "2"
     slipway(host, "container stop shop")
     replace = "backup replace shop --from vault --yes"
-    assert "would delete its disk /cache" in slipway(host, replace, 1)
+    assert "(was /cache), which the backup lacks" in slipway(host, f"{replace} --dry-run")
     slipway(host, "backup restore shop --from vault --as copy")
     disks = json.loads(slipway(host, "container show copy --json"))["disks"]
     assert [each["path"] for each in disks] == ["/", "/srv"]

@@ -409,7 +409,7 @@ def list_backup_forms():
             use("backup-vault-* edit", has(BACKUPS, "Release 2"), notes="Release 2"),
             use(
                 "backup-vault-* copy",
-                lacks("slipway container show db-restored --json", "10.0.2.9"),
+                has("slipway container show db-restored --json", '"bridge": ""'),
             ),
         ),
         *on(
