@@ -102,8 +102,10 @@ def test_a_repository_is_managed_and_its_backup_restored(node: Node, page: Cockp
 def test_the_setup_leads_to_an_encrypted_repository(node: Node, page: Cockpit) -> None:
     page.go("backups/guests")
     page.shows("coverage", "1 guest is in no backup job", LIMIT)
+    assert "no backup schedule includes web" in type_in(node, "slipway problems || true")
     page.act("coverage-vm-web", "mark")
     submit(page, "Saved web")
+    assert "no backup schedule" not in type_in(node, "slipway problems || true")
     page.shows("last-backups", "needs no backup", LIMIT)
 
     page.go("")

@@ -14,7 +14,10 @@ from agent.access.sign_in.second_factors import files as second_factors
 from agent.backup import disaster_recovery, failures, schedule
 from agent.backup.model import make_backup_name
 from agent.configuration import paths, read_section
+from agent.core.files import write_atomically
 from agent.core.process import run
+from agent.definitions.guest_model.container import ContainerConfig
+from agent.guests.metadata import MetadataRequest
 from agent.monitoring.overview.model import NodeReport, Overview
 from agent.monitoring.overview.problems import find_problems
 from agent.monitoring.overview.sections import SECTIONS
@@ -140,6 +143,20 @@ def test_a_guest_in_no_job_is_a_warning_unless_it_needs_no_backup(slipway):
     slipway("vm template shop")
     slipway("vm set scratch --no-backup-optional")
     assert list_alerts()["node1/unscheduled"].endswith("includes scratch")
+
+
+def test_a_container_has_the_mark_in_its_configuration(slipway):
+    slipway("vm set web --backup-optional")
+    config = Path("/var/lib/lxc/cache/config")
+    write_atomically(config, "lxc.uts.name = cache\n")
+    config.with_name("slipway.json").write_text("{}")
+    try:
+        assert list_alerts()["node1/unscheduled"].endswith("includes cache")
+        marked = MetadataRequest(backup_optional=True)
+        config.write_text(marked.apply_metadata(ContainerConfig(config.read_text())).text)
+        assert list_alerts() == {}
+    finally:
+        shutil.rmtree(config.parent)
 
 
 @pytest.mark.parametrize("declaration", ["fstab", "unit"])
