@@ -47,6 +47,11 @@ def conflict_error(message: str) -> PydanticCustomError:
     return PydanticCustomError("conflict", "{message}", {"message": message})
 
 
+def omission_error(message: str) -> PydanticCustomError:
+    """Return the error for a table that lacks a key which its other keys require."""
+    return PydanticCustomError("conflict", "{message}", {"message": message, "is_omission": True})
+
+
 class OneOrMany:
     """Marks a tuple field whose only item may be given without the list around it."""
 

@@ -3076,8 +3076,6 @@ NAMES = {
     },
     "image.serve.templates": {
         "Leaf": "SiteFileValue",
-        "merge": "merge_layers",
-        "placed": "map_problems_to_site_keys",
     },
     "image.serve.tokens": {
         "UNUSED": "MAXIMUM_UNUSED_TOKENS",
@@ -3420,7 +3418,6 @@ NAMES = {
     "installer.plan.disk_checks": {
         "MULTIPATH": "MULTIPATH_HINT",
         "check_disks": "check_selected_disks",
-        "is_portable": "is_removable",
         "way_on": "suggest_remedy",
         "why_unusable": "find_unusable_reason",
     },
@@ -3435,7 +3432,6 @@ NAMES = {
     },
     "installer.plan.disk_selection": {
         "Choice": "DiskSelection",
-        "PORTABLE": "REMOVABLE_REASON",
         "choose_disks": "select_disks",
         "name_order": "disk_sort_key",
     },

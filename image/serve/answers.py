@@ -13,7 +13,7 @@ from typing import Any
 
 from agent.core.errors import SlipwayError
 from agent.core.key_positions import KeyPath
-from image.serve import allocation, kit_choice, kits, machines, templates
+from image.serve import allocation, kit_choice, kits, layers, machines, templates
 from image.serve.facts import MachineFacts
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
@@ -107,10 +107,8 @@ def validate_rendered_answer(text: bytes, name: str) -> RenderedAnswer:
 
 def _lines(loaded: LoadedSite, matched: MatchedSiteEntries, error: AnswerError) -> list[str]:
     """Format an answer's errors with their positions in the site file."""
-    tree = templates.merge_layers(list_applicable_answer_tables(loaded, matched))
-    return loaded.document.lines(
-        tuple(templates.map_problems_to_site_keys(error.problems, tree, ()))
-    )
+    tree = layers.merge_layers(list_applicable_answer_tables(loaded, matched))
+    return loaded.document.lines(tuple(layers.map_problems_to_site_keys(error.problems, tree, ())))
 
 
 def render_unvalidated_answer(
@@ -123,7 +121,7 @@ def render_unvalidated_answer(
     """Render the site file's tables for a machine, unvalidated. Raises TemplateProblem,
     NotANode.
     """
-    tree = templates.merge_layers(list_applicable_answer_tables(loaded, matched))
+    tree = layers.merge_layers(list_applicable_answer_tables(loaded, matched))
     fqdn, values = _bind_values(db, loaded, matched, machine, facts, tree)
     content = templates.render_tree(tree, values, answer_schema_index())
     group, own = matched.group, content.get("cluster", {})
@@ -156,7 +154,7 @@ def render_network_table(
     facts: MachineFacts,
 ) -> dict[str, Any]:
     """Render only [network], as the whole answer will have it. Raises TemplateProblem."""
-    tree = templates.merge_layers(list_applicable_answer_tables(loaded, matched))
+    tree = layers.merge_layers(list_applicable_answer_tables(loaded, matched))
     _, values = _bind_values(db, loaded, matched, machine, facts, tree)
     part = {key: each for key, each in tree.items() if key == "network"}
     network = templates.render_tree(part, values, answer_schema_index()).get("network")
@@ -169,7 +167,7 @@ def _bind_values(
     matched: MatchedSiteEntries,
     machine: Machine,
     facts: MachineFacts,
-    tree: templates.Tree,
+    tree: layers.Tree,
 ) -> tuple[str, dict[str, object]]:
     """Return a cluster node's FQDN, and the templates' values with that node's addresses."""
     values = _values(db, loaded, matched, machine, facts)
@@ -180,11 +178,11 @@ def _bind_values(
     return fqdn, _values(db, loaded, matched, machine, facts, listed)
 
 
-def _render_fqdn(tree: templates.Tree, values: Mapping[str, object]) -> str:
+def _render_fqdn(tree: layers.Tree, values: Mapping[str, object]) -> str:
     """Render only `global.fqdn`. Return "" if it is missing or is not a string."""
     settings = tree.get("global")
     fqdn = settings.get("fqdn") if isinstance(settings, dict) else None
-    if isinstance(fqdn, templates.SiteFileValue) and isinstance(fqdn.value, str):
+    if isinstance(fqdn, layers.SiteFileValue) and isinstance(fqdn.value, str):
         return templates.render_text(fqdn.value, fqdn.path, values)
     return ""
 

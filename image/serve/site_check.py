@@ -2,7 +2,7 @@
 
 One machine is simulated for each `[[machines]]` table, one for each group, and one for the
 defaults. The last two kinds may lack keys that other tables supply, but the keys that they have
-must be valid.
+must be valid, and must not conflict.
 """
 
 from __future__ import annotations
@@ -20,10 +20,11 @@ from agent.network.node.planning.hardware import NetworkInterface
 from image.serve import answers, machines, match
 from image.serve.facts import MAC, MachineFacts
 from image.serve.kits import NotAClusterNodeError
+from image.serve.layers import Tree, map_problems_to_site_keys, merge_layers
 from image.serve.load_site import LoadedSite
 from image.serve.site import Match
 from image.serve.store import SCHEMA
-from image.serve.templates import TemplateProblem, Tree, map_problems_to_site_keys, merge_layers
+from image.serve.templates import TemplateProblem
 from installer.answers.host_identity import DMI_FILES, build_answer_request_body
 from installer.answers.problems import AnswerError, KeyValidationProblem
 from installer.inventory.model import Disk, FirmwareInfo, Inventory
@@ -90,9 +91,8 @@ def _try(
     except TemplateProblem as error:
         yield error.problem
     except AnswerError as error:
-        yield from map_problems_to_site_keys(
-            error.problems, tree, trial.path if trial.whole else None
-        )
+        problems = (x for x in error.problems if trial.whole or not x.is_omission)
+        yield from map_problems_to_site_keys(problems, tree, trial.path or ("answer",))
     except SlipwayError as error:
         # Only the names and addresses of real nodes have to be those of their cluster.
         if trial.whole or not isinstance(error, NotAClusterNodeError | KitAddressError):

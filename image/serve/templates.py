@@ -1,10 +1,9 @@
-"""The templates in a site file: merged from defaults, group and machine, rendered in a sandbox."""
+"""Render the templates of a site file in a sandbox."""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
 
@@ -12,7 +11,8 @@ import jinja2
 from jinja2.sandbox import ImmutableSandboxedEnvironment
 
 from agent.core.key_positions import KeyPath
-from installer.answers.problems import KeyValidationProblem, format_key_path
+from image.serve.layers import SiteFileValue, Tree, select_applicable_keys
+from installer.answers.problems import KeyValidationProblem
 from installer.answers.schema_index import SchemaIndex
 
 ENVIRONMENT = ImmutableSandboxedEnvironment(undefined=jinja2.StrictUndefined, autoescape=False)
@@ -29,76 +29,26 @@ class TemplateProblem(Exception):
         self.problem = problem
 
 
-@dataclass(frozen=True)
-class SiteFileValue:
-    """A value in the site file that is not a table, with its key path."""
-
-    path: KeyPath
-    value: Any
-
-
-Tree = dict[str, "Tree | SiteFileValue"]
-
-
-def merge_layers(layers: Sequence[tuple[KeyPath, Mapping[str, Any]]]) -> Tree:
-    """Merge the layers, each given with its key path. Later layers win, table by table."""
-    merged: Tree = {}
-    for path, layer in layers:
-        _lay(merged, layer, path)
-    return merged
-
-
-def _lay(tree: Tree, layer: Mapping[str, Any], path: KeyPath) -> None:
-    for key, value in layer.items():
-        if isinstance(value, Mapping):
-            below = tree.get(key)
-            if not isinstance(below, dict):
-                below = tree[key] = {}
-            _lay(below, value, (*path, key))
-        else:
-            tree[key] = SiteFileValue((*path, key), value)
-
-
-def map_problems_to_site_keys(
-    found: Iterable[KeyValidationProblem], tree: Tree, table: KeyPath | None
-) -> Iterator[KeyValidationProblem]:
-    """Map an answer's errors to the keys of the site file that produced them.
-
-    `table` is the key path for errors about keys that the site file lacks; None omits those errors.
-    """
-    for problem in found:
-        if place := _place(tree, problem.path):
-            yield KeyValidationProblem(place, problem.message)
-        elif table is not None:
-            yield KeyValidationProblem(table, f"{format_key_path(problem.path)}: {problem.message}")
-
-
-def _place(tree: Tree, path: KeyPath) -> KeyPath | None:
-    """Return the site file's key path for the answer's value at this path, if it has one."""
-    node: Tree | SiteFileValue = tree
-    for depth, step in enumerate(path):
-        if isinstance(node, SiteFileValue):
-            return (*node.path, *path[depth:])
-        if step not in node:
-            return None
-        node = node[str(step)]
-    return node.path if isinstance(node, SiteFileValue) else None
-
-
 def render_tree(tree: Tree, values: Mapping[str, object], allowed: SchemaIndex) -> dict[str, Any]:
-    """Render every string of the tree. Raises TemplateProblem.
+    """Render every string of the tree that applies. Raises TemplateProblem.
 
     A result is converted to a number or a boolean where `allowed` requires one.
     """
-    return {key: _render(node, values, allowed, (key,)) for key, node in tree.items()}
 
+    def render_choice(choice: SiteFileValue) -> object:
+        return _render_value(choice.value, choice.path, values, allowed, ())
 
-def _render(
-    node: Tree | SiteFileValue, values: Mapping[str, object], allowed: SchemaIndex, key: KeyPath
-) -> object:
-    if isinstance(node, dict):
-        return {name: _render(x, values, allowed, (*key, name)) for name, x in node.items()}
-    return _render_value(node.value, node.path, values, allowed, key)
+    def render_table(table: Tree, key: KeyPath) -> dict[str, Any]:
+        return {
+            name: (
+                render_table(node, (*key, name))
+                if isinstance(node, dict)
+                else _render_value(node.value, node.path, values, allowed, (*key, name))
+            )
+            for name, node in select_applicable_keys(table, key, allowed, render_choice).items()
+        }
+
+    return render_table(tree, ())
 
 
 def _render_value(

@@ -7,9 +7,10 @@ from typing import Annotated
 
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
+from agent.core.table import omission_error
 from agent.monitoring.alerts import validators
 from installer.answers.system import Email
-from installer.answers.table import AnswerTable, Fingerprint, conflict_error
+from installer.answers.table import AnswerTable, Fingerprint
 
 
 def _secret(check: Callable[[str], str]) -> AfterValidator:
@@ -57,5 +58,5 @@ class Alerts(AnswerTable):
     @model_validator(mode="after")
     def _check_user(self) -> Alerts:
         if (self.smarthost_user is None) != (self.smarthost_password is None):
-            raise conflict_error("smarthost-user and smarthost-password must be set together")
+            raise omission_error("smarthost-user and smarthost-password must be set together")
         return self

@@ -8,6 +8,8 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
 from agent.core.field_types import ClusterName, Host, Name, invalid_value_error, parse_address
+from agent.core.merge_rules import applies_if
+from agent.core.table import omission_error
 from agent.network.node.tables.addresses import (
     LINK_NAME_PATTERN,
     MAX_LINK_NAME_LENGTH,
@@ -65,14 +67,18 @@ class Cluster(AnswerTable):
         None,
         description="The cluster's name, members, addresses and first key, written by `slipway "
         "kit`; required with `form`",
+        json_schema_extra=applies_if("mode", "form"),
     )
     name: ClusterName | None = Field(
-        None, description="Name of the new cluster, up to 15 characters; required with `create`"
+        None,
+        description="Name of the new cluster, up to 15 characters; required with `create`",
+        json_schema_extra=applies_if("mode", "create"),
     )
     token: SecretStr | None = Field(
         None,
         description="Join token for this node, from `slipway token create` or `slipway kit`; "
         "required with `join`",
+        json_schema_extra=applies_if("mode", "join"),
     )
     links: tuple[ClusterLinkSpec, ...] = Field(
         (),
@@ -80,6 +86,7 @@ class Cluster(AnswerTable):
         description="Corosync links. Each entry is this node's IP address, a network, or an "
         "interface name; default: the management interface. With `form`, it must include the "
         "kit's links; further ones are added when all nodes have booted",
+        json_schema_extra=applies_if("mode", "create", "join", "form"),
     )
     qdevice: QuorumDevice | None = Field(
         None,
@@ -91,17 +98,20 @@ class Cluster(AnswerTable):
         None,
         description="Certificate and private key of the cluster's CA, written by `slipway kit`; "
         "only with `create`",
+        json_schema_extra=applies_if("mode", "create"),
     )
     tokens: tuple[SingleLine, ...] = Field(
         (),
         max_length=MAXIMUM_NODES,
         description="Records of the other nodes' join tokens, written by `slipway kit`; only with "
         "`create`",
+        json_schema_extra=applies_if("mode", "create"),
     )
     ha: bool = Field(
         False,
         description="Enable fencing, so that HA-managed guests can fail over; only with `create` "
         "or `form`. To enable it later, run `slipway ha enable`",
+        json_schema_extra=applies_if("mode", "create", "form"),
     )
 
     @model_validator(mode="after")
@@ -114,14 +124,15 @@ class Cluster(AnswerTable):
         }
         for key in wanted[self.mode]:
             if getattr(self, key) is None:
-                raise conflict_error(f'mode "{self.mode}" needs {key}')
+                raise omission_error(f'mode "{self.mode}" needs {key}')
         for key in ("name", "kit", "token", "links", "qdevice", "authority", "tokens", "ha"):
             if getattr(self, key) and key not in fitting.get(self.mode, ()):
-                raise conflict_error(f'{key} has no meaning with mode "{self.mode}"')
+                error = conflict_error if "mode" in self.model_fields_set else omission_error
+                raise error(f'{key} has no meaning with mode "{self.mode}"')
         if len(set(self.links)) != len(self.links):
             raise conflict_error("links has a duplicate value")
         if self.tokens and not self.authority:
-            raise conflict_error("tokens needs authority: both come from one kit")
+            raise omission_error("tokens needs authority: both come from one kit")
         return self
 
 

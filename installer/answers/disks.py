@@ -13,6 +13,8 @@ from typing import Annotated, Any, Literal
 from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 
 from agent.core.field_types import Name, invalid_value_error
+from agent.core.merge_rules import accompanies, alternative_for, applies_if
+from agent.core.table import omission_error
 from agent.network.node.tables.addresses import HostAddress, RouteDestination
 from agent.node.ceph import STORAGE as CEPH_STORAGE
 from installer.answers.encryption import Encryption
@@ -84,8 +86,8 @@ class DiskMatch(AnswerTable):
     model: SingleLines | None = Field(None, description="Globs for the model")
     bus: SingleLines | None = Field(
         None,
-        description="Globs for the bus: ata, scsi, nvme, virtio or mmc for local disks; usb; and "
-        "fc, iscsi, srp or nvme-of for SAN disks",
+        description="Globs for the bus: ata, scsi, nvme, virtio or mmc for local disks; usb; card "
+        "for an SD card in a built-in reader; and fc, iscsi, srp or nvme-of for SAN disks",
     )
     size: SizeConditions | None = Field(
         None,
@@ -148,6 +150,7 @@ class ZfsOptions(AnswerTable):
         description="Number of disks in each raidz vdev, or in each mirror of a `raid10`. Disks "
         "are grouped in the order of selection; default: one raidz of all disks, or "
         "two-way mirrors",
+        json_schema_extra=applies_if("raid", "raid10", "raidz-1", "raidz-2", "raidz-3"),
     )
     ashift: int = Field(12, ge=9, le=16, description="Sector size of the pool as a power of two")
     arc_max: int | None = Field(
@@ -229,19 +232,35 @@ class DiskLayout(AnswerTable):
         description='Disks by kernel name ("sda"), path, symlink ("/dev/disk/by-id/…"), serial '
         "number or WWN. Each must exist. Set exactly one of `disk-list`, `filter` and "
         "`select`",
+        json_schema_extra=alternative_for("disks"),
     )
     filter: dict[SingleLine, SingleLine] | None = Field(
-        None, min_length=1, description="Select disks by udev properties and globs"
+        None,
+        min_length=1,
+        description="Select disks by udev properties and globs",
+        json_schema_extra=alternative_for("disks"),
     )
     filter_match: Literal["any", "all"] = Field(
-        "any", description="Whether any or all entries of `filter` must match a disk"
+        "any",
+        description="Whether any or all entries of `filter` must match a disk",
+        json_schema_extra=accompanies("filter"),
     )
     select: DiskSelect | None = Field(
-        None, description="Select disks by attributes such as size, model or bus"
+        None,
+        description="Select disks by attributes such as size, model or bus",
+        json_schema_extra=alternative_for("disks"),
     )
-    zfs: ZfsOptions | None = Field(None, description="Options for ZFS")
-    lvm: LvmOptions | None = Field(None, description="Options for LVM")
-    btrfs: BtrfsOptions | None = Field(None, description="Options for btrfs")
+    zfs: ZfsOptions | None = Field(
+        None, description="Options for ZFS", json_schema_extra=applies_if("filesystem", "zfs")
+    )
+    lvm: LvmOptions | None = Field(
+        None,
+        description="Options for LVM",
+        json_schema_extra=applies_if("filesystem", "ext4", "xfs"),
+    )
+    btrfs: BtrfsOptions | None = Field(
+        None, description="Options for btrfs", json_schema_extra=applies_if("filesystem", "btrfs")
+    )
 
     @property
     def option_table(self) -> OptionTable | None:
@@ -263,7 +282,8 @@ class DiskLayout(AnswerTable):
     def _check_layout(self) -> DiskLayout:
         given = [name for name in ("disk_list", "filter", "select") if getattr(self, name)]
         if len(given) != 1:
-            raise conflict_error("exactly one of disk-list, filter and select is needed")
+            error = conflict_error if given else omission_error
+            raise error("exactly one of disk-list, filter and select is needed")
         for name in ("zfs", "lvm", "btrfs"):
             if name == self.option_table or getattr(self, name) is None:
                 continue
@@ -271,7 +291,7 @@ class DiskLayout(AnswerTable):
                 raise conflict_error(f"[{name}] options have no meaning for Ceph or DRBD")
             raise conflict_error(f"only [{self.option_table}] options apply here, not [{name}]")
         if self.option_table in ("zfs", "btrfs") and self.raid is None:
-            raise conflict_error(f"{self.option_table}.raid is needed")
+            raise omission_error(f"{self.option_table}.raid is needed")
         if self.disk_list is not None:
             _check_disk_list(self.disk_list, self.raid, one=self.has_one_disk)
         count = self.select.count if self.select else len(self.disk_list or ())
@@ -369,6 +389,7 @@ class DiskSetup(DiskLayout):
         False,
         description="The disk in `disk-list` is a [LUN with several paths]"
         "(storage.md#boot-from-a-multipath-lun)",
+        json_schema_extra=accompanies("disk-list"),
     )
 
     @property

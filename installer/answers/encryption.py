@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from pydantic import Field, model_validator
 
+from agent.core.table import omission_error
 from agent.node.encryption.policy import UnlockPolicy
 from agent.node.encryption.recovery import RecoveryCertificate, RecoveryKey
-from installer.answers.table import AnswerTable, conflict_error
+from installer.answers.table import AnswerTable
 
 
 class Encryption(UnlockPolicy, AnswerTable):
@@ -31,7 +32,7 @@ class Encryption(UnlockPolicy, AnswerTable):
     @model_validator(mode="after")
     def _check_recovery(self) -> Encryption:
         if self.recovery_key is None and self.unlock == "passphrase":
-            raise conflict_error('unlock "passphrase" needs recovery-key, which is the passphrase')
+            raise omission_error('unlock "passphrase" needs recovery-key, which is the passphrase')
         if self.recovery_key is None and self.recovery_certificate is None:
-            raise conflict_error("recovery-certificate or recovery-key is needed")
+            raise omission_error("recovery-certificate or recovery-key is needed")
         return self

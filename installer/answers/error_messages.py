@@ -65,7 +65,7 @@ def _explain_missing_tag(
 def _missing(path: KeyPath, allowed: SchemaIndex) -> KeyValidationProblem:
     meaning = allowed.meaning(path)
     expected = describe_allowed_values(allowed.at(path)) + (f" ({meaning})" if meaning else "")
-    return KeyValidationProblem(path, f"is missing, expected {expected}")
+    return KeyValidationProblem(path, f"is missing, expected {expected}", is_omission=True)
 
 
 def _explain_unknown_tag(
@@ -101,7 +101,8 @@ def _explain_unknown(
 def _explain_conflict(
     error: ErrorDetails, data: object, allowed: SchemaIndex
 ) -> KeyValidationProblem:
-    return KeyValidationProblem(find_key_path(data, error["loc"]), str(error["ctx"]["message"]))
+    path, context = find_key_path(data, error["loc"]), error["ctx"]
+    return KeyValidationProblem(path, str(context["message"]), bool(context.get("is_omission")))
 
 
 def _explain_refused(

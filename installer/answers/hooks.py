@@ -12,6 +12,7 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
 from agent.core.field_types import invalid_value_error
+from agent.core.table import omission_error
 from installer.answers.table import AnswerTable, Fingerprint, HttpUrl, conflict_error
 
 
@@ -38,7 +39,7 @@ class FirstBoot(AnswerTable):
     @model_validator(mode="after")
     def _check_url(self) -> FirstBoot:
         if self.source == "from-url" and self.url is None:
-            raise conflict_error("source from-url needs url")
+            raise omission_error("source from-url needs url")
         return self
 
 

@@ -20,10 +20,11 @@ MAX_SHOWN_PROBLEMS = 40
 
 @dataclass(frozen=True)
 class KeyValidationProblem:
-    """One problem at a key of the document."""
+    """One problem at a key of the document. More keys can resolve it if it `is_omission`."""
 
     path: KeyPath
     message: str
+    is_omission: bool = False
 
 
 class AnswerError(SlipwayError):

@@ -13,6 +13,7 @@ from agent.api.model import ApiSettings
 from agent.backup.repository.section import SECTION as BACKUP_REPOSITORIES
 from agent.backup.section import SECTION as BACKUP_JOBS
 from agent.bmc.model import NodeBmcs
+from agent.core.table import omission_error
 from agent.definitions.mappings import Mappings
 from agent.guests.templates.section import SECTION as TEMPLATE_SOURCES
 from agent.ha.placement.rules import PlacementConfig
@@ -49,11 +50,10 @@ class Answer(AnswerTable):
     )
     wipe: Literal["none", "selected", "unfinished"] = Field(
         "none",
-        description="Whether existing data on the selected disks may be erased. `none` rejects a "
-        "disk with data unless it is named by serial number, WWN or by-id link. "
-        "`unfinished` accepts only empty disks and those with an interrupted run of "
-        "this installation. **Warning:** `selected` erases all selected disks without "
-        "confirmation",
+        description="Whether existing data on the selected disks may be erased. `none` accepts "
+        "only empty disks and those with an interrupted run of this installation, however the "
+        "disks are named; `unfinished` is another name for it. **Warning:** `selected` erases "
+        "all selected disks without confirmation",
     )
     rename_old_storage: bool = Field(
         False,
@@ -141,7 +141,7 @@ class Answer(AnswerTable):
             or any("sudo" in user.groups for user in self.users)
             or (directory and directory.administrators)
         ):
-            raise conflict_error(
+            raise omission_error(
                 "with root-password-login = false no administrator could log in remotely: add "
                 "root-ssh-keys, or a user in the group sudo"
             )

@@ -75,7 +75,10 @@ def _convert_error(error: ErrorDetails) -> InitErrorDetails:
     """The message of a section's own validator says more than the schema's allowed values."""
     message = error["msg"].removeprefix("Value error, ")
     kind = "conflict" if error["type"] == "value_error" else error["type"]
-    custom = PydanticCustomError(kind, "{message}", {**error.get("ctx", {}), "message": message})
+    # A validator of a whole table mostly misses something, such as the address set of a rule.
+    is_omission = error["type"] == "value_error" and isinstance(error["input"], dict)
+    context = {"is_omission": is_omission, **error.get("ctx", {}), "message": message}
+    custom = PydanticCustomError(kind, "{message}", context)
     return {"type": custom, "loc": error["loc"], "input": error["input"]}
 
 

@@ -20,7 +20,9 @@ from pydantic import (
 
 from agent.core.errors import SlipwayError
 from agent.core.field_types import Host, invalid_value_error
+from agent.core.merge_rules import alternative_for
 from agent.core.ssh_keys import SSH_KEY_PATTERN, is_truncated, list_key_lines
+from agent.core.table import omission_error
 from agent.core.urls import split_credentials
 from agent.network.node.tables.addresses import FqdnString
 from agent.network.node.tables.network import FqdnFromDhcp
@@ -239,10 +241,14 @@ class Global(AnswerTable):
         description="Time zone", json_schema_extra=_timezone_schema
     )
     root_password: Password | None = Field(
-        None, description="Root password. Set either this or `root-password-hashed`"
+        None,
+        description="Root password. Set either this or `root-password-hashed`",
+        json_schema_extra=alternative_for("password"),
     )
     root_password_hashed: PasswordHash | None = Field(
-        None, description="Root password as a crypt(3) hash"
+        None,
+        description="Root password as a crypt(3) hash",
+        json_schema_extra=alternative_for("password"),
     )
     root_ssh_keys: SshKeys = Field((), description="Authorized SSH public keys for root")
     reboot_on_error: bool = Field(False, description="Reboot when the installation fails")
@@ -256,7 +262,8 @@ class Global(AnswerTable):
     @model_validator(mode="after")
     def _check_password(self) -> Global:
         if (self.root_password is None) == (self.root_password_hashed is None):
-            raise conflict_error("exactly one of root-password and root-password-hashed is needed")
+            error = omission_error if self.root_password is None else conflict_error
+            raise error("exactly one of root-password and root-password-hashed is needed")
         return self
 
 
@@ -302,7 +309,7 @@ class System(AnswerTable):
     @model_validator(mode="after")
     def _check_mirrors(self) -> System:
         if (self.debian_mirror is None) != (self.debian_security_mirror is None):
-            raise conflict_error("debian-mirror and debian-security-mirror must be set together")
+            raise omission_error("debian-mirror and debian-security-mirror must be set together")
         return self
 
 

@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
 from agent.core.field_types import NodeName, invalid_value_error
-from agent.core.table import OneOrMany, SingleLine, Table, conflict_error
+from agent.core.table import OneOrMany, SingleLine, Table, omission_error
 
 # In sssd.conf and sudoers, these characters separate or quote names, or mark a numeric ID.
 FORBIDDEN_GROUP_CHARACTERS = frozenset(',"\\@#%:=!+')
@@ -90,9 +90,9 @@ class Directory(Table):
     @model_validator(mode="after")
     def _check_together(self) -> Directory:
         if (self.bind_dn is None) != (self.bind_password is None):
-            raise conflict_error("bind-dn and bind-password must be set together")
+            raise omission_error("bind-dn and bind-password must be set together")
         if not self.groups:
-            raise conflict_error(
+            raise omission_error(
                 "no directory user could log in: add a group to viewers, operators or "
                 "administrators"
             )

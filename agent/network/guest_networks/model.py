@@ -12,6 +12,7 @@ from pydantic import AfterValidator, Field, field_validator, model_validator
 
 from agent.core import ports
 from agent.core.field_types import NodeName, Port
+from agent.core.merge_rules import accompanies, alternative_for
 from agent.core.model import Model
 
 MAX_NETWORKS = 256
@@ -103,12 +104,22 @@ class GuestNetwork(Model):
         nodes: The nodes that have the network; all nodes if empty.
     """
 
-    vlan: Annotated[int, Field(ge=2, le=4094)] | None = None
-    bridge: Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,14}$")] | None = None
-    nat: Annotated[IPv4Interface, AfterValidator(_check_gateway)] | None = None
-    dhcp: bool = True
-    reservations: Annotated[dict[MacAddress, IPv4Address], Field(max_length=MAX_ENTRIES)] = {}
-    forwards: Annotated[tuple[PortForward, ...], Field(max_length=MAX_ENTRIES)] = ()
+    vlan: Annotated[int, Field(ge=2, le=4094)] | None = Field(
+        None, json_schema_extra=alternative_for("kind")
+    )
+    bridge: Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,14}$")] | None = Field(
+        None, json_schema_extra=accompanies("vlan")
+    )
+    nat: Annotated[IPv4Interface, AfterValidator(_check_gateway)] | None = Field(
+        None, json_schema_extra=alternative_for("kind")
+    )
+    dhcp: bool = Field(True, json_schema_extra=accompanies("nat"))
+    reservations: Annotated[dict[MacAddress, IPv4Address], Field(max_length=MAX_ENTRIES)] = Field(
+        {}, json_schema_extra=accompanies("nat")
+    )
+    forwards: Annotated[tuple[PortForward, ...], Field(max_length=MAX_ENTRIES)] = Field(
+        (), json_schema_extra=accompanies("nat")
+    )
     nodes: tuple[NodeName, ...] = ()
 
     @model_validator(mode="after")

@@ -12,7 +12,8 @@ from pydantic import AfterValidator, Field, model_validator
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import invalid_value_error
-from agent.core.table import Table, conflict_error
+from agent.core.merge_rules import applies_if
+from agent.core.table import Table, conflict_error, omission_error
 
 UnlockMode = Literal["tpm2", "tang", "tpm2-and-tang", "tpm2-or-tang", "passphrase"]
 UNLOCK_MODES: tuple[UnlockMode, ...] = get_args(UnlockMode)
@@ -80,12 +81,13 @@ class UnlockPolicy(Table):
         (),
         max_length=MAX_TANG_SERVERS,
         description="Tang servers, of which any one is enough; required for the modes with `tang`",
+        json_schema_extra=applies_if("unlock", *(mode for mode in UNLOCK_MODES if "tang" in mode)),
     )
 
     @model_validator(mode="after")
     def _check_servers(self) -> UnlockPolicy:
         if "tang" in self.unlock and not self.tang:
-            raise conflict_error(f'unlock "{self.unlock}" needs a Tang server')
+            raise omission_error(f'unlock "{self.unlock}" needs a Tang server')
         if "tang" not in self.unlock and self.tang:
             raise conflict_error(f'unlock "{self.unlock}" uses no Tang server')
         if len({server.url for server in self.tang}) != len(self.tang):

@@ -12,6 +12,7 @@ from typing import Annotated, Literal, Self
 from pydantic import AfterValidator, Field, StrictBool, field_validator, model_validator
 
 from agent.core.field_types import invalid_value_error
+from agent.core.merge_rules import alternative_for, applies_if
 from agent.core.table import Table, conflict_error
 from agent.network.node.tables.addresses import (
     Domain,
@@ -90,11 +91,13 @@ class NetworkTable(Table):
         min_length=1,
         description="udev properties and globs that select the management NIC: the first NIC by "
         "name whose link is up and that matches any entry",
+        json_schema_extra=alternative_for("nic"),
     )
     interface: InterfaceSelector | None = Field(
         None,
         description="Port of the management bridge: the name of a NIC, bond or VLAN, or a match "
         "table for one NIC",
+        json_schema_extra=alternative_for("nic"),
     )
     interface_name_pinning: InterfaceNamePinning | None = Field(
         None, description="Fixed NIC names that do not change when hardware is added"
@@ -162,10 +165,14 @@ class NetworkFromAnswer(NetworkTable):
     """Static addresses."""
 
     source: Literal["from-answer"] = Field(description="Use the static addresses of this table")
-    cidr: HostInterfaces = Field(description="IP addresses of the node in CIDR notation")
+    cidr: HostInterfaces = Field(
+        description="IP addresses of the node in CIDR notation",
+        json_schema_extra=applies_if("source", "from-answer"),
+    )
     dns: HostAddresses = Field(description="DNS servers; `[]` for none")
     gateway: Gateways = Field(
-        description="Default gateway, at most one per IP version; `[]` for none"
+        description="Default gateway, at most one per IP version; `[]` for none",
+        json_schema_extra=applies_if("source", "from-answer"),
     )
 
     @field_validator("cidr")

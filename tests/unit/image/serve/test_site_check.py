@@ -75,6 +75,42 @@ def test_what_others_complete_is_no_error(tmp_path: Path) -> None:
     assert "global.fqdn: is missing" in found(tmp_path, DB.format(1), answer)[0]
 
 
+@pytest.mark.parametrize(
+    ("keys", "words"),
+    [
+        ('disk-setup = { disk-list = ["sda"], select.count = 1 }', "disk-setup: exactly one of"),
+        ('disk-setup.zfs.raid = "raid0"', "disk-setup: only [lvm] options apply here"),
+        ('disk-setup = { filesystem = "zfs", zfs.raid = "raid1" }', "disk-setup: raid1 needs"),
+        ('network = { interface = "eno1", filter.ID_BUS = "pci" }', "network: give filter or"),
+        ('cluster = { mode = "none", name = "lab" }', "cluster: name has no meaning"),
+    ],
+)
+def test_a_conflict_in_a_group_is_an_error(tmp_path: Path, keys: str, words: str) -> None:
+    (line,) = found(tmp_path, f"{DELL.format('a')}answer.{keys}")
+    assert line.startswith(f"[[groups]] -> groups[0]: {words}")
+
+
+def test_a_conflict_in_the_defaults_is_an_error(tmp_path: Path) -> None:
+    (line,) = found(tmp_path, answer=f"{ANSWER}disk-setup.select.count = 1\n")
+    assert line.startswith("[answer] -> answer: disk-setup: exactly one of")
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        'disk-setup.filesystem = "zfs"',
+        'disk-setup.encryption.unlock = "tang"',
+        'cluster.mode = "join"',
+        'cluster.links = ["eno2"]',
+        'alerts.smarthost-user = "node"',
+        'guest-networks.shop.bridge = "vmbr0"',
+    ],
+)
+def test_a_group_may_leave_keys_to_its_machines(tmp_path: Path, keys: str) -> None:
+    assert found(tmp_path, f"{DELL.format('a')}answer.{keys}") == []
+    assert found(tmp_path, f"{DB.format(1)}answer.{keys}")
+
+
 def test_templates_find_what_every_machine_tells(tmp_path: Path) -> None:
     told = "{{ identity.dmi.system.serial | lower }}-{{ identity.disks | length }}-{{ mac[-2:] }}"
     answer = ANSWER.replace("node{{ counter('nodes') }}", told)

@@ -4,12 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from image.serve.templates import (
-    TemplateProblem,
-    map_problems_to_site_keys,
-    merge_layers,
-    render_tree,
-)
+from image.serve.layers import map_problems_to_site_keys, merge_layers
+from image.serve.templates import TemplateProblem, render_tree
 from installer.answers.problems import KeyValidationProblem
 from installer.answers.schema_index import SchemaIndex
 
@@ -51,7 +47,6 @@ def test_a_problem_is_where_its_value_came_from() -> None:
         KeyValidationProblem(("answer", "a", "kept"), "is wrong"),
         KeyValidationProblem(("groups", 0, "a", "list", 0, "x"), "is wrong"),
     ]
-    assert list(map_problems_to_site_keys(problems, merge_layers(LAYERS), None)) == found
     assert list(map_problems_to_site_keys(problems, merge_layers(LAYERS), ("here",))) == [
         *found,
         KeyValidationProblem(("here",), "a.missing: is wrong"),
