@@ -10,8 +10,11 @@ import re
 from collections.abc import Mapping
 from typing import Literal
 
-Attachment = Literal["local", "usb", "fabric"]
-USB, NVME_OVER_FABRICS = "usb", "nvme-of"
+# Only a "local" disk is built into the server. Any other may be attached by accident.
+Attachment = Literal["local", "usb", "removable", "fabric"]
+USB, CARD, NVME_OVER_FABRICS = "usb", "card", "nvme-of"
+# A property of the parent of an MMC disk: "MMC" for eMMC, and "SD" or "SDcombo" for an SD card.
+MMC_TYPE = "MMC_TYPE"
 # The marks that each SCSI transport leaves in udev's ID_PATH or DEVPATH.
 FABRIC_PATHS = {
     "fc": re.compile(r"\bfc-0x|/rport-\d"),
@@ -19,10 +22,12 @@ FABRIC_PATHS = {
     "srp": re.compile(r"/host\d+/port-\d+:\d+/target"),
 }
 USB_PATH = re.compile(r"-usb(v\d)?-|/usb\d+/")
+# A Memory Stick, or an SD card that has chosen its own address. Linux gives eMMC the address 0001.
+CARD_PATH = re.compile(r"/memstick\d+/|/mmc\d+:(?!0001/)")
 
 
 def detect_bus(transport: str, udev: Mapping[str, str]) -> str:
-    """Return the connection of a USB or fabric disk, and the command set of a local disk.
+    """Return the connection of a USB disk, card or fabric disk, and the command set of others.
 
     `transport` is lsblk's TRAN, or the transport of an NVMe controller, such as "pcie" or "tcp".
     """
@@ -37,7 +42,14 @@ def detect_bus(transport: str, udev: Mapping[str, str]) -> str:
         return fabric
     if transport == USB or "ID_USB_DRIVER" in udev or USB_PATH.search(paths):
         return USB
-    return udev.get("ID_BUS") or transport
+    return CARD if is_card(udev) else udev.get("ID_BUS") or transport
+
+
+def is_card(udev: Mapping[str, str]) -> bool:
+    """Return whether the disk is a card in a built-in reader. Linux does not mark it removable."""
+    if MMC_TYPE in udev:
+        return udev[MMC_TYPE] != "MMC"
+    return bool(CARD_PATH.search(udev.get("DEVPATH", "")))
 
 
 def _is_remote_namespace(transport: str, udev: Mapping[str, str]) -> bool:
@@ -47,8 +59,11 @@ def _is_remote_namespace(transport: str, udev: Mapping[str, str]) -> bool:
     return "/nvme-fabrics/" in path or ("/nvme-subsystem/" in path and not is_on_pci)
 
 
-def classify_bus(bus: str) -> Attachment:
-    """Return how a disk with this result of `detect_bus` is attached."""
+def classify_attachment(bus: str, *, removable: bool = False) -> Attachment:
+    """Return how a disk is attached, from the result of `detect_bus` and lsblk's RM."""
     if bus == USB:
         return "usb"
-    return "fabric" if bus in (*FABRIC_PATHS, NVME_OVER_FABRICS) else "local"
+    if bus in (*FABRIC_PATHS, NVME_OVER_FABRICS):
+        return "fabric"
+    # Linux reports every disk in a hot-swap bay of a SATA controller as removable.
+    return "removable" if bus == CARD or (removable and bus != "ata") else "local"

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from agent.node.disk.install_marker import FINISHED, UNFINISHED
-from installer.inventory.attachment import classify_bus, detect_bus
+from installer.inventory.attachment import MMC_TYPE, classify_attachment, detect_bus
 from installer.inventory.model import Disk, DiskSignature
 from installer.inventory.udev import UdevDevice
 
@@ -58,6 +59,21 @@ def list_partition_paths(disk: LsblkDevice) -> tuple[str, ...]:
     return tuple(node["path"] for node in _children(disk) if node["type"] == "part")
 
 
+def index_udev_devices(devices: Sequence[UdevDevice]) -> dict[str, UdevDevice]:
+    """Return the devices by DEVNAME. An MMC disk also gets its parent's MMC_TYPE."""
+    cards = {
+        x.path: {MMC_TYPE: x.properties[MMC_TYPE]} for x in devices if MMC_TYPE in x.properties
+    }
+    return {
+        device.properties["DEVNAME"]: replace(
+            device,
+            properties=device.properties | cards.get(device.path.partition("/block/")[0], {}),
+        )
+        for device in devices
+        if "DEVNAME" in device.properties
+    }
+
+
 def make_disk(
     node: LsblkDevice,
     devices: Mapping[str, UdevDevice],
@@ -86,7 +102,7 @@ def make_disk(
         serial=node["serial"] or "",
         wwn=node["wwn"] or "",
         bus=bus,
-        attachment=classify_bus(bus),
+        attachment=classify_attachment(bus, removable=node["rm"]),
         rotational=node["rota"],
         removable=node["rm"],
         read_only=node["ro"],

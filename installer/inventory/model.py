@@ -12,7 +12,13 @@ from pydantic import Field, model_validator
 
 from agent.core.model import Model
 from agent.network.node.planning.hardware import DhcpLease, NetworkInterface
-from installer.inventory.attachment import Attachment, classify_bus, detect_bus
+from installer.inventory.attachment import (
+    CARD,
+    Attachment,
+    classify_attachment,
+    detect_bus,
+    is_card,
+)
 
 SCHEMA_VERSION: Final = 1
 SERIAL_CONSOLE_PREFIX = "console=ttyS"
@@ -40,9 +46,10 @@ class Disk(Model):
 
     Attributes:
         name: The kernel name, such as "sda".
-        bus: "ata", "scsi", "nvme", "virtio" or "mmc" for a local disk; "usb"; or "fc", "iscsi",
-            "srp" or "nvme-of" for a fabric disk.
-        attachment: How the disk is attached. Guards decide by this field, never by `bus`.
+        bus: "ata", "scsi", "nvme", "virtio" or "mmc" for a local disk; "usb"; "card"; or "fc",
+            "iscsi", "srp" or "nvme-of" for a fabric disk.
+        attachment: How the disk is attached. Guards decide by this field alone, never by `bus` or
+            `removable`.
         partitions: The partitions' device paths.
         links: The symlinks in /dev/disk/by-id and /dev/disk/by-path.
         holders: The names of the md, dm and bcache devices that use the disk.
@@ -76,16 +83,24 @@ class Disk(Model):
 
     @model_validator(mode="before")
     @classmethod
-    def _add_attachment(cls, data: Any) -> Any:
-        """An inventory from before 0.4.0 has no `attachment`, and udev's ID_BUS as `bus`."""
-        if not isinstance(data, dict) or "attachment" in data:
+    def _classify_old_record(cls, data: Any) -> Any:
+        """Classify a disk in the inventory of an earlier release.
+
+        In 0.4.0, cards and removable drives are "local". Before it, there is no `attachment`, and
+        `bus` is udev's ID_BUS.
+        """
+        if not isinstance(data, dict) or data.get("attachment", "local") != "local":
             return data
         bus, udev = data.get("bus", ""), data.get("udev", {})
         if not isinstance(bus, str) or not isinstance(udev, dict):
             return data
-        detected = detect_bus(bus, {key: str(value) for key, value in udev.items()})
-        bus = bus if classify_bus(detected) == "local" else detected
-        return {**data, "bus": bus, "attachment": classify_bus(bus)}
+        udev = {key: str(value) for key, value in udev.items()}
+        if "attachment" not in data and classify_attachment(detect_bus(bus, udev)) != "local":
+            bus = detect_bus(bus, udev)
+        elif is_card(udev):
+            bus = CARD
+        attachment = classify_attachment(bus, removable=bool(data.get("removable")))
+        return {**data, "bus": bus, "attachment": attachment}
 
 
 class ExistingVolumeGroup(Model):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Sequence
 
 from agent.core.errors import SlipwayError
 from installer.answers.locations import DEFAULT_VOLUME_LABEL
@@ -15,7 +15,6 @@ from installer.inventory.disks import (
     format_firmware_raid_reason,
 )
 from installer.inventory.model import Disk, Inventory
-from installer.plan.disk_match import disk_matches_name, list_stable_names
 
 GIB = 2**30
 # A smaller disk cannot hold the system, its updates and its logs.
@@ -80,17 +79,6 @@ def suggest_remedy(disk: Disk) -> str | None:
     return None
 
 
-def is_removable(disk: Disk) -> bool:
-    """Return whether the disk is a USB or removable drive, which may be attached by accident."""
-    # Linux reports every disk in a hot-swap bay of a SATA controller as removable.
-    return disk.attachment == "usb" or (disk.removable and disk.bus != "ata")
-
-
-def is_internal(disk: Disk) -> bool:
-    """Return whether the disk is built into the server, so that a general rule may select it."""
-    return disk.attachment == "local" and not is_removable(disk)
-
-
 def find_other_path(disk: Disk, machine: Collection[Disk]) -> Disk | None:
     """Return another device that is the same disk, or that cannot be told apart from it."""
     # NVMe namespaces share a serial number and differ in their WWN. Cheap local disks share a WWN.
@@ -107,7 +95,7 @@ def _find_medium_label(disk: Disk) -> str:
 
 
 def _holds_answer(disk: Disk) -> bool:
-    return is_removable(disk) and any(
+    return disk.attachment in ("usb", "removable") and any(
         content.label.upper() == DEFAULT_VOLUME_LABEL and content.kind in ANSWER_FILE_SYSTEMS
         for content in disk.contents
     )
@@ -123,30 +111,16 @@ def _has_stale_label(disk: Disk, machine: Collection[Disk]) -> bool:
 
 
 def check_selected_disks(
-    disks: Sequence[Disk],
-    *,
-    system: Collection[Disk],
-    consented: Collection[str],
-    wipe: str,
-    inventory: Inventory,
-    tables: Mapping[str, Sequence[Disk]] | None = None,
+    disks: Sequence[Disk], *, system: Collection[Disk], inventory: Inventory
 ) -> None:
     """Reject disks that must not be used in their current state.
 
-    Args:
-        consented: The paths of disks that may be erased because the answer file identifies them.
-        tables: The disks by the answer file table that selects them.
-
     Raises:
-        SlipwayError: Two paths lead to one disk, a system disk is 4Kn in BIOS mode, or a disk holds
-            data that may not be erased.
+        SlipwayError: Two paths lead to one disk, or a system disk is 4Kn in BIOS mode.
     """
     _check_serials(disks, inventory.disks)
     if inventory.firmware.mode == "bios":
         _check_sectors(system)
-    if wipe != "selected":
-        carrying = [disk for disk in disks if disk.path not in consented and _has_data(disk)]
-        _check_consent(carrying, tables or {"disk-setup": disks}, inventory.disks)
 
 
 def _check_serials(disks: Sequence[Disk], machine: Sequence[Disk]) -> None:
@@ -172,20 +146,17 @@ def _check_sectors(disks: Collection[Disk]) -> None:
             )
 
 
-def _has_data(disk: Disk) -> bool:
-    return bool(disk.contents or disk.holders)
-
-
-def _check_consent(
-    carrying: Sequence[Disk], tables: Mapping[str, Sequence[Disk]], machine: Sequence[Disk]
-) -> None:
+def check_disks_are_empty(disks: Sequence[Disk]) -> None:
+    """Raise SlipwayError if one of the disks contains data."""
+    carrying = [disk for disk in disks if disk.contents or disk.holders]
     if not carrying:
         return
     found = [f"{disk.path} contains {_describe_contents(disk)}" for disk in carrying]
+    remedy = 'To erase all of it, add this line at the top of the answer file: wipe = "selected"'
     raise SlipwayError(
         "the selected disks contain data, and the answer file does not allow erasing it",
         where=", ".join(disk.path for disk in carrying),
-        hint="\n  ".join([*found, *_consent_hints(carrying, tables, machine)]),
+        hint="\n  ".join([*found, remedy]),
     )
 
 
@@ -195,27 +166,3 @@ def _describe_contents(disk: Disk) -> str:
         for content in disk.contents
     ]
     return ", ".join(contents + [f"{holder} on top of it" for holder in disk.holders])
-
-
-def _consent_hints(
-    carrying: Sequence[Disk], tables: Mapping[str, Sequence[Disk]], machine: Sequence[Disk]
-) -> Iterator[str]:
-    yield 'To erase all of it, add this line at the top of the answer file: wipe = "selected"'
-    lines = []
-    for table, disks in tables.items():
-        if any(disk in carrying for disk in disks):
-            names = [_unique_name(disk, machine) for disk in disks]
-            if not all(names):
-                return
-            listed = ", ".join(f'"{name}"' for name in names)
-            place = "" if table == "disk-setup" else f" in {table}"
-            lines.append(f"or name these disks by their identity{place}: disk-list = [{listed}]")
-    yield from lines
-
-
-def _unique_name(disk: Disk, machine: Sequence[Disk]) -> str:
-    """Return the most readable stable name that matches only this disk."""
-    for name in list_stable_names(disk):
-        if sum(disk_matches_name(other, name) for other in machine) == 1:
-            return name
-    return ""

@@ -115,7 +115,7 @@ def _is_name_or_bus(disk: Disk, glob: str) -> bool:
 
 def _is_path_on_bus(disk: Disk, glob: str) -> bool:
     """Whether a glob for a device path, such as "*-fc-*", names a USB or fabric disk's bus."""
-    return disk.attachment != "local" and disk.bus in re.split(r"[^a-z]+", glob)
+    return disk.attachment in ("usb", "fabric") and disk.bus in re.split(r"[^a-z]+", glob)
 
 
 def _one_of(values: Iterable[str], globs: tuple[str, ...] | None) -> bool:

@@ -1,7 +1,7 @@
 """Select the disks that the answer file asks for, and record the reason for each disk.
 
 Disks in `disk-list` must exist and be usable. `filter` and `select` search only the usable disks.
-USB, removable and fabric disks are selected only if the answer file names them or their bus.
+A disk that is not local is selected only if the answer file names it or its bus.
 """
 
 from __future__ import annotations
@@ -15,26 +15,28 @@ from installer.answers.disks import DataPool, DiskLayout, DiskSelect, DiskSetup
 from installer.inventory.model import Disk, Inventory
 from installer.plan.disk_checks import (
     MULTIPATH_HINT,
+    check_disks_are_empty,
     check_selected_disks,
     find_other_path,
     find_unusable_reason,
-    is_internal,
     suggest_remedy,
 )
 from installer.plan.disk_match import (
     disk_matches_name,
     is_singled_out,
     is_singled_out_by_filter,
-    is_stable_name,
     matches_conditions,
     matches_filter,
 )
 from installer.plan.install_marker import check_attempt_limit, count_attempts
 
-REMOVABLE_REASON = (
-    'a removable or USB disk: selected only by its name, serial number or with bus = "usb"'
-)
-FABRIC_REASON = 'a SAN disk: selected only by its name, serial number, WWN or with bus = "{bus}"'
+# Why a general rule leaves a disk alone, by the disk's attachment.
+EXCLUSION_REASONS = {
+    "usb": 'a removable or USB disk: selected only by its name, serial number or with bus = "usb"',
+    "removable": "a card or removable disk: selected only by its name, serial number or with "
+    'bus = "{bus}"',
+    "fabric": 'a SAN disk: selected only by its name, serial number, WWN or with bus = "{bus}"',
+}
 
 
 @dataclass(frozen=True)
@@ -57,15 +59,11 @@ class _Selection:
 
     disks: list[Disk] = field(default_factory=list)
     reasons: dict[str, str] = field(default_factory=dict)
-    # The paths of disks that were named by a stable name, which permits erasing them.
-    consented: set[str] = field(default_factory=set)
 
-    def take(self, disk: Disk, reason: str, names: Iterable[str]) -> None:
-        """Select a disk. A stable name among the answer file's `names` permits erasing it."""
+    def take(self, disk: Disk, reason: str) -> None:
+        """Select a disk."""
         self.disks.append(disk)
         self.reasons[disk.path] = reason
-        if any(is_stable_name(disk, name) for name in names):
-            self.consented.add(disk.path)
 
 
 def select_disks(
@@ -74,8 +72,7 @@ def select_disks(
     """Select the system disks and the disks of each data pool.
 
     Args:
-        wipe: "selected" permits erasing all selected disks. With "unfinished", even a stable name
-            does not permit it.
+        wipe: Only "selected" permits erasing data, however the disks are named.
         installation: The installation ID. An interrupted run with this ID does not count as data.
 
     Raises:
@@ -92,22 +89,10 @@ def select_disks(
         selections.append(selection)
         data[pool.pool_name] = tuple(selection.disks)
     chosen = [disk for selection in selections for disk in selection.disks]
-    consented = {disk.path for disk in chosen if count_attempts(disk, installation)}
-    if wipe != "unfinished":
-        consented.update(*(selection.consented for selection in selections))
+    check_selected_disks(chosen, system=system.disks, inventory=inventory)
     if wipe != "selected":
         check_attempt_limit(chosen, installation)
-    check_selected_disks(
-        chosen,
-        system=system.disks,
-        consented=consented,
-        wipe=wipe,
-        inventory=inventory,
-        tables={
-            "disk-setup": system.disks,
-            **{f"disk-setup.data.{name}": disks for name, disks in data.items()},
-        },
-    )
+        check_disks_are_empty([x for x in chosen if not count_attempts(x, installation)])
     return DiskSelection(tuple(system.disks), data, _merge_reasons(machine, selections))
 
 
@@ -150,9 +135,8 @@ def _explain_exclusion(disk: Disk, layout: DiskLayout, machine: list[Disk]) -> s
     is_wanted = is_singled_out_by_filter(disk, layout.filter or {}) or (
         layout.select is not None and is_singled_out(disk, layout.select)
     )
-    if not (is_internal(disk) or is_wanted):
-        is_fabric = disk.attachment == "fabric"
-        return FABRIC_REASON.format(bus=disk.bus) if is_fabric else REMOVABLE_REASON
+    if disk.attachment != "local" and not is_wanted:
+        return EXCLUSION_REASONS[disk.attachment].format(bus=disk.bus)
     # Local twins stay candidates and are refused, so that a rule does not take a data disk instead.
     if disk.attachment == "fabric" and (other := find_other_path(disk, machine)):
         return f"has the same serial number as {other.path}, so it may be one of several paths"
@@ -173,7 +157,7 @@ def _by_name(
             raise SlipwayError(
                 f"{entry} cannot be used: {reason}", where=where, hint=suggest_remedy(disk)
             )
-        selection.take(disk, f"named {entry} in disk-list", [entry])
+        selection.take(disk, f"named {entry} in disk-list")
     for disk in machine:
         reason = find_unusable_reason(disk, system=system, machine=machine)
         selection.reasons.setdefault(disk.path, reason or "not named in disk-list")
@@ -204,7 +188,7 @@ def _by_filter(
 ) -> None:
     for disk in usable:
         if matches_filter(disk, filter, layout.filter_match):
-            selection.take(disk, f"matches {layout.filter_match} of the filter", filter.values())
+            selection.take(disk, f"matches {layout.filter_match} of the filter")
         else:
             selection.reasons[disk.path] = (
                 f"does not match the filter: {format_udev_properties(disk, filter)}"
@@ -240,10 +224,9 @@ def _by_conditions(
         )
     for disk in fitting[wanted:]:
         selection.reasons[disk.path] = f"matches select, but comes after the first {wanted}"
-    names = (*(select.serial or ()), *(select.wwn or ()))
     for disk in fitting[:wanted]:
         order = f", {select.sort} first" if select.sort else ""
-        selection.take(disk, f"matches select{order}", names)
+        selection.take(disk, f"matches select{order}")
 
 
 def _check_found(

@@ -9,7 +9,7 @@ from agent.network.node.planning.nic_selection import (
     pick_nic_by_link_state,
 )
 from installer.inventory.model import Disk, Inventory
-from installer.plan.disk_checks import find_unusable_reason, is_internal
+from installer.plan.disk_checks import find_unusable_reason
 from installer.plan.disk_selection import disk_sort_key
 from installer.plan.storage.layout import stable_disk_path
 from installer.session.draft import Document
@@ -74,8 +74,8 @@ def usable_disks(inventory: Inventory) -> list[Disk]:
 
 
 def _disks(inventory: Inventory) -> Document:
-    usable = usable_disks(inventory)
-    empty = [disk for disk in usable if is_internal(disk) and not (disk.contents or disk.holders)]
+    local = (disk for disk in usable_disks(inventory) if disk.attachment == "local")
+    empty = [disk for disk in local if not (disk.contents or disk.holders)]
     # Only an empty internal disk is preselected.
     chosen = {"disk-list": [stable_disk_path(empty[0])]} if empty else {}
     return {"filesystem": "ext4", **chosen}

@@ -141,7 +141,12 @@ def _disk_field(
 
 
 def _option(disk: Disk) -> Option:
-    bus = {"local": "", "usb": "(USB)", "fabric": f"(SAN, {disk.bus})"}[disk.attachment]
+    bus = {
+        "local": "",
+        "usb": "(USB)",
+        "removable": _("(removable)"),
+        "fabric": f"(SAN, {disk.bus})",
+    }[disk.attachment]
     words = (disk.name, format_binary_size(disk.size_bytes), disk.model, bus)
     label = "  ".join(filter(None, words))
     serial = _("serial {serial}").format(serial=disk.serial) if disk.serial else _("no serial")

@@ -57,7 +57,7 @@ def test_identity_of_disks(disks: dict[str, Disk]) -> None:
         "sdg": "usb",
         "vda": "virtio",
         "nvme0n1": "nvme",
-        "mmcblk0": "mmc",
+        "mmcblk0": "card",
     }
 
 

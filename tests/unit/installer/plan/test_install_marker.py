@@ -94,9 +94,9 @@ def test_a_try_that_may_erase_nothing_else() -> None:
     cut = cut_off("sda", mark_of(plan(computer(disk("sda")), **named)))
     assert plan(computer(cut), wipe="unfinished", **named)
     finished = cut.model_copy(update={"unfinished": ""})
-    assert plan(computer(finished), **named)
-    with pytest.raises(SlipwayError, match="contain data"):
-        plan(computer(finished), wipe="unfinished", **named)
+    for wipe in ("none", "unfinished"):
+        with pytest.raises(SlipwayError, match="contain data"):
+            plan(computer(finished), wipe=wipe, **named)
 
 
 def test_where_reports_go_does_not_matter() -> None:

@@ -1,11 +1,11 @@
-"""A rule selects a USB or fabric disk only if the answer file asks for it."""
+"""A rule selects a USB disk, a card or a fabric disk only if the answer file asks for it."""
 
 import random
 
 import pytest
 
 from agent.core.errors import SlipwayError
-from installer.inventory.disks import make_disk
+from installer.inventory.disks import index_udev_devices, make_disk
 from installer.inventory.model import Disk
 from installer.inventory.udev import UdevDevice
 from installer.plan.disk_selection import select_disks
@@ -30,18 +30,28 @@ KINDS = [
     ("fabric", "srp", None, "scsi", "", "/host7/port-7:1/target7:0:0"),
     ("fabric", "nvme-of", "tcp", "", "", "/virtual/nvme-subsystem/nvme-subsys1"),
     ("fabric", "nvme-of", "nvme", "", "", "/virtual/nvme-fabrics/ctl/nvme1"),
+    ("local", "mmc", "mmc", "", PCI, "/mmc_host/mmc0/mmc0:0001"),
+    ("removable", "card", "mmc", "", PCI, "/mmc_host/mmc1/mmc1:aaaa"),
+    # An SD card may choose the address that eMMC always has.
+    ("removable", "card", "mmc", "", PCI, "/mmc_host/mmc2/mmc2:0001"),
+    ("removable", "card", None, "", PCI, "/rtsx_pci_ms.0/memstick0/memstick0:0"),
 ]
+EMMC, SD_CARD, SD_CARD_1 = KINDS[-4:-1]
+MMC_TYPES = {EMMC: "MMC", SD_CARD: "SD", SD_CARD_1: "SD"}
 
 
-def probe(name, kind, serial, gigabytes=500, rotational=False):
+def probe(name, kind, serial, gigabytes=500, rotational=False, removable=False):
     transport, bus, path, devpath = kind[2:]
     row = {"name": name, "path": f"/dev/{name}", "type": "disk", "size": gigabytes << 30}
-    row |= {"log-sec": 512, "phy-sec": 512, "rota": rotational, "rm": False, "ro": False}
+    row |= {"log-sec": 512, "phy-sec": 512, "rota": rotational, "rm": removable, "ro": False}
     row |= {"model": "Disk 1", "serial": serial, "wwn": f"0x{serial}", "tran": transport}
     row |= {"mountpoints": [None], "partlabel": None, "partuuid": None}
     udev = {"ID_BUS": bus, "ID_PATH": path, "DEVPATH": f"/devices{devpath}/block/{name}"}
     udev = {key: value for key, value in udev.items() if value} | {"ID_SERIAL_SHORT": serial}
-    return make_disk(row, {row["path"]: UdevDevice("", (), udev)}, ())
+    devices = [UdevDevice(udev["DEVPATH"], (), udev | {"DEVNAME": row["path"]})]
+    if kind in MMC_TYPES:
+        devices.append(UdevDevice(f"/devices{devpath}", (), {"MMC_TYPE": MMC_TYPES[kind]}))
+    return make_disk(row, index_udev_devices(devices), ())
 
 
 def choose(disks, **table):
@@ -69,6 +79,39 @@ def test_the_attachment_is_detected_and_a_bus_or_name_selects_the_disk(kind):
 def test_an_inventory_of_an_earlier_release_gets_the_attachment():
     saved = probe("sda", KINDS[7], "5001").model_dump(exclude={"attachment"}) | {"bus": "ata"}
     assert Disk.model_validate(saved).attachment == "usb"
+
+
+@pytest.mark.parametrize(
+    ("kind", "removable", "attachment"),
+    [
+        (SD_CARD, False, "removable"),
+        (EMMC, False, "local"),
+        (KINDS[2], True, "removable"),
+        # A hot-swap bay.
+        (KINDS[0], True, "local"),
+        (KINDS[4], False, "local"),
+    ],
+)
+def test_an_inventory_of_0_4_0_is_classified_like_a_new_one(kind, removable, attachment):
+    disk = probe("sda", kind, "5001", removable=removable)
+    saved = disk.model_dump() | {"attachment": "local", "bus": disk.bus.replace("card", "mmc")}
+    saved["udev"].pop("MMC_TYPE", None)
+    opened = Disk.model_validate(saved)
+    assert (opened.attachment, opened.bus) == (disk.attachment, disk.bus)
+    assert disk.attachment == attachment
+
+
+def test_an_sd_card_joins_neither_the_system_nor_a_pool():
+    disks = [probe(f"nvme{n}n1", KINDS[3], f"500{n}") for n in range(3)]
+    disks += [probe("mmcblk0", EMMC, "6000", 64), probe("mmcblk1", SD_CARD_1, "6001", 128)]
+    assert choose(disks, select={"size": ">= 100G", "count": 1, "sort": "smallest"}) == ["nvme0n1"]
+    for rule in ({"bus": "mmc"}, {"name": "mmcblk*"}):
+        assert choose(disks, select=rule) == ["mmcblk0"]
+    pool = {"name": "fast", "layout": "zfs", "zfs": {"raid": "raid0"}}
+    table = setup(disk_list=["mmcblk0"], data=[pool | {"select": {"rotational": False}}])
+    chosen = select_disks(table, "selected", machine(*disks))
+    assert list(chosen.data["fast"]) == disks[:3]
+    assert chosen.reasons["/dev/mmcblk1"] == "not named in disk-list"
 
 
 def test_local_disks_with_one_serial_number_do_not_send_a_rule_to_the_data_disk():
@@ -117,4 +160,4 @@ def test_no_rule_erases_a_disk_that_is_not_local_unless_it_asks_for_that():
             assert attachment == "local" or asked & {bus, disk.serial}, (seed, rule, disk)
             assert sum(each.serial == disk.serial for each in disks) == 1, (seed, rule, disk)
             erased.add(attachment)
-    assert erased == {"local", "usb", "fabric"}
+    assert erased == {"local", "usb", "removable", "fabric"}

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-import tomllib
 from typing import Any
 
 import pytest
@@ -47,9 +45,9 @@ def test_a_disk_has_many_names(entry: str) -> None:
     assert _names(_choose(disk_list=[entry])) == ["sda"]
 
 
-def test_both_serial_numbers_of_sas_disks_are_names_and_consent() -> None:
+def test_both_serial_numbers_of_sas_disks_are_names() -> None:
     udev = {"ID_SERIAL_SHORT": "5000c50098000001", "SCSI_IDENT_SERIAL": "W4200AAA"}
-    sas = disk("sda", serial="W4200AAA", bus="scsi", udev=udev, contents=(content("/dev/sda"),))
+    sas = disk("sda", serial="W4200AAA", bus="scsi", udev=udev)
     for number in udev.values():
         assert _names(_choose(sas, disk_list=[number])) == ["sda"]
         assert _names(_choose(sas, filter={"ID_SERIAL_SHORT": "5000c50098000001"})) == ["sda"]
@@ -205,13 +203,6 @@ def test_the_refusal_says_what_is_there_and_what_to_add() -> None:
         _choose(USED, disk_list=["sda"])
     assert 'gpt on /dev/sda, ext4 on /dev/sda1 "home"' in str(refusal.value)
     assert 'wipe = "selected"' in str(refusal.value)
-    assert 'disk-list = ["SER-SDA"]' in str(refusal.value)
-
-
-def test_consent() -> None:
-    assert _names(_choose(USED, disk_list=["sda"], wipe="selected")) == ["sda"]
-    assert _names(_choose(USED, disk_list=["SER-SDA"])) == ["sda"]
-    assert _names(_choose(USED, disk_list=["ata-QEMU_HARDDISK_SER-SDA"])) == ["sda"]
 
 
 SPACES = tuple(
@@ -237,27 +228,9 @@ POOL: dict[str, Any] = {"name": "bulk", "layout": "lvm-thin"}
     ],
 )
 def test_what_the_refusal_proposes_works(disks: tuple[Disk, ...], table: dict[str, Any]) -> None:
-    with pytest.raises(SlipwayError, match='add this line .*: wipe = "selected"') as refusal:
+    with pytest.raises(SlipwayError, match='add this line .*: wipe = "selected"$'):
         _choose(*disks, **table)
-    chosen = _choose(*disks, wipe="selected", **table)
-    place, line = re.findall(r"by their identity(.*): (disk-list = .*)", str(refusal.value))[0]
-    proposed = tomllib.loads(line)["disk-list"]
-    if place:
-        assert place == " in disk-setup.data.bulk"
-        again = table | {"data": [{**POOL, "disk_list": proposed}]}
-    else:
-        again = {key: value for key, value in table.items() if key != "select"}
-        again |= {"disk_list": proposed}
-    found = _choose(*disks, **again)
-    assert (found.system, found.data) == (chosen.system, chosen.data)
-
-
-def test_nothing_is_proposed_that_could_mean_another_disk() -> None:
-    twins = [
-        disk(x, model=x, serial="SAME", links=(), udev={}, holders=("md1",)) for x in ("sda", "sdb")
-    ]
-    with pytest.raises(SlipwayError, match='wipe = "selected"$'):
-        _choose(*twins, disk_list=["sda"])
+    assert _choose(*disks, wipe="selected", **table).system
 
 
 STICK = disk("sda", gib=15, bus="usb", removable=True, udev={"ID_BUS": "usb"})
@@ -355,24 +328,31 @@ def test_a_filter_that_fits_nothing_shows_what_there_is() -> None:
 
 
 @pytest.mark.parametrize(
-    ("table", "consents"),
+    "table",
     [
-        ({"select": {"serial": "SER-SDA"}}, True),
-        ({"select": {"serial": "SER-*"}}, False),
-        ({"select": {"model": "QEMU HARDDISK"}}, False),
-        ({"filter": {"ID_SERIAL": "QEMU_HARDDISK_SER-SDA"}}, True),
-        ({"filter": {"ID_SERIAL": "*SDA"}}, False),
-        ({"filter": {"ID_BUS": "ata"}}, False),
+        {"disk_list": ["sda"]},
+        {"disk_list": ["SER-SDA"]},
+        {"disk_list": ["0x5001"]},
+        {"disk_list": ["ata-QEMU_HARDDISK_SER-SDA"]},
+        {"disk_list": ["/dev/disk/by-id/ata-QEMU_HARDDISK_SER-SDA"]},
+        {"select": {"serial": "SER-SDA"}},
+        {"select": {"serial": "SER-*"}},
+        {"select": {"wwn": "0x5001"}},
+        {"select": {"model": "QEMU HARDDISK"}},
+        {"filter": {"ID_SERIAL": "QEMU_HARDDISK_SER-SDA"}},
+        {"filter": {"ID_SERIAL": "*SDA"}},
+        {"filter": {"ID_BUS": "ata"}},
     ],
 )
-def test_an_exact_identity_in_a_description_is_consent(
-    table: dict[str, Any], consents: bool
-) -> None:
-    if consents:
-        assert _names(_choose(USED, **table)) == ["sda"]
-    else:
-        with pytest.raises(SlipwayError, match="contain data"):
-            _choose(USED, **table)
+def test_only_wipe_permits_erasing_data(table: dict[str, Any]) -> None:
+    used = USED.model_copy(update={"wwn": "0x5001"})
+    in_pool = {"disk_list": ["vda"], "data": [POOL | table]}
+    for disks, keys in (((used,), table), ((used, disk("vda")), in_pool)):
+        for wipe in ("none", "unfinished"):
+            with pytest.raises(SlipwayError, match="/dev/sda: the selected disks contain data"):
+                _choose(*disks, wipe=wipe, **keys)
+        chosen = _choose(*disks, wipe="selected", **keys)
+        assert used in (*chosen.system, *chosen.data.get("bulk", ()))
 
 
 def test_a_place_is_no_identity() -> None:
@@ -450,7 +430,7 @@ def test_a_refusal_describes_disks_of_which_little_is_known() -> None:
         select_disks(setup(), "none", machine())
 
 
-def test_a_link_to_a_place_is_no_consent() -> None:
+def test_a_link_to_a_place_is_no_stable_name() -> None:
     place = "pci-0000:00:1f.2-ata-1"
     assert not is_stable_name(disk("sda", links=(f"/dev/disk/by-path/{place}",)), place)
 

@@ -38,7 +38,7 @@ def test_an_old_node_on_the_lun_is_replaced_whichever_path_lvm_names():
     )
     groups = (ExistingVolumeGroup(name="pve", uuid="1", devices=("/dev/sda3",)),)
     inventory = machine(*paths).model_copy(update={"volume_groups": groups})
-    detach, wipe, *_ = plan_storage(LUN, "", inventory).prepare
+    detach, wipe, *_ = plan_storage(LUN, "selected", inventory).prepare
     assert (detach.devices, wipe.device) == (("/dev/sda",), "/dev/sdb")
     with pytest.raises(SlipwayError, match="contain data"):
         plan_storage(setup(disk_list=["sda"], multipath=True), "", inventory)
