@@ -7,6 +7,7 @@ from collections.abc import Callable
 
 from agent.core.errors import SlipwayError
 from installer.answers.schema import Answer
+from installer.answers.search import AnswerOffer
 from installer.core import medium
 from installer.engine import BackgroundMediumVerifier, Engine, to_user_error
 from installer.plan.formatting import format_action
@@ -14,6 +15,8 @@ from installer.plan.model import InstallationPlan
 from installer.session.draft import draft_from_answer
 from installer.session.protocol import (
     InstallationFailure,
+    LoadOfferedAnswer,
+    OfferedAnswer,
     RebootOrPowerOff,
     RetryInstallation,
     StartInstallation,
@@ -30,6 +33,7 @@ def run_interactive_session(
     failure: SlipwayError | None,
     *,
     rescue: bool = False,
+    offer: AnswerOffer | None = None,
 ) -> None:
     """Run the interactive session until a user reboots or powers off the server.
 
@@ -37,10 +41,13 @@ def run_interactive_session(
         answer: The answer of a preceding unattended installation, if any.
         failure: Why that installation failed.
         rescue: Start in rescue mode.
+        offer: An answer server whose settings a user may load.
     """
     _prepare(session)
     if answer:
         session.draft = draft_from_answer(answer)
+    if offer:
+        session.update(offer=OfferedAnswer(source=offer.source, url=offer.url))
     if failure:
         session.update(attended=True)
         session.fail(describe_failure(failure, engine))
@@ -49,7 +56,7 @@ def run_interactive_session(
     else:
         session.choose()
     session.watch()
-    SessionRequestExecutor(session, engine, answer).serve()
+    SessionRequestExecutor(session, engine, answer, offer).serve()
 
 
 def _prepare(session: Session) -> None:
@@ -69,26 +76,39 @@ def _prepare(session: Session) -> None:
 class SessionRequestExecutor:
     """Executes the session's orders one at a time."""
 
-    def __init__(self, session: Session, engine: Engine, answer: Answer | None) -> None:
+    def __init__(
+        self, session: Session, engine: Engine, answer: Answer | None, offer: AnswerOffer | None
+    ) -> None:
         self._session = session
         self._engine = engine
         self._answer = answer
+        self._offer = offer
         self._plan: InstallationPlan | None = None
 
     def serve(self) -> None:
         """Execute orders until a user requests a reboot or power-off."""
         while not isinstance(order := self._session.orders.get(), RebootOrPowerOff):
             try:
-                failure = self._install(order)
+                if isinstance(order, LoadOfferedAnswer):
+                    self._load_offer()
+                elif failure := self._install(order):
+                    self._session.fail(describe_failure(failure, self._engine))
+                else:
+                    self._session.update(stage="installed", address=self._address())
             except Exception as error:
                 failure = to_user_error(error)
                 self._engine.report.failure(failure)
-            if failure:
                 self._session.fail(describe_failure(failure, self._engine))
-            else:
-                self._session.update(stage="installed", address=self._address())
         self._engine.report.message(f"the user requested: {order.mode}")
         self._session.machine.leave(order.mode)
+
+    def _load_offer(self) -> None:
+        """Replace the draft with the offered settings. Their plan still has to be confirmed."""
+        assert self._offer, "the session accepts this order only with an offer"
+        loaded = self._offer.load()
+        for warning in loaded.warnings:
+            self._engine.report.message(f"warning: {warning}")
+        self._session.choose(draft_from_answer(loaded.answer))
 
     def _install(self, order: StartInstallation | RetryInstallation) -> SlipwayError | None:
         if isinstance(order, StartInstallation):

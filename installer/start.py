@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from agent.core.errors import SlipwayError
 from installer.answers.fetch import BootFromDiskRequested
+from installer.answers.load import LoadedAnswer
 from installer.answers.schema import Answer
-from installer.answers.search import find_answer
+from installer.answers.search import AnswerOffer, find_answer
 from installer.core import medium
 from installer.core.kernel_cmdline import CMDLINE_PATH
 from installer.engine import BackgroundMediumVerifier, Engine, to_user_error
@@ -34,6 +35,7 @@ def run_installer_flow(*, unattended: bool = False) -> int:
 def _run(report: EventReporter, session: Session, unattended: bool) -> int:
     report.message("started")
     answer: Answer | None = None
+    offer: AnswerOffer | None = None
     failure: SlipwayError | None = None
     engine = Engine(report, LOG_PATH, lambda plan: session.update(steps=make_progress_steps(plan)))
     if RESCUE_PARAMETER in CMDLINE_PATH.read_text().split():
@@ -46,7 +48,7 @@ def _run(report: EventReporter, session: Session, unattended: bool) -> int:
             naming_driverless(probe_driverless(), "network"),
         ):
             loaded = find_answer(report.message)
-        if loaded:
+        if isinstance(loaded, LoadedAnswer):
             answer = loaded.answer
             for warning in loaded.warnings:
                 report.message(f"warning: {warning}")
@@ -56,7 +58,8 @@ def _run(report: EventReporter, session: Session, unattended: bool) -> int:
                 session.machine.leave(answer.global_.reboot_mode)
                 return 0
         else:
-            report.message("no answer file was found; no disk was changed")
+            offer = loaded
+            report.message(f"{_explain_waiting(offer)}; no disk was changed")
     except BootFromDiskRequested as reason:
         report.message(f"{reason}: rebooting; no disk was changed")
         session.machine.leave("reboot")
@@ -71,5 +74,11 @@ def _run(report: EventReporter, session: Session, unattended: bool) -> int:
     if unattended:
         report.message(f"the log is in {LOG_PATH}")
         return 1 if failure else 0
-    run_interactive_session(session, engine, answer, failure)
+    run_interactive_session(session, engine, answer, failure, offer=offer)
     return 0
+
+
+def _explain_waiting(offer: AnswerOffer | None) -> str:
+    if offer:
+        return f"this ISO image was not prepared, so {offer.url} is used only if you confirm it"
+    return "no answer file was found"

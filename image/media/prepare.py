@@ -89,7 +89,11 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
     source = parser.add_mutually_exclusive_group(required=True)
     source.add_argument("--answer", type=Path, metavar="FILE", help="embed this answer file")
     source.add_argument("--fetch", metavar="URL", help="fetch the answer file from this HTTPS URL")
-    source.add_argument("--label", help="read the answer file from the volume with this label")
+    source.add_argument(
+        "--label",
+        help="read the answer file from the volume with this label, or else from the "
+        "server that DHCP or DNS names",
+    )
     parser.add_argument(
         "--fingerprint", help="SHA-256 fingerprint of the answer server's certificate"
     )

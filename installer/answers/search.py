@@ -7,12 +7,14 @@ import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from agent.core.errors import CommandFailed, ToolMissing
 from agent.core.key_positions import DocumentFormat
 from agent.core.process import run
+from agent.core.urls import mask_secrets
 from installer.answers import prepared_iso
 from installer.answers.discovery import (
     DiscoveredServer,
@@ -25,18 +27,21 @@ from installer.answers.load import LoadedAnswer, load_answer
 from installer.answers.locations import (
     ANSWER_FILE_NAME,
     AnswerBootParameters,
-    AnswerLocation,
     AnswerServer,
     AnswerSourceError,
     DhcpDiscovery,
+    DnsDiscovery,
     LabelledVolume,
     LocalFile,
+    PreparedSource,
     list_answer_locations,
     make_answer_server,
     parse_answer_parameters,
 )
 from installer.answers.parse import MAX_ANSWER_BYTES
 from installer.core.http_client import RetryPolicy
+from installer.core.kernel_cmdline import find_kernel_parameter
+from installer.core.medium import NETBOOT_URL_PARAMETER
 from installer.inventory.probe import ANSWER_DEVICE_LINK, read_inventory
 
 # The timeout for the first DHCP lease. A switch with spanning tree blocks traffic for 50 seconds.
@@ -44,6 +49,7 @@ DHCP_TIMEOUT_SECONDS = 90
 # The time that slow NICs get to report their link state.
 CARRIER_TIMEOUT_SECONDS = 20
 MAX_TIMEOUT_SECONDS = 86400.0
+MAX_SHOWN_URL_LENGTH = 200
 # Plain ISO 9660 has only upper-case names, and level 1 limits extensions to three letters.
 ANSWER_FILE_NAMES = (ANSWER_FILE_NAME, ANSWER_FILE_NAME[:-1])
 # A loop device is used because the partition is busy if Ventoy booted the ISO image from it.
@@ -105,32 +111,50 @@ class _Content:
     format: DocumentFormat = "toml"
 
 
+@dataclass(frozen=True)
+class AnswerOffer:
+    """An answer server that DHCP or DNS names. It has not been contacted.
+
+    Attributes:
+        load: Fetches and validates its answer file. It raises what `find_answer` raises.
+    """
+
+    source: str
+    url: str
+    load: Callable[[], LoadedAnswer]
+
+
 def find_answer(
     report: Callable[[str], None], surroundings: SearchEnvironment = SearchEnvironment()
-) -> LoadedAnswer | None:
+) -> LoadedAnswer | AnswerOffer | None:
     """Find and validate an answer file. Return None if no location has one.
 
-    Any exception ends the search.
+    Whoever boots an unprepared ISO image has not asked for the answer server of the local network,
+    so that server is only offered. Any exception ends the search.
 
     Raises:
         SourceError: A location names an answer file but does not provide it.
         AnswerError: The first file found is invalid.
         StartFromDisk: The answer server tells this host to boot from its disk.
     """
-    search = _Search(
-        parse_answer_parameters(surroundings.command_line.read_text(errors="replace")),
-        report,
-        surroundings,
-    )
-    for place in list_answer_locations(
-        search.request, prepared_iso.read_embedded_answer_location(surroundings.preparation)
-    ):
-        found = search.look(place)
-        if found is not None:
-            _check_digest(found, search.request.sha256)
-            report(f"answer file: {found.name}")
-            return load_answer(found.content, found.name, found.format)
+    command_line = surroundings.command_line.read_text(errors="replace")
+    search = _Search(parse_answer_parameters(command_line), report, surroundings)
+    prepared = prepared_iso.read_embedded_answer_location(surroundings.preparation)
+    is_netboot = bool(find_kernel_parameter(command_line, NETBOOT_URL_PARAMETER))
+    follows_discovery = is_netboot or prepared != PreparedSource() or bool(search.request.sha256)
+    for place in list_answer_locations(search.request, prepared):
+        if not isinstance(place, DhcpDiscovery | DnsDiscovery):
+            if found := search.look(place):
+                return search.load(found)
+        elif server := search.discover(place):
+            load = partial(search.load_discovered, server)
+            return load() if follows_discovery else AnswerOffer(str(place), _show(server), load)
     return None
+
+
+def _show(server: DiscoveredServer) -> str:
+    """Return a server's unchecked URL without secrets and control characters."""
+    return re.sub(r"[^!-~]", "?", mask_secrets(server.url))[:MAX_SHOWN_URL_LENGTH]
 
 
 @dataclass(frozen=True)
@@ -139,27 +163,36 @@ class _Search:
     report: Callable[[str], None]
     surroundings: SearchEnvironment
 
-    def look(self, place: AnswerLocation) -> _Content | None:
+    def look(self, place: AnswerServer | LocalFile | LabelledVolume) -> _Content | None:
         """Return the answer file at this location, or None."""
         if isinstance(place, AnswerServer):
             return self._fetch(place)
         if isinstance(place, LocalFile):
             return self._read_file(place)
-        if isinstance(place, LabelledVolume):
-            return self._read_volume(place)
-        if self.surroundings.dhcp is discover_answer_server_by_dhcp and isinstance(
-            place, DhcpDiscovery
-        ):
+        return self._read_volume(place)
+
+    def discover(self, place: DhcpDiscovery | DnsDiscovery) -> DiscoveredServer | None:
+        """Return the answer server that DHCP or DNS names, or None."""
+        ask = self.surroundings.dhcp if isinstance(place, DhcpDiscovery) else self.surroundings.dns
+        if ask is discover_answer_server_by_dhcp:
             self.report(f"waiting up to {DHCP_TIMEOUT_SECONDS} seconds for DHCP")
-        discover = (
-            self.surroundings.dhcp if isinstance(place, DhcpDiscovery) else self.surroundings.dns
+        server = ask()
+        self.report(
+            f"{place} names an answer server" if server else f"no answer file: {place} not found"
         )
-        hint = discover()
-        if hint is None:
-            self.report(f"no answer file: {place} not found")
-            return None
-        self.report(f"{place} names an answer server")
-        return self._fetch(make_answer_server(hint.url, self.request, hint.fingerprint))
+        return server
+
+    def load(self, found: _Content) -> LoadedAnswer:
+        """Verify and validate an answer file."""
+        _check_digest(found, self.request.sha256)
+        self.report(f"answer file: {found.name}")
+        return load_answer(found.content, found.name, found.format)
+
+    def load_discovered(self, server: DiscoveredServer) -> LoadedAnswer:
+        """Fetch, verify and validate the answer file of a discovered server."""
+        return self.load(
+            self._fetch(make_answer_server(server.url, self.request, server.fingerprint))
+        )
 
     def _fetch(self, place: AnswerServer) -> _Content:
         patience = self.surroundings.patience

@@ -19,6 +19,7 @@ from installer.session.protocol import (
     ExportAnswerFile,
     ImportSshKeys,
     ListUsbDrives,
+    LoadOfferedAnswer,
     ProbeHardware,
     RebootOrPowerOff,
     RescueCommand,
@@ -49,7 +50,7 @@ def execute_command(session: SharedState, client: int, command: Command) -> Resu
             _set_password(session, client, command)
         case SetLanguage():
             session.update(language=command.language)
-        case StartInstallation() | RetryInstallation():
+        case StartInstallation() | RetryInstallation() | LoadOfferedAnswer():
             session.order(command)
         case RebootOrPowerOff():
             _leave(session, command)

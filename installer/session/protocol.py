@@ -98,6 +98,12 @@ class RetryInstallation(Model):
     begin: Literal["failed", "beginning"] = "failed"
 
 
+class LoadOfferedAnswer(Model):
+    """Replace the draft with the answer file of the server in the state's `offer`."""
+
+    command: Literal["load-offer"] = "load-offer"
+
+
 class ReturnToSettings(Model):
     """Return from a failure or from rescue mode to editing the draft."""
 
@@ -159,6 +165,7 @@ Command = Annotated[
     | ImportSshKeys
     | StartInstallation
     | RetryInstallation
+    | LoadOfferedAnswer
     | ReturnToSettings
     | ExportAnswerFile
     | ListUsbDrives
@@ -241,6 +248,13 @@ class InstallationFailure(Model):
     retry: bool = False
 
 
+class OfferedAnswer(Model):
+    """An answer server that the network names. `source` says how, such as "DHCP option 250"."""
+
+    source: str
+    url: str
+
+
 class SshCredentials(Model):
     """The SSH credentials of the live system."""
 
@@ -279,6 +293,7 @@ class SessionState(Model):
     failure: InstallationFailure | None = None
     address: str = ""
     access: SshCredentials | None = None
+    offer: OfferedAnswer | None = None
     busy: str = ""
     systems: tuple[InstalledSystem, ...] = ()
     found: bool = False

@@ -27,6 +27,7 @@ from installer.session.protocol import (
     CONFIRMATION_WORD,
     DraftChange,
     InstallationFailure,
+    LoadOfferedAnswer,
     RebootOrPowerOff,
     RetryInstallation,
     SessionStage,
@@ -36,7 +37,9 @@ from installer.session.protocol import (
 )
 
 # A request that the engine executes. Orders are queued and run one at a time.
-EngineOrder = StartInstallation | RetryInstallation | RebootOrPowerOff
+EngineOrder = StartInstallation | RetryInstallation | LoadOfferedAnswer | RebootOrPowerOff
+# The stage that an order begins, unless that is "installing".
+ORDER_STAGES: dict[str, SessionStage] = {"load-offer": "looking", "leave": "leaving"}
 
 
 class SharedState:
@@ -121,8 +124,7 @@ class SharedState:
             self._check_order(order)
             self.orders.put(order)
             # Changing the stage now rejects the same order from a second front end.
-            stage: SessionStage = "leaving" if isinstance(order, RebootOrPowerOff) else "installing"
-            self.update(stage=stage, failure=None)
+            self.update(stage=ORDER_STAGES.get(order.command, "installing"), failure=None)
 
     def _check_order(self, order: EngineOrder) -> None:
         state = self._state
@@ -132,6 +134,8 @@ class SharedState:
             raise SlipwayError("there is no failed installation to retry")
         if isinstance(order, RebootOrPowerOff) and state.stage in ("installing", "leaving"):
             raise SlipwayError("an installation or a shutdown is in progress")
+        if isinstance(order, LoadOfferedAnswer) and not (state.stage == "choosing" and state.offer):
+            raise SlipwayError("no answer file is offered at this stage")
         if isinstance(order, StartInstallation):
             if state.stage != "choosing" or state.plan is None:
                 raise SlipwayError(state.plan_problem or "there is no plan yet")
@@ -151,7 +155,9 @@ class SharedState:
     def choose(self, draft: Document | None = None) -> None:
         """Let users edit the settings, starting from `draft` or else from the current draft."""
         with self._lock:
-            self.draft = draft or self.draft
+            if draft:
+                self.draft, self._default_network = draft, None
+                self.update(version=self._state.version + 1, plan=None, plan_problem="")
             self.update(
                 stage="choosing", attended=True, failure=None, draft=mask_draft_secrets(self.draft)
             )

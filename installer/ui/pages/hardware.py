@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from agent.network.node.planning.hardware import NetworkInterface
 from installer.inventory.model import Inventory
 from installer.plan.disk_checks import find_unusable_reason
-from installer.session.protocol import SetLanguage
+from installer.session.protocol import LoadOfferedAnswer, SetLanguage
 from installer.ui.i18n import LANGUAGES, _
-from installer.ui.page import Option, Page, PreformattedText, SingleChoice
+from installer.ui.page import Button, Field, GoToPage, Option, Page, PreformattedText, SingleChoice
 from installer.ui.view import PageContext
 
 # With less RAM, the node itself leaves none for guests.
@@ -26,6 +26,12 @@ def hardware_page(view: PageContext) -> Page:
     )
     overview = PreformattedText("machine", tuple(_describe_hardware(view.inventory)))
     warnings = PreformattedText("warnings", tuple(_warnings(view.inventory)))
+    lines = [_("This server will become a node. No disk is modified until you confirm.")]
+    fields: list[Field] = [language, overview, *([warnings] if warnings.lines else [])]
+    if offer := view.state.offer:
+        lines.append(_("The network offers an answer file ({source}): {url}").format(**dict(offer)))
+        effects = (LoadOfferedAnswer(), GoToPage("summary"))
+        fields.insert(1, Button("offer", _("Load its settings and review the plan"), effects))
     return Page(
         "hardware",
         _("Hardware"),
@@ -36,8 +42,8 @@ def hardware_page(view: PageContext) -> Page:
             "shell, rescue mode and the answer file. All screens, serial consoles and SSH sessions "
             "show the same settings and can be used at the same time."
         ),
-        lines=(_("This server will become a node. No disk is modified until you confirm."),),
-        fields=(language, overview, warnings) if warnings.lines else (language, overview),
+        lines=tuple(lines),
+        fields=tuple(fields),
         blocked="" if view.inventory else _("hardware detection is still running"),
     )
 

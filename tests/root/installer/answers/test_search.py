@@ -30,6 +30,7 @@ from tests.unit.installer.answers.servers import QUICK, name_server, reply, serv
 
 ANSWER = MINIMAL_TOML.encode()
 DIGEST = hashlib.sha256(ANSWER).hexdigest()
+NETBOOT = "slipway.medium=http://192.0.2.1/netboot"
 
 
 @pytest.fixture
@@ -141,7 +142,7 @@ def test_takes_an_address_from_dhcp(
     with serving(reply(200, ANSWER)) as server:
         url = f"http://127.0.0.1:{server.port}/answer"
         surroundings = replace(
-            machine("slipway.answer-insecure slipway.answer-timeout=10"),
+            machine(f"{NETBOOT} slipway.answer-insecure slipway.answer-timeout=10"),
             dhcp=lambda: DiscoveredServer(url),
             identity=lambda: {"name": "this machine"},
         )
@@ -160,7 +161,7 @@ def test_takes_json_from_a_server_that_dns_names(
 ) -> None:
     with serving(reply(200, b'{"wype": 1}', "application/json")) as server:
         hint = DiscoveredServer(f"http://127.0.0.1:{server.port}/")
-        surroundings = replace(machine("slipway.answer-insecure"), dns=lambda: hint)
+        surroundings = replace(machine(f"{NETBOOT} slipway.answer-insecure"), dns=lambda: hint)
         with pytest.raises(AnswerError) as caught:
             find_answer(told.append, surroundings)
     assert ":1:2: wype: is not a known key" in caught.value.lines[-1]
