@@ -88,14 +88,14 @@ class LocalState(LenientModel):
     Attributes:
         guests: The keys of a standalone node's guests.
         records: A standalone node's numbers and API tokens.
-        jobs: The backup jobs; null if they are among the records.
+        jobs: The backup jobs. Older settings have them only among the records.
     """
 
     schema_version: Literal[1] = 1
     node: str = ""
     guests: tuple[str, ...] = ()
     records: dict[str, str] = {}
-    jobs: BackupJobs | None = None
+    jobs: BackupJobs = {}
 
 
 def set_backup_encryption_cert(certificate: str, shared: RecordStore = Cib()) -> None:
@@ -229,7 +229,7 @@ def build_recovery_commands(folder: Path, place: str) -> tuple[str, ...]:
         *_apply_configuration(folder / CONFIGURATION_NAME),
         # This replaces the repository from which the guests are restored, which may be a copy.
         *_apply_configuration(folder / REPOSITORIES_NAME),
-        *_jobs(state.jobs if state and state.jobs is not None else parse_records(texts)),
+        *_jobs(parse_records(texts) | (state.jobs if state else {})),
         *_second_factors(folder / SECOND_FACTORS_NAME),
         *_tokens(texts, folder),
     )

@@ -300,14 +300,16 @@ def show_backups(options: argparse.Namespace) -> int:
     backups = keep_selected(options, backups, lambda each: each.guest)
     if getattr(options, "json", False):
         return print_json(backups)
-    return print_rows("KIND,TIME,GUEST,REMARKS", map(_format_backup, backups))
+    return print_rows("KIND,TIME,GUEST,JOB,REMARKS", map(_format_backup, backups))
 
 
 def _format_backup(backup: operations.ListedBackup) -> tuple[str, ...]:
     remarks = [x for x in ("protected", "damaged", "unchecked") if getattr(backup, x)]
-    remarks += [f"job {backup.job}"] if backup.job else ["job unknown"] * (backup.job is None)
     remarks += [repr(backup.notes)] if backup.notes else []
-    return f"{backup.kind:9}", backup.time, backup.guest, "  ".join(remarks)
+    job = "(unknown)" if backup.job is None else backup.job or "(manual)"
+    # Scripts expect the guest at the end of a line without remarks.
+    job = job if is_terminal(sys.stdout) else ""
+    return f"{backup.kind:9}", backup.time, backup.guest, job, "  ".join(remarks)
 
 
 def show_backup_status(options: argparse.Namespace) -> int:

@@ -58,7 +58,7 @@ def back_up_guests(params: DumpParameters) -> str:
     request = BackupRequest(
         target=storage.name,
         guests=tuple(guest.name for guest in guests),
-        keep=keep if params.remove else None,
+        keep=keep if params.remove else parse_retention(None),
         notes={guest.name: _expand_notes(params.notes, guest) for guest in guests if params.notes},
         forward=False,
     )

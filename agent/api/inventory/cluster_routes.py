@@ -13,7 +13,7 @@ from agent.api.inventory.rows import Row
 from agent.api.inventory.view import CACHE
 from agent.api.parameters import Parameters, Vmid
 from agent.api.routing import route
-from agent.backup.operations import list_schedules
+from agent.backup.job_operations import list_schedules
 from agent.cluster.pacemaker import corosync_conf
 from agent.core.operation import Request
 from agent.guests.numbers.operations import list_used_numbers
@@ -81,9 +81,9 @@ def read_quorum_device(_params: Parameters) -> Row:
 @route("GET", "/cluster/backup-info/not-backed-up")
 def list_guests_without_backup_job(_params: Parameters) -> list[Row]:
     """List the caller's guests that no backup schedule covers."""
-    lists = [each.job.guests for each in call_as_reader(list_schedules, Request())]
+    jobs = [each.job for each in call_as_reader(list_schedules, Request())]
     return [
         {"vmid": guest.vmid, "type": guest.type, "name": guest.name}
         for guest in list_guests()
-        if all(names and guest.name not in names for names in lists)
+        if not any(x.runs_on(guest.node) and guest.name in (x.guests or [guest.name]) for x in jobs)
     ]

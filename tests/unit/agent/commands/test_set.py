@@ -37,7 +37,10 @@ def sent(monkeypatch):
         ("ha group set web --no-restricted", {"name": "web", "nodes": {"web": 1}}),
         ("replicate set web --every 1h", {"guest": "web", "nodes": ["web"], "every": 3600}),
         ("replicate set web node3", {"guest": "web", "nodes": ["node3"], "every": 1}),
-        ("backup run --state running --to nas", {"target": "nas", "guests": ["web"]}),
+        (
+            "backup run --state running --to nas",
+            {"target": "nas", "guests": ["web"], "keep": 999999999},
+        ),
         ("guest start vm -- -x", {"name": "-x", "kind": "vm"}),
     ],
 )

@@ -80,7 +80,6 @@ def test_a_backup_without_a_job_is_kept_and_restored(site, vault, tmp_path):
     site(f"backup run web --to {site.target} --keep 1")
     site.maintain()
     assert site.list_jobs() == [None, "nightly", ""]
-    assert "job unknown" in site(f"backup list --from {site.target}")
     site(f"backup restore web --from {site.target} --time {site.list_backups()[0].time} --as old")
 
 
