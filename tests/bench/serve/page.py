@@ -84,7 +84,7 @@ def approve_all(browser: Browser) -> dict[str, object]:
     browser.open("/?state=seen")
     waiting = MACHINES - REPORTING
     wait_for_rows(browser, waiting)
-    browser.click(By.ID, "all")
+    browser.click(By.CSS_SELECTOR, "#all:enabled")
     begin = time.monotonic()
     browser.click(By.CSS_SELECTOR, "#chosen button.approve")
     browser.shows("Machines")
