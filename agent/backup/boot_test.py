@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import secrets
+import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -14,6 +15,8 @@ from agent.backup import files
 from agent.backup.model import TEST_COPY_PATTERN, Backup
 from agent.backup.options import FROM_REPOSITORY, TIME
 from agent.backup.repository import access, editing, restore_tests
+from agent.backup.repository.restic import Restic
+from agent.backup.repository.snapshots import RepositoryBackup
 from agent.backup.restore import executor
 from agent.backup.restore.model import RestoreChanges
 from agent.backup.restore.source import Source
@@ -26,7 +29,7 @@ from agent.core.lock import file_lock
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.operation import Plan, Request, operation
 from agent.core.process import run
-from agent.core.progress import report_note, report_output
+from agent.core.progress import report_note, report_output, warn
 from agent.core.request_fields import Option
 from agent.core.wait import poll_until
 from agent.definitions.guest_model.container import ContainerConfig
@@ -73,20 +76,32 @@ class RestoreTestRequest(Request):
 @operation("backup.test", role=Role.ADMINISTRATOR, changes=True, task=True)
 def boot_backup(request: RestoreTestRequest) -> Plan:
     """Boot a temporary copy without a network. Raises SlipwayError unless it comes up."""
-    settings = access.read_repository(request.target)
+    settings, tested = access.read_repository(request.target), ""
+    is_scheduled = request.time is None and request.guest in settings.test_vms
 
     def record(error: str) -> None:
-        if request.time is None:
-            restore_tests.record_result(request.target, settings, request.guest, error)
+        result = restore_tests.RestoreTestResult(time=int(time.time()), error=error, backup=tested)
+        try:
+            restore_tests.record_result(
+                request.target, request.guest, result, is_scheduled=is_scheduled
+            )
+        except (SlipwayError, OSError) as failure:
+            warn(f"the result is not recorded: {describe_error_with_remedy(failure).what}")
 
     with file_lock(LOCK, lambda: report_note("another restore test is running; waiting for it")):
         try:
             # A node that has failed during a test still has its copy.
             _delete_copies()
-            _boot_copy(request, request.storage or settings.test_storage)
+            restic = access.open_repository(request.target)
+            backup = editing.find_readable_backup(restic, request.guest, request.time)
+            tested = backup.time
+            _boot_copy(restic, backup, request.storage or settings.test_storage, request.timeout)
         except (SlipwayError, OSError) as error:
             raise_if_cancelled()
-            record(describe_error_with_remedy(error).what)
+            # A misspelt name or time says nothing about the guest's backups.
+            is_missing = isinstance(error, SlipwayError) and error.code is ErrorCode.NOT_FOUND
+            if is_scheduled or tested or not is_missing:
+                record(describe_error_with_remedy(error).what)
             raise
         record("")
     return Plan()
@@ -106,9 +121,7 @@ def _delete_copies() -> None:
             remove_container(ContainerRequest(name=name))
 
 
-def _boot_copy(request: RestoreTestRequest, storage: str | None) -> None:
-    restic = access.open_repository(request.target)
-    backup = editing.find_readable_backup(restic, request.guest, request.time)
+def _boot_copy(restic: Restic, backup: RepositoryBackup, storage: str | None, timeout: int) -> None:
     name = f"restore-test-{secrets.token_hex(4)}"
     subject = f"backup {backup.time} of {backup.guest}"
     changes = RestoreChanges(storage, edit_vm=isolate, edit_container=isolate_container)
@@ -120,7 +133,7 @@ def _boot_copy(request: RestoreTestRequest, storage: str | None) -> None:
         raise_if_cancelled()
         report_note(f"Booting the {subject} as {name}, without a network")
         _check_memory(memory)
-        sign = boot(name, subject, request.timeout)
+        sign = boot(name, subject, timeout)
     finally:
         with uninterruptible():
             _delete_copies()

@@ -112,7 +112,9 @@ def read_backup_status() -> BackupStatus:
             name=each.name,
             damage=each.state.damage,
             error=each.failure,
-            failed_tests={vm: test.error for vm, test in each.tests.items() if test.error},
+            failed_tests={
+                vm: test.error for vm, test in each.scheduled_tests.items() if test.error
+            },
         )
         for each in query.list_repositories()
         if each.node == local_node_name()

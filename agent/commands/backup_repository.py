@@ -16,6 +16,7 @@ from agent.backup.keys import is_encrypted_key, unlock_key
 from agent.backup.repository import operations
 from agent.backup.repository.model import RETENTION_KEYS, Repository
 from agent.backup.repository.query import ListedRepository
+from agent.backup.repository.restore_tests import RestoreTestResult
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.input_files import (
     read_pem_file,
@@ -352,7 +353,23 @@ def show_repositories(options: argparse.Namespace) -> int:
 def show_repository(options: argparse.Namespace) -> int:
     """Print a repository's settings and state."""
     found = call_operation(options, operations.list_repositories, Request())
-    return print_entry(options, "repository", {each.name: each for each in found})
+    entries = {each.name: each if options.json else _summarize_tests(each) for each in found}
+    return print_entry(options, "repository", entries)
+
+
+def _summarize_tests(listed: ListedRepository) -> dict[str, object]:
+    """A later manual test of an older backup must not hide the failure that raises an alert."""
+    tests = {guest: _describe_test(each) for guest, each in listed.tests.items()}
+    for guest, each in listed.scheduled_tests.items():
+        if each.error and each != listed.tests[guest]:
+            tests[guest] += f"; before that, {_describe_test(each)}"
+    return listed.model_dump(mode="json", exclude={"scheduled_tests"}) | {"tests": tests}
+
+
+def _describe_test(result: RestoreTestResult) -> str:
+    subject = f"the backup {result.backup} " if result.backup else ""
+    when = format_minute(result.time)
+    return subject + (f"failed on {when}: {result.error}" if result.error else f"passed on {when}")
 
 
 def _format_row(listed: ListedRepository) -> tuple[str, ...]:
@@ -372,7 +389,7 @@ def _format_row(listed: ListedRepository) -> tuple[str, ...]:
 def _describe_state(listed: ListedRepository) -> str:
     if listed.state.damage:
         return f"damaged: {listed.state.damage}"
-    failed = ", ".join(vm for vm, result in listed.tests.items() if result.error)
+    failed = ", ".join(vm for vm, result in listed.scheduled_tests.items() if result.error)
     return listed.failure or (f"failed restore tests: {failed}" if failed else "ok")
 
 

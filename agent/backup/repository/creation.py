@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Mapping
+from contextlib import nullcontext
 from pathlib import Path
 
 from pydantic import SecretStr
@@ -24,7 +25,7 @@ from agent.configuration import change_section
 from agent.configuration.values import parse_value
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan
-from agent.core.progress import warn
+from agent.core.progress import listening, warn
 
 
 class AddedRepository(Plan):
@@ -70,7 +71,9 @@ def add_repository(
             )
         return old | {name: settings}
 
-    planned = change_section(SECTION, add, dry_run=True)
+    # The change itself repeats the warnings of this check.
+    with nullcontext() if dry_run else listening(lambda _message: None):
+        planned = change_section(SECTION, add, dry_run=True)
     if key is not None:
         password = sealing.unseal_password(connect(name, settings), key.get_secret_value())
         settings = parse_repository(name, {**values, "password": password})

@@ -224,7 +224,9 @@ def list_due_work(_request: Request) -> DueWork:
         tests=tuple(
             (x.name, vm)
             for x in own
-            for vm in restore_tests.select_due_vms(access.read_repository(x.name), x.tests, now)
+            for vm in restore_tests.select_due_vms(
+                access.read_repository(x.name), x.scheduled_tests, now
+            )
         ),
         folders=folder_verification.list_due_targets(),
     )

@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import Any
 
 from agent.backup.repository.model import LocationKind
-from agent.backup.repository.restore_tests import RestoreTestResult, read_results
+from agent.backup.repository.restore_tests import RestoreTestResult, ResultsByGuest, read_results
 from agent.backup.repository.section import SECTION
 from agent.backup.repository.state import RepositoryState, find_maintenance_node, read_state
 from agent.configuration import read_section
@@ -22,7 +22,9 @@ class ListedRepository(LenientModel):
         settings: The fields of `Repository`.
         node: The member that maintains it; "" without quorum.
         failure: Why it is not being maintained.
-        tests: The last scheduled restore test, by VM.
+        tests: The last restore test of each guest, whether scheduled or manual.
+        scheduled_tests: The last test of the newest backup of each guest in `test_vms`. Only these
+            raise alerts and decide when a test is due.
     """
 
     name: str
@@ -32,15 +34,18 @@ class ListedRepository(LenientModel):
     state: RepositoryState = RepositoryState()
     failure: str = ""
     tests: dict[str, RestoreTestResult] = {}
+    scheduled_tests: dict[str, RestoreTestResult] = {}
 
 
 def list_repositories() -> list[ListedRepository]:
     """Return the repositories by name, even while the cluster is down. Raises SlipwayError."""
     found = []
     for name, each in sorted(read_section(SECTION).items()):
-        node, state, tests = "", RepositoryState(), {}
+        node, state = "", RepositoryState()
+        tests, scheduled = ResultsByGuest(), ResultsByGuest()
         with suppress(SlipwayError):
-            state, tests = read_state(name), read_results(name, each)
+            state = read_state(name)
+            tests, scheduled = read_results(name, each)
             node = find_maintenance_node(each)
         listed = ListedRepository(
             name=name,
@@ -50,6 +55,7 @@ def list_repositories() -> list[ListedRepository]:
             state=state,
             failure=state.describe_failure(time.time()),
             tests=tests,
+            scheduled_tests=scheduled,
         )
         found.append(listed)
     return found

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 
+from agent.backup import local_guests
 from agent.backup.repository.model import Repositories, Repository
 from agent.configuration import Section
+from agent.core.errors import SlipwayError
 from agent.core.field_types import Name
+from agent.core.progress import warn
 from agent.runtime.dispatch.operations import READ_ONLY_REPOSITORIES, list_members_without
 
 
-def check_repositories(_old: Repositories, new: Repositories) -> Iterator[str]:
+def check_repositories(old: Repositories, new: Repositories) -> Iterator[str]:
     """Yield a sentence for each reason to reject the repositories."""
     names: dict[str, str] = {}
     for name, each in sorted(new.items()):
@@ -26,6 +30,25 @@ def check_repositories(_old: Repositories, new: Repositories) -> Iterator[str]:
     if any(each.read_only for each in new.values()):
         for node in list_members_without(READ_ONLY_REPOSITORIES):
             yield f"{node} must be upgraded before a repository can be read-only"
+    with suppress(SlipwayError):
+        _warn_of_unknown_guests(old, new)
+
+
+def _warn_of_unknown_guests(old: Repositories, new: Repositories) -> None:
+    """It is no error: the guest may be created later, or belong to another cluster."""
+    added = [
+        (name, guest)
+        for name, each in new.items()
+        for guest in each.test_vms
+        if name not in old or guest not in old[name].test_vms
+    ]
+    known = local_guests.list_used_names() if added else {}
+    for name, guest in added:
+        if guest not in known:
+            warn(
+                f"there is no guest {guest}, so its restore test fails unless the repository "
+                f"{name} has a backup of that name"
+            )
 
 
 def _have_conflicting_logins(source: Repository, copy: Repository) -> bool:

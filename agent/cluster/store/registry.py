@@ -166,6 +166,8 @@ BACKUP_JOBS_MIGRATED = _declare("backup-jobs-migrated", TEXT)
 REPOSITORY_STATES = _declare_family("repository-", TEXT)
 # restore-tests-NAME: the results of the scheduled restore tests of a backup repository.
 RESTORE_TESTS = _declare_family("restore-tests-", TEXT)
+# last-restore-tests-NAME: each guest's last restore test from it, including manual ones.
+LAST_RESTORE_TESTS = _declare_family("last-restore-tests-", TEXT)
 # The certificate to which backups of the cluster's secrets are encrypted.
 BACKUP_CERTIFICATE = _declare("backup-certificate", PEM)
 

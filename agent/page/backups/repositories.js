@@ -96,6 +96,21 @@ function backupsCard({ name: storage, node }) {
         items.map(item => ({ ...item, node, storage, title: storage, isRepository: true })), "The repository has no backups.")));
 }
 
+function testsCard({ tests, settings }) {
+    const rows = Object.entries(tests).map(([guest, test]) => ({ guest, ...test }));
+    return card({ id: "repository-tests", title: "Restore tests" }, table({
+        id: "restore-tests", label: "The last restore test of each guest", rows, key: row => `restore-test-${row.guest}`, sort: "Tested", descending: true,
+        empty: "No backup in this repository has been tested.",
+        columns: [
+            { title: "Guest", cell: row => row.guest, sort: row => row.guest },
+            { title: "Tested", cell: row => time(row.time), sort: row => row.time },
+            { title: "Backup", kind: "optional", cell: row => row.backup },
+            { title: "Scheduled", kind: "optional", cell: row => settings.test_vms.includes(row.guest) ? "yes" : "no" },
+            { title: "Result", cell: row => row.error ? [label("red", "failed"), " ", row.error] : label("green", "passed") },
+        ],
+    }));
+}
+
 function describeRetention({ settings }) {
     const counts = PERIODS.filter(period => settings[`keep_${period}`]).map(period => `${settings[`keep_${period}`]} ${period}`);
     return settings.append_only ? "append-only" : counts.join(", ") || "all";
@@ -107,7 +122,7 @@ function describeVerification({ state }) {
     return state.verified ? time(state.verified) : "never";
 }
 
-function describeFailure({ state, failure: reason, tests }) {
+function describeFailure({ state, failure: reason, scheduled_tests: tests }) {
     const failedTests = Object.entries(tests).filter(([, test]) => test.error).map(([vm, test]) => `The restore test of ${vm} has failed: ${test.error}`);
     return state.damage ? failure(state.damage) : failure([reason && `The maintenance has failed: ${reason}`, ...failedTests].filter(Boolean).join("\n"), "warning");
 }
@@ -144,6 +159,6 @@ export function repositoriesTab(name) {
         const chosen = rows.find(row => row.name === name);
         if (name && !chosen)
             return emptyState(`There is no repository ${name}`, "", link("Show all repositories", ["backups", "repositories"]));
-        return stack(repositoriesCard(rows, chosen ? [chosen] : rows), chosen && backupsCard(chosen));
+        return stack(repositoriesCard(rows, chosen ? [chosen] : rows), chosen && backupsCard(chosen), chosen && testsCard(chosen));
     });
 }

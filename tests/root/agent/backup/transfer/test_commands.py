@@ -12,6 +12,7 @@ from agent.backup.holding import lock_folder_retention
 from agent.backup.replacement import vms as replacement
 from agent.backup.replacement.operations import ReplaceRequest, replace_guest
 from agent.backup.repository import snapshots
+from agent.backup.repository.query import list_repositories
 from agent.backup.transfer import running
 from agent.core.errors import SlipwayError
 from agent.core.process import run
@@ -135,6 +136,8 @@ def test_the_restore_test_boots_a_copy_without_a_network(messages):
     back_up("web")
     boot_backup(RestoreTestRequest(guest="web", target="vault"))
     assert messages[-1].endswith("has come up: it writes to its disks.")
+    [vault] = list_repositories()
+    assert (vault.tests["web"].backup, vault.tests["web"].error) == (list_times()[0], "")
 
     make_disk("web", "vda", "raw", MIB)
     (IMAGES / "web.vda").replace(IMAGES / "web")
