@@ -26,8 +26,8 @@ def add_import_parser(actions: Subcommands) -> None:
         "import",
         "import a guest from another system",
         "Create a guest from a Proxmox VE backup, an OVA, OVF or VMX file, or a disk image. The "
-        "guest keeps its virtual hardware, UUID and MAC addresses, and stays stopped. Every "
-        "setting that is left out is listed.",
+        "guest keeps its virtual hardware, UUID, MAC addresses and firewall rules. It stays "
+        "stopped, also when its node boots. Every setting that is left out is listed.",
         "slipway guest import vzdump-qemu-100.vma.zst --storage local-zfs",
         "slipway guest import appliance.ova --bridge 'VM Network=vmbr1'",
     )
@@ -35,7 +35,10 @@ def add_import_parser(actions: Subcommands) -> None:
     naming = parser.add_mutually_exclusive_group()
     naming.add_argument("--name", help="name of the guest; default: its name in the source")
     naming.add_argument(
-        "--as", dest="copy", metavar="NAME", help="import a copy with a new UUID and MAC addresses"
+        "--as",
+        dest="copy",
+        metavar="NAME",
+        help="import a disconnected copy with a new UUID and MAC addresses",
     )
     add_request_options(parser, ImportRequest)
     parser.add_argument(

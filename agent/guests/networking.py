@@ -8,8 +8,10 @@ from pydantic import AfterValidator, Field
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import IS_DRY_RUN
+from agent.core.progress import report_note
 from agent.core.request_fields import Option
 from agent.core.ssh_keys import check_public_key
+from agent.definitions.guest_model import isolation
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.nics import list_nics
 from agent.definitions.guest_model.vlan_tags import split_tag
@@ -34,21 +36,30 @@ SEARCH_DOMAINS = Option(
 CONNECT_COPY = Option("connect a copy's NICs, although it has the IP addresses of its original")
 
 
-def describe_disconnected(name: str, guest: Vm | ContainerConfig) -> list[str]:
-    """Return the lines that say how to connect a copy that is about to be disconnected."""
-    if isinstance(guest, Vm):
-        nics = (nic for nic in list_nics(guest) if nic.connected)
-        commands = [f"vm nic set {name} {nic.name} --connected" for nic in nics]
-    else:
-        ports = {n: split_tag(x.bridge, x.vlan) for n, x in parse_nics(guest).items() if x.bridge}
-        commands = [
-            f"container nic set {name} net{n} --bridge {bridge}" + f" --vlan {vlan}" * bool(vlan)
-            for n, (bridge, vlan) in ports.items()
-        ]
-    reason = f"{name} is disconnected, because it has the IP addresses of its original."
-    return (
-        [f"{reason} To connect it, run:", *(f"  slipway {x}" for x in commands)] if commands else []
-    )
+def disconnect_vm_copy(vm: Vm) -> Vm:
+    """Disconnect a copy from its networks, and report how to connect it."""
+    nics = (nic.name for nic in list_nics(vm) if nic.connected)
+    _report_disconnected(vm.name, [f"vm nic set {vm.name} {nic} --connected" for nic in nics])
+    return isolation.disconnect(vm)
+
+
+def disconnect_container_copy(name: str, config: ContainerConfig) -> ContainerConfig:
+    """Like `disconnect_vm_copy`."""
+    ports = {n: split_tag(x.bridge, x.vlan) for n, x in parse_nics(config).items() if x.bridge}
+    commands = [
+        f"container nic set {name} net{n} --bridge {bridge}" + f" --vlan {vlan}" * bool(vlan)
+        for n, (bridge, vlan) in ports.items()
+    ]
+    _report_disconnected(name, commands)
+    return isolation.disconnect_container(config)
+
+
+def _report_disconnected(name: str, commands: list[str]) -> None:
+    if commands:
+        reason = "because it has the IP addresses of its original"
+        report_note(f"{name} is disconnected, {reason}. To connect it, run:")
+    for each in commands:
+        report_note(f"  slipway {each}")
 
 
 def check_bridge(bridge: str, vlan: int = 0) -> None:

@@ -31,6 +31,18 @@ def assign_identity(guest: ForeignGuest, *, is_copy: bool) -> None:
         guest.uuid = str(uuid4())
 
 
+def separate_from_original(guest: ForeignGuest, request: ImportRequest) -> None:
+    """The original may still run, so nothing may bring its addresses to the network unasked."""
+    kind = "vm" if isinstance(guest, ForeignVm) else "container"
+    if guest.start_at_boot and not request.start_at_boot:
+        guest.warnings.append(
+            "It does not start at boot. When the original is retired, run: "
+            f"slipway {kind} set {guest.name} --start-at-boot"
+        )
+    guest.start_at_boot = request.start_at_boot
+    guest.is_disconnected = request.new_identity and not request.connect
+
+
 def assign_number(guest: ForeignGuest, request: ImportRequest) -> None:
     """Give the guest the requested VMID, or else its own if that is free and it is no copy."""
     named = re.match(r"vzdump-(?:qemu|lxc)-([1-9][0-9]{2,8})-", request.file.name)

@@ -16,10 +16,12 @@ from agent.guests.container import plan, rootfs
 from agent.guests.container.creation import recheck_name
 from agent.guests.images.compression import find_decompressor
 from agent.guests.metadata import MetadataRequest
+from agent.guests.networking import disconnect_container_copy
 from agent.guests.numbers.holding import reserving_number
 from agent.guests.settings.events import creating
 from agent.importing import adaptation
 from agent.importing.container_source import CONFIG_FOLDER, ContainerSource
+from agent.importing.firewall import prepare_firewall
 from agent.importing.model import ForeignContainer
 from agent.node import config
 from agent.node.guest_lock import lock_guest
@@ -64,7 +66,8 @@ def create_container(source: ContainerSource, storage: str | None, *, dry_run: b
             customize=(),
             edit=lambda text: _configure(text, foreign),
         )
-        with creating("container", container.name, None, dry_run=dry_run):
+        settings = prepare_firewall(foreign)
+        with creating("container", container.name, None, dry_run=dry_run, settings=settings):
             return apply_plan(recheck_name(container.name, commands), dry_run=dry_run, undo=True)
 
 
@@ -79,6 +82,8 @@ def _configure(text: ContainerConfig, foreign: ForeignContainer) -> ContainerCon
             text = text.with_values({f"lxc.net.{index}.mtu": (str(nic.mtu),)})
         if not nic.is_connected:
             text = text.with_values({f"lxc.net.{index}.link": ()})
+    if foreign.is_disconnected:
+        text = disconnect_container_copy(foreign.name, text)
     if not foreign.cpu_limit:
         text = text.with_values({"lxc.cgroup2.cpu.max": ()})
     return MetadataRequest(**foreign.metadata).apply_metadata(text)

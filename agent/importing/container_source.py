@@ -74,7 +74,7 @@ def read_container_archive(path: Path) -> ContainerSource | None:
 
     tar itself would accept an archive that was cut between two members.
     """
-    config, has_rules, data_bytes = None, False, 0
+    config, rules, data_bytes = None, None, 0
     mount_paths, folder_bytes, findings = set[str](), Counter[str](), _Findings()
     with open_decompressed(path) as stream:
         for count, (archive, member) in enumerate(read_members(stream), 1):
@@ -85,10 +85,10 @@ def read_container_archive(path: Path) -> ContainerSource | None:
                 raise SourceError("backups of OpenVZ containers are not supported")
             # A container that was restored carelessly has an older one among its own files.
             if name == CONFIG_FILE and member.isreg() and config is None:
-                file = archive.extractfile(member)
-                config = file.read(MAX_TEXT_BYTES + 1) if file else b""
+                config = _read_text_member(archive, member)
                 mount_paths = list_mount_paths(config)
-            has_rules |= name == FIREWALL_FILE and member.size > 0
+            if name == FIREWALL_FILE and member.isreg() and rules is None:
+                rules = _read_text_member(archive, member)
             before, data_bytes = data_bytes, archive.offset + count * FILE_OVERHEAD_BYTES
             folder_bytes[find_holder(f"/{name}", mount_paths)] += data_bytes - before
             findings.add(name, member)
@@ -102,5 +102,10 @@ def read_container_archive(path: Path) -> ContainerSource | None:
     findings.check_owners()
     container = describe_container(config, data_bytes, folder_bytes)
     container.left_out += findings.describe_attributes()
-    container.left_out += ["the firewall rules"] if has_rules else []
+    container.firewall = rules or b""
     return ContainerSource(path, container)
+
+
+def _read_text_member(archive: tarfile.TarFile, member: tarfile.TarInfo) -> bytes:
+    file = archive.extractfile(member)
+    return file.read(MAX_TEXT_BYTES + 1) if file else b""

@@ -12,6 +12,7 @@ from agent.definitions.guest_model.nics import with_ovs_ports
 from agent.definitions.guest_model.volume_record import update_volume_record
 from agent.definitions.names import check_name_free
 from agent.guests.images.store import read_storage_folders
+from agent.guests.networking import disconnect_vm_copy
 from agent.guests.numbers.holding import reserving_number
 from agent.guests.settings.events import creating
 from agent.guests.vm.cloud_init import with_node_name_servers
@@ -21,6 +22,7 @@ from agent.importing import adaptation, domain, firmware
 from agent.importing.bundle import Scratch
 from agent.importing.container_creation import create_container
 from agent.importing.container_source import ContainerSource
+from agent.importing.firewall import prepare_firewall
 from agent.importing.image_source import Choices, ImageSource
 from agent.importing.model import Drive
 from agent.importing.request import ImportRequest, ImportResult
@@ -47,6 +49,7 @@ def import_file(request: ImportRequest) -> ImportResult:
         adaptation.assign_number(guest, request)
         are_bridges = not isinstance(source, ImageSource)
         adaptation.map_networks(guest, request.bridges, are_bridges=are_bridges)
+        adaptation.separate_from_original(guest, request)
         if isinstance(source, ContainerSource):
             plan = create_container(source, request.storage, dry_run=request.dry_run)
         else:
@@ -82,6 +85,7 @@ def _create_vm(source: VmSource, storage: str | None, *, dry_run: bool) -> Plan:
                 disks.append((drive, volume))
         definition = domain.render_definition(vm, [x.source for _, x in disks], has_kvm=has_kvm)
         definition = with_ovs_ports(definition, ovs.list_bridges())
+        definition = disconnect_vm_copy(definition) if vm.is_disconnected else definition
         definition = definition.with_variables_at(firmware.choose_variables_path(vm))
         # A VM only uses a read-only disk, unless its record names it.
         read_only = (disk.source for disk in list_disks(definition) if disk.read_only)
@@ -91,5 +95,5 @@ def _create_vm(source: VmSource, storage: str | None, *, dry_run: bool) -> Plan:
             commands.append(firmware.plan_write_state(definition, source.read_state))
         *define, publish = plan_new_definition(definition)
         autostart = [Command((*VIRSH, "autostart", vm.uuid))] if vm.start_at_boot else []
-        with creating("vm", vm.name, None, dry_run=dry_run):
+        with creating("vm", vm.name, None, dry_run=dry_run, settings=prepare_firewall(vm)):
             return apply_plan((*commands, *define, *autostart, publish), dry_run=dry_run, undo=True)

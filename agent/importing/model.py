@@ -75,6 +75,7 @@ class Nic:
         network: The bridge or network that it is connected to.
         interface: Its name inside a container.
         rate_mbit: Its rate limit, or 0.
+        is_filtered: The guest's firewall applies to it.
     """
 
     name: str
@@ -87,6 +88,7 @@ class Nic:
     queues: int = 0
     rate_mbit: int = 0
     is_connected: bool = True
+    is_filtered: bool = False
     slot: PciSlot | None = None
     boot: int = 0
 
@@ -98,6 +100,8 @@ class ForeignGuest:
     Attributes:
         number: Its VMID; 0 if the source has none.
         metadata: Values for the fields of `agent.guests.metadata.MetadataRequest`.
+        is_disconnected: It is a copy that must not reach its networks.
+        firewall: The file with its firewall rules on Proxmox VE.
         left_out: The source's settings that are not carried over. Values may be secret, so they
             are not quoted.
         warnings: What the guest may notice.
@@ -109,6 +113,8 @@ class ForeignGuest:
     nics: list[Nic] = field(default_factory=list)
     start_at_boot: bool = False
     metadata: dict[str, object] = field(default_factory=dict)
+    is_disconnected: bool = False
+    firewall: bytes = b""
     left_out: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 

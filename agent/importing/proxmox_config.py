@@ -75,8 +75,6 @@ def _read_metadata(settings: Settings, description: str, guest: ForeignGuest) ->
 
 def read_nic(name: str, options: Settings, mac: str) -> Nic:
     """Read the options that the NICs of both kinds of guest have. Raises SourceError."""
-    if options.values.get("firewall") in ("", "0"):
-        options.take("firewall")
     mtu = options.take_number("mtu", 0, 1, 65520)
     megabytes = float(options.take_match("rate", DECIMAL) or 0)
     return Nic(
@@ -88,6 +86,7 @@ def read_nic(name: str, options: Settings, mac: str) -> Nic:
         mtu=0 if mtu == 1 else mtu,
         rate_mbit=min(math.ceil(8 * megabytes), MAX_RATE_MBIT),
         is_connected=not options.take_flag("link_down"),
+        is_filtered=options.take_flag("firewall"),
     )
 
 

@@ -12,6 +12,7 @@ from agent.core.field_types import check_absolute
 from agent.core.operation import ChangeRequest, Plan
 from agent.core.request_fields import Option
 from agent.guests.model import GuestName
+from agent.guests.networking import CONNECT_COPY
 from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
 
 
@@ -20,7 +21,7 @@ class ImportRequest(ChangeRequest):
 
     Attributes:
         name: Replaces the guest's name.
-        new_identity: The guest gets a new UUID and new MAC addresses.
+        new_identity: The guest gets a new UUID and new MAC addresses, and is disconnected.
         bridges: This node's bridge for each network of the source. The key "NETWORK.VLAN" selects
             the NICs in that VLAN and removes their tag; the key "" selects all others.
     """
@@ -28,6 +29,8 @@ class ImportRequest(ChangeRequest):
     file: Annotated[Path, AfterValidator(check_absolute)]
     name: GuestName | None = None
     new_identity: bool = False
+    connect: Annotated[bool, CONNECT_COPY] = False
+    start_at_boot: Annotated[bool, Option("start it when its node boots")] = False
     storage: Annotated[
         str | None, Option("storage for the disks; default: as for a new guest", "STORAGE")
     ] = None

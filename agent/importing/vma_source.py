@@ -43,11 +43,9 @@ class VmaSource:
             "the saved memory" if name == MEMORY_DEVICE else f"the archive's device {name}"
             for name in sorted(unused)
         )
-        self.vm.left_out += (
-            "the firewall rules" if name == FIREWALL_FILE else f"the archive's file {name}"
-            for name in archive.files
-            if name != CONFIG_FILE
-        )
+        self.vm.firewall = archive.files.get(FIREWALL_FILE, b"")
+        others = (name for name in archive.files if name not in (CONFIG_FILE, FIREWALL_FILE))
+        self.vm.left_out += (f"the archive's file {name}" for name in others)
 
     def plan_disks(self, disks: Sequence[tuple[Drive, Volume]]) -> Iterator[Command]:
         """Plan to create the volumes with the disks' data."""

@@ -9,6 +9,7 @@ from ipaddress import ip_address, ip_network
 
 from agent.api.errors import ApiError, invalid
 from agent.api.firewall.places import naming_parameter
+from agent.network.firewall.macros import MACROS
 from agent.network.firewall.model import (
     MAX_COMMENT_CHARACTERS,
     Rule,
@@ -28,24 +29,6 @@ OPTIONS = {
     "destination": "dest",
     "interface": "iface",
     "comment": "comment",
-}
-# The protocol and the ports of each macro.
-MACROS = {
-    "HTTP": ("tcp", "80"),
-    "HTTPS": ("tcp", "443"),
-    "IMAPS": ("tcp", "993"),
-    "LDAP": ("tcp", "389"),
-    "LDAPS": ("tcp", "636"),
-    "MySQL": ("tcp", "3306"),
-    "NTP": ("udp", "123"),
-    "Ping": ("icmp", ""),
-    "PostgreSQL": ("tcp", "5432"),
-    "RDP": ("tcp", "3389"),
-    "SMTP": ("tcp", "25"),
-    "SMTPS": ("tcp", "465"),
-    "SSH": ("tcp", "22"),
-    "Submission": ("tcp", "587"),
-    "Web": ("tcp", "80,443"),
 }
 
 

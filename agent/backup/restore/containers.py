@@ -14,7 +14,6 @@ from agent.core.operation import Plan
 from agent.core.progress import report_note, warn
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.identity import with_identity
-from agent.definitions.guest_model.isolation import disconnect_container
 from agent.definitions.lxc import query
 from agent.definitions.lxc.grants import with_grants
 from agent.definitions.lxc.model import (
@@ -24,7 +23,7 @@ from agent.definitions.lxc.model import (
     ContainerStorage,
 )
 from agent.guests.container.grants import select_restorable_grants
-from agent.guests.networking import describe_disconnected
+from agent.guests.networking import disconnect_container_copy
 from agent.node import config
 
 # Restores a container with these disks and this configuration.
@@ -85,7 +84,5 @@ def _make_config(
         new = ContainerConfig(containers.make_copy_config(new.text, query.generate_mac))
     new = changes.edit_container(new)
     if backup.is_copy(name) and not changes.connect:
-        for line in describe_disconnected(name, new):
-            report_note(line)
-        new = disconnect_container(new)
+        new = disconnect_container_copy(name, new)
     return with_identity(new, backup.restored_as or str(uuid4()))

@@ -13,13 +13,11 @@ from agent.backup.restore.model import RestoreChanges
 from agent.backup.restore.source import Source
 from agent.backup.restore.storages import find_vm_storage
 from agent.core.command_plan import Command
-from agent.core.progress import report_note
 from agent.definitions.guest_model.disks import list_disks, with_cache_mode
-from agent.definitions.guest_model.isolation import disconnect
 from agent.definitions.guest_model.vm import Vm
 from agent.definitions.identity import read_all_definitions
 from agent.definitions.keys import make_guest_key
-from agent.guests.networking import describe_disconnected
+from agent.guests.networking import disconnect_vm_copy
 from agent.guests.vm.disks.ownership import name_disk
 from agent.guests.vm.model import VolumeNaming
 from agent.node import config
@@ -77,9 +75,7 @@ def prepare_vm(
         vm = with_cache_mode(vm, target, direct=False)
     vm = changes.edit_vm(vm)
     if is_copy and not changes.connect:
-        for line in describe_disconnected(name, vm):
-            report_note(line)
-        vm = disconnect(vm)
+        vm = disconnect_vm_copy(vm)
     steps = {volume: tuple(fills[target](volume)) for target, volume in volumes.items()}
     return VmRestore(steps, replace(restored, xml=vm.xml))
 

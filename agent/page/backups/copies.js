@@ -27,3 +27,9 @@ export async function restoreCopy(kind, request, isolate, options) {
             await call("container.nic.set", { name, nic: nic.id, addresses: ["dhcp"] }, options);
     }
 }
+
+/** @type {Field} */
+export const connectField = {
+    name: "connect", type: "checkbox", label: "Connect the copy's network interfaces",
+    help: "A copy has the same IP addresses as its original, so the two must not be connected together.",
+};

@@ -1,5 +1,6 @@
 /* A guest from another system's backup, export or disk image. */
 
+import { connectField } from "../backups/copies.js";
 import { nodes } from "../core/cluster.js";
 import { h } from "../core/dom.js";
 import { call } from "../core/service.js";
@@ -74,6 +75,8 @@ export const importForm = choices => ({
             { ...newNameField(), required: values.new_identity, placeholder: "As in the source", half: true },
             bridgeField(offer, undefined, { value: undefined, required: false, placeholder: "As in the source" }),
             { name: "new_identity", label: "Import as a copy, with a new UUID and new MAC addresses", type: "checkbox", sets: ["as"] },
+            values.new_identity && connectField,
+            { name: "start_at_boot", label: "Start it when its node boots", type: "checkbox", advanced: true },
             choice("disk_bus", "Disk bus", ["virtio", "scsi", "sata", "ide"]), choice("firmware", "Firmware", ["bios", "uefi"]),
             { name: "number", label: "VMID", type: "number", min: 100, placeholder: "As in the source, if that is free", advanced: true },
             { name: "system", label: "ID of the VM in an OVF file that has several", advanced: true },

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from agent.configuration import read_section
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.definitions.guest_model.container import ContainerConfig
@@ -12,6 +13,7 @@ from agent.definitions.lxc import query
 from agent.definitions.lxc.model import FIRST_ID, LXC_DIR
 from agent.importing.operations import import_guest
 from agent.importing.request import ImportRequest
+from agent.network.firewall.section import SECTION as FIREWALL
 from agent.node import config
 from tests.foreign_guests import PROXMOX_CONTAINER, make_tar
 from tests.unit.agent.importing.conftest import SETTINGS
@@ -69,6 +71,20 @@ def test_container_keeps_its_files_and_nics(tmp_path):
     assert [entry.split()[1] for entry in values["lxc.mount.entry"]] == ["srv"]
     with pytest.raises(SlipwayError, match="already has the MAC"):
         import_guest(ImportRequest(file=archive, name="other"))
+
+
+def test_a_copy_has_its_firewall_rules_but_no_link_and_no_autostart(tmp_path):
+    settings = b"onboot: 1\nnet0: bridge=vmbr0\nnet3: bridge=vmbr1,firewall=1"
+    rules = b"[OPTIONS]\nenable: 1\n[RULES]\nIN SSH(ACCEPT) -i net3"
+    path = tmp_path / "backup"
+    path.write_bytes(make_tar({"./etc/vzdump/pct.conf": settings, "./etc/vzdump/pct.fw": rules}))
+    result = import_guest(ImportRequest(file=path, name="guarded", new_identity=True))
+    assert not result.left_out and "slipway firewall enable" in str(result.warnings)
+    entry = read_section(FIREWALL).guest["guarded"]
+    assert entry.enabled and entry.unfiltered_nics == ("net0",)
+    assert [(each.ports, each.interface) for each in entry.rule] == [(("22",), "net1")]
+    text = (LXC_DIR / "guarded/config").read_text()
+    assert "lxc.net.1.type" in text and "vmbr" not in text and "lxc.start.auto = 1" not in text
 
 
 def test_container_without_nics_or_cpu_limit(tmp_path):

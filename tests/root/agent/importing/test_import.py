@@ -10,15 +10,18 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import main
+from agent.configuration import read_section
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.definitions.guest_model import firmware
+from agent.definitions.guest_model.nics import list_nics
 from agent.definitions.guest_model.parts import DeviceKind
 from agent.definitions.guest_model.vm import Vm
 from agent.importing.operations import import_guest
 from agent.importing.request import ImportRequest
+from agent.network.firewall.section import SECTION as FIREWALL
 from agent.node import config, hypervisor
-from tests.foreign_guests import PROXMOX_VM, VMX, make_ovf, make_tar, make_vma
+from tests.foreign_guests import PROXMOX_VM, VMX, make_ovf, make_tar, make_vma, make_vma_header
 from tests.unit.agent.guests.images.samples import make_image
 
 DISK = random.Random(1).randbytes(300_000).ljust(900_000, b"\0").ljust(1 << 20, b"x")
@@ -65,7 +68,27 @@ def test_backup_is_imported_only_if_it_is_complete(node, tmp_path, program):
     assert import_file(tmp_path / "backup", packed).name == "shop"
     assert read_disks("shop", tmp_path) == [DISK]
     (vm,) = hypervisor.list_domain_definitions()
-    assert (vm.active, vm.autostart) == (False, True)
+    assert (vm.active, vm.autostart) == (False, False)
+
+
+def test_only_the_request_starts_a_guest_at_boot_or_connects_a_copy(node, tmp_path):
+    path, copy = tmp_path / "backup", {"new_identity": True}
+    assert any("--start-at-boot" in each for each in import_file(path, BACKUP).warnings)
+    import_file(path, name="copy", **copy)
+    import_file(path, name="asked", connect=True, start_at_boot=True, **copy)
+    assert [x.name for x in hypervisor.list_domain_definitions() if x.autostart] == ["asked"]
+    links = [list_nics(read_vm(name))[0].connected for name in ("shop", "copy", "asked")]
+    assert links == [True, False, True]
+
+
+def test_a_vm_keeps_its_firewall_rules(node, tmp_path):
+    files = {
+        "qemu-server.conf": b"name: guarded\nnet1: virtio,bridge=vmbr0,firewall=1",
+        "qemu-server.fw": b"[OPTIONS]\nenable: 1\n[RULES]\nIN ACCEPT -i net1 -p tcp -dport 80",
+    }
+    assert not import_file(tmp_path / "backup", make_vma_header(files, {})).left_out
+    entry = read_section(FIREWALL).guest["guarded"]
+    assert entry.enabled and [(x.ports, x.interface) for x in entry.rule] == [(("80",), "net1")]
 
 
 def test_read_only_disk_is_deleted_with_its_vm(node, tmp_path):

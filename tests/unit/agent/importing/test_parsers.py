@@ -63,7 +63,7 @@ def test_proxmox_vm_keeps_its_settings_and_names_the_others():
     assert vm.left_out == [
         *("the section [before]", "the CPU flag +hv-evmcs", "the medium in ide2"),
         *("scsi3 (the disk is not in the backup)", "args", "hostpci0", "serial1"),
-        *("scsi0.iothread", "net0.firewall"),
+        "scsi0.iothread",
     ]
     metadata = read_metadata(render(vm))
     assert (metadata.description, metadata.tags) == ("The shop: <b>& more</b>", ("prod", "web"))
