@@ -73,4 +73,13 @@ class Server:
         self.do(lambda db: buttons.apply_to_selected(db, button, [machine], "192.0.2.9"))
 
 
+def read_schema(store: StateDatabase) -> dict[str, list]:
+    """The columns of every table and index."""
+    named = store.reader.execute("SELECT type, name FROM sqlite_schema WHERE sql IS NOT NULL")
+    return {
+        name: list(map(tuple, store.reader.execute(f"PRAGMA {kind}_info({name})")))
+        for kind, name in named.fetchall()
+    }
+
+
 Make = Callable[..., Server]

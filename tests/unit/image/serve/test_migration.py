@@ -11,8 +11,7 @@ import pytest
 from image.serve import machines
 from image.serve.states import MachineStatus
 from tests.places import DATA
-from tests.unit.image.serve.server import Make, Server
-from tests.unit.image.serve.test_store import read_schema
+from tests.unit.image.serve.server import Make, Server, read_schema
 
 # What happened to each machine in 0.4.0, and its state, node and pending erasure now.
 MACHINES = {

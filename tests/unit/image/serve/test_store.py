@@ -13,6 +13,7 @@ from image.serve import allocation, machines
 from image.serve.preview import preview_answer
 from image.serve.store import StateDatabase, StoreError
 from tests.places import DATA
+from tests.unit.image.serve.server import read_schema
 from tests.unit.image.serve.site import site
 
 
@@ -70,15 +71,6 @@ def write_old_state(path: Path, version: int) -> None:
             PRAGMA user_version = {version};
             """
         )
-
-
-def read_schema(store: StateDatabase) -> dict[str, list]:
-    """The columns of every table and index."""
-    named = store.reader.execute("SELECT type, name FROM sqlite_schema WHERE sql IS NOT NULL")
-    return {
-        name: list(map(tuple, store.reader.execute(f"PRAGMA {kind}_info({name})")))
-        for kind, name in named.fetchall()
-    }
 
 
 @pytest.mark.parametrize("version", [1, 2])
