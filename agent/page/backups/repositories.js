@@ -8,7 +8,7 @@ import { listPools, newNameField, poolField, queryOffer, storageField } from "..
 import { card, emptyState, failure, label, link, loaded, stack } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { deleteBackupForm, parseGuestKey } from "../storage/contents.js";
-import { isolationField, restoreCopy } from "./copies.js";
+import { connectField } from "./copies.js";
 import { browseFiles } from "./files.js";
 import {
     PERIODS, addRepositoryForm, editRepositoryForm, maintainRepositoryForm, removeRepositoryForm, repairRepositoryForm, verifyRepositoryForm,
@@ -34,17 +34,17 @@ export function editBackupForm({ node, storage, guest: key, name: when, ...backu
 /* This also restores a guest that no longer exists. */
 export function restoreBackupForm(backup, members, offerOn, pools, isTaken) {
     const { kind, name: guest } = parseGuestKey(backup.guest);
-    const request = ({ node: _node, isolate: _isolate, ...values }) => ({ guest, target: backup.storage, time: backup.name, ...values });
+    const request = ({ node: _node, ...values }) => ({ guest, target: backup.storage, time: backup.name, ...values });
     return {
         title: `Restore ${guest}`, submit: "Restore", success: ({ name }) => `Restored ${name}`, operation: "backup.restore", node: ({ node = backup.node }) => node,
-        text: `The backup of ${time(backup.created)} is restored, and is not started. Under another name, the guest gets new MAC addresses.`,
+        text: `The backup of ${time(backup.created)} is restored, and is not started. Under another name, the guest gets new MAC addresses and is disconnected.`,
         fields: ({ node = backup.node }) => [
             { ...newNameField(), value: isTaken ? `${guest}-restored` : guest },
             members.length > 1 && { name: "node", label: "Node", type: "select", options: members, value: backup.node, required: true, half: true },
-            storageField(offerOn(node), kind, { required: false, placeholder: "Default", half: true }),
-            poolField(pools()), isTaken && isolationField(kind),
+            storageField(offerOn(node), kind, { required: false, placeholder: "As in the backup", half: true }),
+            poolField(pools()), isTaken && connectField,
         ],
-        request, run: (values, options) => restoreCopy(kind, request(values), values.isolate, { ...options, node: values.node ?? backup.node }),
+        request,
     };
 }
 

@@ -1,6 +1,6 @@
 /* A guest's backups in the storages and repositories, and their restore. */
 
-import { isolationField, restoreCopy } from "../backups/copies.js";
+import { connectField } from "../backups/copies.js";
 import { browseFiles } from "../backups/files.js";
 import { formItem } from "../cluster/controls.js";
 import { nodes } from "../core/cluster.js";
@@ -12,7 +12,6 @@ import { describeBackup, editBackupForm } from "../backups/repositories.js";
 import { card, failure, link, loaded, spinner } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { formButton, guestStep, isActive, menuColumn } from "./controls.js";
-import { queryDisks } from "./disks.js";
 import { listPools, newNameField, offerOf, poolField, proposeStorage, queryOffer, storageField } from "./fields.js";
 import { thenGo } from "./lifecycle.js";
 
@@ -32,31 +31,26 @@ export const backupForm = ({ name }, offer) => ({
     request: ({ target, keep }) => ({ guests: [name], target, keep }),
 });
 
-function copyRequest(guest, backup, { isolate: _isolate, ...values }) {
-    return { guest: guest.name, target: backup.storage, time: backup.name, ...values };
-}
-
-/* `backup` is an item of storage.contents with its `node` and `storage`. `usual` is the storage of the guest's first disk. */
-export const restoreCopyForm = (guest, backup, offer, usual, pools) => ({
+/* `backup` is an item of storage.contents with its `node` and `storage`. */
+export const restoreCopyForm = (guest, backup, offer, pools) => ({
     title: `Restore ${guest.name} as a new guest`, submit: "Restore", success: ({ name }) => `Restored ${name}`,
-    text: `The backup of ${time(backup.created)} is restored on ${backup.node} with new MAC addresses, and is not started.`,
+    text: `The backup of ${time(backup.created)} is restored on ${backup.node} with new MAC addresses. The copy is disconnected, and is not started.`,
     operation: "backup.restore", node: backup.node,
     fields: () => [
         { ...newNameField(), value: `${guest.name}-restored` },
-        storageField(offer(), guest.kind, guest.kind === "vm" ? { value: usual } : { required: false, placeholder: "As in the backup" }),
-        poolField(pools()), isolationField(guest.kind),
+        storageField(offer(), guest.kind, { required: false, placeholder: "As in the backup" }),
+        poolField(pools()), connectField,
     ],
-    request: values => copyRequest(guest, backup, values),
-    run: (values, options) => restoreCopy(guest.kind, copyRequest(guest, backup, values), values.isolate, { ...options, node: backup.node }),
+    request: values => ({ guest: guest.name, target: backup.storage, time: backup.name, ...values }),
     done: thenGo(({ name }) => ["guests", guest.kind, name]),
 });
 
 export const replaceForm = (guest, backup, offer) => ({
     title: `Restore ${guest.name} from its backup?`, submit: "Restore", confirm: guest.name, success: `Restored ${guest.name}`,
-    text: "The backup is first restored as a temporary copy, to verify it. The storage needs room for that copy. The restored guest is not started.",
+    text: "The backup is restored beside the current disks, so the storage needs room for both. The restored guest is not started.",
     danger: `${guest.name} will be ${isActive(guest) ? "shut down and " : ""}replaced with the backup of ${time(backup.created)}. ` +
-        "Its current disks and snapshots will be deleted.",
-    fields: () => [storageField(offer(), guest.kind, { required: false, placeholder: "The guest's own" })],
+        "Its snapshots and the disks that the backup replaces will be deleted. Other disks are kept, detached.",
+    fields: () => [storageField(offer(), guest.kind, { required: false, placeholder: "Each disk's own" })],
     steps: ({ storage }) => [
         isActive(guest) && guestStep(guest, "stop"),
         {
@@ -83,7 +77,7 @@ function readBackups(guest, offer) {
     };
 }
 
-function backupTable(guest, { rows, errors, loading }, usual, mayReplace) {
+function backupTable(guest, { rows, errors, loading }, mayReplace) {
     const key = backup => `backup-${backup.storage}-${backup.shared ? "" : `${backup.node}-`}${backup.name}`;
     return [errors.map(error => failure(error, "warning")), table({
         id: "backups", label: "Backups", rows, key, sort: "Time", descending: true, empty: loading ? spinner() : "The storages have no backups of this guest.",
@@ -94,7 +88,7 @@ function backupTable(guest, { rows, errors, loading }, usual, mayReplace) {
             rows.some(backup => backup.label.notes || backup.protected) && { title: "Notes", cell: describeBackup },
             menuColumn(guest, key, backup => `the backup of ${time(backup.created)}`, backup => [
                 mayReplace && backup.node === guest.node && formItem("restore", "Restore", () => replaceForm(guest, backup, offerOf(guest))),
-                mayOnAnyPool("administrator") && formItem("copy", "Restore as a new guest", () => restoreCopyForm(guest, backup, offerOf(backup), usual, listPools)),
+                mayOnAnyPool("administrator") && formItem("copy", "Restore as a new guest", () => restoreCopyForm(guest, backup, offerOf(backup), listPools)),
                 backup.isRepository && may("administrator") && formItem("files", "Single files", () => browseFiles(parseGuestKey(backup.guest).name, backup)),
                 backup.isRepository && formItem("edit", "Edit", () => editBackupForm(backup)),
                 !backup.protected && formItem("delete", "Delete", () => deleteBackupForm(backup, backup), true),
@@ -104,11 +98,10 @@ function backupTable(guest, { rows, errors, loading }, usual, mayReplace) {
 }
 
 export function backupsTab(guest, settings) {
-    const usual = queryDisks(guest, settings.value).value?.[0]?.storage || undefined;
     const mayReplace = settings.value?.metadata.protected === false;
     const actions = [
         may("viewer") && link("Backup jobs", ["backups", "jobs"]), formButton(guest, "backups-add", "Back up now", () => backupForm(guest, offerOf(guest))),
     ];
     return card({ title: "Backups", actions },
-                loaded(queryOffer(guest.node), offer => backupTable(guest, readBackups(guest, offer), usual, mayReplace)));
+                loaded(queryOffer(guest.node), offer => backupTable(guest, readBackups(guest, offer), mayReplace)));
 }

@@ -34,7 +34,7 @@ export function nicForm(guest, nic, offer, hasAddresses) {
             number("rate", "Rate limit in Mbit/s", "None"), number("mtu", "MTU", "Like the network"),
         ],
         steps(values, changed) {
-            const settings = toSettings(guest.kind, values, nic ? changed : { ...changed, bridge: values.bridge });
+            const settings = toSettings(guest.kind, values, nic?.bridge ? changed : { ...changed, bridge: values.bridge });
             const request = { ...nic && { nic: nic.id }, ...isVm ? { settings } : settings };
             return [guestStep(guest, nic ? "nic.set" : "nic.add", request)];
         },

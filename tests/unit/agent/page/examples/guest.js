@@ -68,7 +68,7 @@ export default [
     [dnsForm, [CONTAINER, CLOUD_INIT], { nameservers: "", search_domains: "example.org" }],
     [backupForm, [VM, offer], {}],
     [backupForm, [VM, offer], { target: "local", keep: "3" }],
-    [restoreCopyForm, [VM, BACKUP, offer, "local", pools], { pool: "shop" }],
+    [restoreCopyForm, [VM, BACKUP, offer, pools], { pool: "shop", connect: true }],
     [addHaForm, [VM, ["east"]], { group: "east", failback: true, max_restarts: "0" }],
     [editHaForm, [{ ...VM, ha: HA }, ["east"]], { group: "", failback: false, max_restarts: "" }],
     [removeHaForm, [VM], {}],
