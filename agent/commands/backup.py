@@ -154,8 +154,9 @@ def _add_replace(actions: Subcommands) -> None:
         actions,
         "replace",
         "restore a backup over a stopped guest",
-        "Replace a stopped guest with one of its backups. The guest is deleted, with its disks and "
-        "snapshots, only after a temporary copy has been restored from the backup.",
+        "Replace a stopped guest with one of its backups. The backup is restored beside its disks. "
+        "Then its snapshots and the replaced disks are deleted. Disks that the backup lacks are "
+        "kept, detached.",
         "slipway backup replace web --from nas",
     )
     parser.add_argument("guest", metavar="GUEST", help="name of the guest")
@@ -165,7 +166,7 @@ def _add_replace(actions: Subcommands) -> None:
     set_handler(
         parser,
         restore_over_guest,
-        question="Delete the disks and snapshots of {guest}, and restore it from the backup?",
+        question="Restore {guest}, and delete its snapshots and the disks that the backup replaces?",
         report="Replaced guest {guest}.",
     )
 
