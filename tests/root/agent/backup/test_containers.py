@@ -87,6 +87,7 @@ def test_as_many_backups_stay_as_were_asked_for(
         for time in TIMES:
             (folder / time).mkdir(parents=True)
             shutil.copy(LXC_DIR / "mail/config", folder / time)
+            (folder / time / "label.json").write_text(KEEP_ONE.model_dump_json())
     assert executor.back_up_guests(["mail"], tmp_path, Retention(job="", keep=keep)) == ()
     kept = sorted(path.name for path in (tmp_path / "container/mail").iterdir())
     assert kept[:-1] == list(TIMES[3 - stay :]) and kept[-1] > TIMES[-1]

@@ -28,6 +28,7 @@ DISKS = {
     "vdc": ("raw", Path("/var/lib/libvirt/boot/web")),
     "vdd": ("raw", Path("/var/lib/libvirt/device")),
 }
+TANK = DISKS["vdb"][1].parent
 DEVICES = f"""<disk type='file' device='disk'><driver name='qemu' type='qcow2'/>
  <source file='{DISKS["vda"][1]}'/><target dev='vda'/></disk>
 <disk type='volume' device='disk'><driver name='qemu' type='raw'/>
@@ -80,7 +81,7 @@ def clean(lost: Path) -> Iterator[None]:
     yield
     for name in machines():
         run(["virsh", "undefine", name])
-    for disk in images():
+    for disk in (*images(), *TANK.iterdir()):
         disk.unlink()
 
 
@@ -93,11 +94,12 @@ def test_a_lost_machine_comes_back_with_all_its_disks(lost: Path) -> None:
     assert machines() == ["web"]
     listed = run(["virsh", "domblklist", "web"]).stdout
     for target in DISKS:
-        disk = IMAGES / f"web-{target}.qcow2"
+        # The last two were in no storage.
+        disk = (TANK if target == "vdb" else IMAGES) / f"web-{target}.qcow2"
         assert str(disk) in listed
         run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", disk, lost / target])
         assert disk.stat().st_blocks * 512 < 4 << 20
-    assert len(images()) == len(DISKS)
+    assert len(images()) == len(DISKS) - 1
 
 
 def test_a_backup_with_a_changed_byte_is_not_restored(lost: Path, tmp_path: Path) -> None:
@@ -111,11 +113,10 @@ def test_a_backup_with_a_changed_byte_is_not_restored(lost: Path, tmp_path: Path
 
 
 def test_disks_come_back_to_the_storage_that_is_asked_for(lost: Path) -> None:
-    tank = DISKS["vdb"][1].parent
     restore_folder("web", lost, None, "web", "tank")
     listed = run(["virsh", "domblklist", "web"]).stdout
     for target in DISKS:
-        disk = tank / f"web-{target}.qcow2"
+        disk = TANK / f"web-{target}.qcow2"
         assert str(disk) in listed
         run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", disk, lost / target])
         disk.unlink()
@@ -168,7 +169,7 @@ def test_a_machine_that_is_there_is_not_restored_over(lost: Path) -> None:
         restore_folder("web", lost, None, "web")
     # Only its disk is left, under the name that a restored one would get.
     run(["virsh", "undefine", "web"])
-    left = IMAGES / "web-vdb.qcow2"
+    left = TANK / "web-vdb.qcow2"
     left.write_text("the only copy")
     restore_folder("web", lost, None, "web")
     assert "/web-vdb-2.qcow2" in run(["virsh", "domblklist", "web"]).stdout
