@@ -42,7 +42,8 @@ def list_repositories() -> list[ListedRepository]:
     found = []
     for name, each in sorted(read_section(SECTION).items()):
         node, state = "", RepositoryState()
-        tests, scheduled = ResultsByGuest(), ResultsByGuest()
+        tests: ResultsByGuest = {}
+        scheduled: ResultsByGuest = {}
         with suppress(SlipwayError):
             state = read_state(name)
             tests, scheduled = read_results(name, each)
