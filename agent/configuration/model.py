@@ -78,6 +78,9 @@ class Section(Generic[T]):
         confirm_within: `confirm_within(old, new)` returns the seconds after which every node
             reverts this change unless `confirm_section` is called, or 0 if it needs no
             confirmation. Until then, the section accepts only the change back to `old`.
+        complete: `complete(current, given)` returns the value from a user's file, with the settings
+            decided that it leaves out and whose stored default does not apply to files.
+        spell_out: `spell_out(value, data)` adds to an export what `complete` would get wrong.
         table: The key of a table without secrets that has an entry for each guest; see
             agent.configuration.large_sections.
         version: A release raises it to make every node run `take_over` once more.
@@ -94,6 +97,8 @@ class Section(Generic[T]):
     records: ReleasedRecords[T] | None = None
     confirm_within: Callable[[T, T], int] | None = None
     check_references: Callable[[T, T, SectionReader], Iterable[str]] | None = None
+    complete: Callable[[T, T], T] = lambda _current, given: given
+    spell_out: Callable[[T, Any], Any] = lambda _value, data: data
     table: str = ""
     version: int = 1
     has_own_settings: Callable[[], bool] = bool

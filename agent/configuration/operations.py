@@ -91,9 +91,8 @@ def export_configuration(request: ExportRequest) -> str:
     """Return the configuration as TOML, with a placeholder for each secret."""
     known, snapshot = load_sections(), read_snapshot()
     sections = [_find_section(known, name) for name in request.sections or known]
-    return format_document(
-        {x.name: dump_value(x, read_with_own_settings(x, snapshot)) for x in sections}
-    )
+    values = {x: read_with_own_settings(x, snapshot) for x in sections}
+    return format_document({x.name: x.spell_out(v, dump_value(x, v)) for x, v in values.items()})
 
 
 @operation("config.apply", role=Role.ADMINISTRATOR, changes=True)

@@ -55,9 +55,10 @@ class ConfigurationFile:
                 problems.append(((name,), f"is not one of the sections {', '.join(sections)}"))
                 continue
             section = sections[name]
-            data = _restore_secrets(given, dump_value(section, read_current(section)))
+            current = read_current(section)
+            data = _restore_secrets(given, dump_value(section, current))
             try:
-                values[section] = section.adapter.validate_python(data)
+                values[section] = section.complete(current, section.adapter.validate_python(data))
             except ValidationError as error:
                 problems += [_explain(name, given, x) for x in error.errors(include_input=False)]
             else:

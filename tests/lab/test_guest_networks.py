@@ -125,8 +125,8 @@ def test_slipways_firewall_with_real_guests(host: Host, other: list[str]) -> Non
     other.append("walled")
     host.guests.create("walled", "size=0.25", network="bridge=lab")
     containers.create("inside", *LIMITS, "--bridge", "lab")
-    slipway("firewall guest walled")
-    slipway("firewall guest inside")
+    slipway("firewall guest walled --policy-in drop")
+    slipway("firewall guest inside --policy-in drop")
     host.run("sh", "-c", "slipway firewall enable && slipway firewall confirm", limit=600)
     try:
         host.guests.virsh("destroy", "walled")

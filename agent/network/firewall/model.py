@@ -227,6 +227,7 @@ class GuestFirewall(Table):
     """The firewall of a VM or container.
 
     Attributes:
+        policy_in: Its default here is that of stored entries; see `incoming_policy` for new ones.
         mac_filter: Each NIC may send only from its own MAC address.
         addresses: The only IP addresses from which the guest may send; empty for all.
         router: The guest may send DHCP replies and router advertisements.

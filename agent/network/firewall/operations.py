@@ -27,10 +27,11 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.lock import file_lock
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Request, Secret, operation
-from agent.core.progress import warn
+from agent.core.progress import report_note, warn
 from agent.core.request_fields import Option
 from agent.definitions.guest_model.vm import Vm
 from agent.network.firewall import enforcement, plan, query
+from agent.network.firewall.incoming_policy import list_newly_dropping
 from agent.network.firewall.model import (
     Addresses,
     Comment,
@@ -129,7 +130,11 @@ class SetGuestRequest(ChangeRequest):
     name: GuestName
     enabled: Annotated[bool | None, Option("filter this guest")] = None
     policy_in: Annotated[
-        Policy | None, Option("action for incoming traffic that no rule matches", parse=str.lower)
+        Policy | None,
+        Option(
+            "action for other incoming traffic; by default, drop once a rule accepts some",
+            parse=str.lower,
+        ),
     ] = None
     policy_out: Annotated[
         Policy | None, Option("action for outgoing traffic that no rule matches", parse=str.lower)
@@ -294,8 +299,11 @@ def _change(
     verb: str = "change",
 ) -> Change:
     summary = f"{verb} the firewall settings of {plan.describe_entry(level, name)}"
+    before = read_section(SECTION)
     change = change_section(SECTION, edit, dry_run=request.dry_run, summary=summary)
     config = read_section(SECTION)
+    if names := ", ".join(list_newly_dropping(before, config)):
+        report_note(f"Incoming traffic that no rule accepts is now dropped for: {names}")
     if level == "pool" and name in config.pool and name not in read_section(ACCESS).pools:
         warn(f"there is no pool {name} yet, so its settings have no effect")
     if not request.dry_run and level in ("node", "guest") and name in getattr(config, level):

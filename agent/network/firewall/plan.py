@@ -10,6 +10,7 @@ from typing import Any, Literal
 from pydantic import ValidationError
 
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.network.firewall.incoming_policy import as_automatic, as_chosen, settle_policies
 from agent.network.firewall.model import (
     AddressSet,
     FirewallConfig,
@@ -24,8 +25,8 @@ from agent.network.firewall.model import (
 Level = Literal["cluster", "node", "guest", "pool", "group", "address_set"]
 _EMPTY: dict[Level, Table] = {
     "node": NodeFirewall(),
-    "guest": GuestFirewall(),
-    "pool": GuestFirewall(),
+    "guest": as_automatic(GuestFirewall()),
+    "pool": as_automatic(GuestFirewall()),
     "group": SecurityGroup(),
     "address_set": AddressSet(),
 }
@@ -43,7 +44,11 @@ def update(
     entry = _find(config, level, name).model_copy(update=values)
     if isinstance(entry, FirewallConfig):
         return entry
-    return config.model_copy(update={level: {**getattr(config, level), name: entry}})
+    # A whole entry brings its own mark.
+    if "policy_in" in values and "spellings" not in values:
+        entry = as_chosen(entry)
+    entries = {**getattr(config, level), name: entry}
+    return settle_policies(config.model_copy(update={level: entries}))
 
 
 def remove(config: FirewallConfig, level: Level, name: str) -> FirewallConfig:
@@ -91,7 +96,10 @@ def digest_entry(config: FirewallConfig, level: Level, name: str) -> str:
 def replace_entry(
     config: FirewallConfig, level: Level, name: str, values: Mapping[str, Any] | None, digest: str
 ) -> FirewallConfig:
-    """Give an entry's fields values in JSON form, or remove it. Raises SlipwayError."""
+    """Give an entry's fields values in JSON form, or remove it. Raises SlipwayError.
+
+    A new entry drops incoming traffic once it is enabled, as the clients of Proxmox VE expect.
+    """
     if digest != digest_entry(config, level, name):
         raise SlipwayError(
             f"the firewall of {describe_entry(level, name)} has changed meanwhile",
@@ -101,11 +109,14 @@ def replace_entry(
     if values is None and level != "cluster":
         return remove(config, level, name)
     before = _find(config, level, name)
+    if level in ("guest", "pool") and name not in getattr(config, level):
+        before = GuestFirewall()
     try:
         entry = type(before).model_validate({**dict(before), **(values or {})})
     except ValidationError as error:
         reason = error.errors()[0]["msg"].removeprefix("Value error, ")
         raise SlipwayError(reason, code=ErrorCode.INVALID) from None
+    entry = as_chosen(entry) if "policy_in" in (values or {}) else entry
     return update(config, level, name, dict(entry))
 
 

@@ -10,6 +10,7 @@ from agent.core.progress import warn
 from agent.network.firewall import enforcement
 from agent.network.firewall.confirmation import CONFIRM_SECONDS, could_lock_out
 from agent.network.firewall.enforcement import apply_firewall
+from agent.network.firewall.incoming_policy import complete_policies, spell_out_policies
 from agent.network.firewall.model import FirewallConfig
 from agent.runtime.dispatch.operations import (
     FIREWALL_EXCEPTIONS,
@@ -41,6 +42,8 @@ SECTION = Section(
     default=FirewallConfig(),
     apply=apply_firewall,
     check=_check_members,
+    complete=complete_policies,
+    spell_out=spell_out_policies,
     table="guest",
     confirm_within=lambda old, new: CONFIRM_SECONDS if could_lock_out(old, new) else 0,
 )

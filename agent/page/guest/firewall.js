@@ -7,18 +7,21 @@ import { alert, card, facts, label, link, loaded, quiet } from "../widgets/basic
 import { yesNo } from "./controls.js";
 
 const POLICIES = ["drop", "accept"];
-const DEFAULTS = { enabled: true, policy_in: "drop", policy_out: "accept", mac_filter: true, addresses: [], router: false, dhcp: true, unfiltered_nics: [] };
+const DEFAULTS = { enabled: true, policy_out: "accept", mac_filter: true, addresses: [], router: false, dhcp: true, unfiltered_nics: [] };
+const AUTOMATIC = "drop once a rule accepts traffic";
+const isAutomatic = entry => entry.policy_in === "accept" && Boolean(entry.spellings?.["policy-in"]);
 
 /* `current` is undefined if the guest has no firewall yet. */
 export function guestFirewallForm({ name }, current) {
     const start = current ?? DEFAULTS;
-    const policy = (key, text) => ({ name: key, label: text, type: "select", options: [...new Set([...POLICIES, start[key]])], value: start[key], required: true, half: true });
+    const policy = (key, text) => ({ name: key, label: text, type: "select", options: POLICIES, value: start[key], required: true, half: true });
+    const automatic = (!current || isAutomatic(current)) && { value: undefined, required: false, placeholder: AUTOMATIC };
     return {
         title: `${current ? "Edit" : "Set up"} the firewall of ${name}`, edit: Boolean(current), success: "Saved the firewall", operation: "firewall.guest",
         text: "A policy decides about the traffic that no rule matches.",
         fields: [
             { name: "enabled", label: "Filter the guest's traffic", type: "checkbox", value: start.enabled },
-            policy("policy_in", "Incoming policy"), policy("policy_out", "Outgoing policy"),
+            { ...policy("policy_in", "Incoming policy"), ...automatic }, policy("policy_out", "Outgoing policy"),
             { name: "addresses", label: "Permitted source addresses", type: "list", value: start.addresses, placeholder: "Any", help: ADDRESSES_HELP, advanced: true },
             { name: "mac_filter", label: "Drop frames from other MAC addresses than its own", type: "checkbox", value: start.mac_filter, advanced: true },
             { name: "router", label: "Permit DHCP replies and router advertisements", type: "checkbox", value: start.router, advanced: true },
@@ -40,7 +43,7 @@ export function firewallTab(guest) {
             own?.enabled && !settings.enabled && alert("warning", "The cluster's firewall is disabled, so the guest is not filtered", link("Show the cluster's firewall", ["cluster", "firewall"])),
             card({ id: "firewall", title: "Firewall", actions }, own
                 ? facts([
-                    ["State", own.enabled ? label("green", "enabled") : label("grey", "disabled")], ["Incoming policy", own.policy_in], ["Outgoing policy", own.policy_out],
+                    ["State", own.enabled ? label("green", "enabled") : label("grey", "disabled")], ["Incoming policy", isAutomatic(own) ? AUTOMATIC : own.policy_in], ["Outgoing policy", own.policy_out],
                     ["MAC filter", yesNo(own.mac_filter)], ["Source addresses", own.addresses.join(", ") || "any"],
                     ["DHCP needs no rules", yesNo(own.dhcp ?? true)], ["Unfiltered NICs", own.unfiltered_nics?.join(", ") || "none"],
                 ])

@@ -156,9 +156,11 @@ def test_a_vms_rules_change_while_it_runs(stations):
     node, guest, _ = stations
     firewall("guest web --no-stateful", "enable", "confirm")
     start_vm(guest)
-    assert node.is_blocked(guest, 80)
+    firewall("rule add drop --guest web --direction out --protocol tcp --ports 25")
+    node.connect(guest, 82)
     firewall("rule add accept --guest web --protocol tcp --ports 80")
     node.connect(guest, 80)
+    assert node.is_blocked(guest, 83)
     firewall("rule add drop --guest web --position 1")
     assert node.is_blocked(guest, 80)
     firewall("remove --guest web")
@@ -195,7 +197,7 @@ def test_a_running_container_is_held_to_its_configured_mac_address(stations):
     with init:
         stand_in("lxc-ls", "echo web")
         stand_in("lxc-info", f"echo {init.pid}")
-        firewall("guest web --no-stateful", "enable", "confirm")
+        firewall("guest web --no-stateful --policy-in drop", "enable", "confirm")
     assert guest.is_blocked(other, 80)
     with guest.inside():
         run(["ip", "link", "set", "eth0", "address", guest.mac])
