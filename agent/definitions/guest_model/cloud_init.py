@@ -17,6 +17,7 @@ from agent.definitions.guest_model.cd_drives import with_seed_drive
 from agent.definitions.guest_model.metadata import read_record, with_record
 from agent.definitions.guest_model.nics import list_nics
 from agent.definitions.guest_model.spellings import read_label
+from agent.definitions.guest_model.vendor_data import render_vendor_data
 from agent.definitions.guest_model.vm import Vm
 
 RECORD = "cloud-init"
@@ -145,6 +146,9 @@ def render_seed(vm: Vm, settings: CloudInit) -> dict[str, str]:
     # cloud-init applies most settings only to a new instance, so a change makes it one. An upgrade
     # of Slipway must not, so the same settings must always give this digest.
     digest = hashlib.sha256(json.dumps([vm.uuid, files]).encode()).hexdigest()
+    if "vendor-data" in files:
+        own = {"is_own": bool(settings.vendor_data), "has_user_data": bool(settings.user_data)}
+        files["vendor-data"] = render_vendor_data(vm.uuid, files["vendor-data"], **own)
     # Version 2 cannot express SLAAC for other renderers than netplan.
     has_dns = bool(settings.nameservers or settings.search_domains)
     is_dhcp = not settings.is_static and (has_dns or "slaac" not in settings.addresses)
@@ -173,7 +177,7 @@ def _make_config(vm: Vm, settings: CloudInit) -> dict[str, Any]:
         config["package_upgrade"] = True
     if not settings.user_data:
         # Each new instance would get new SSH host keys, but only a clone needs them. The user's own
-        # file could replace this command, so cloud-init's default applies then.
+        # file could replace this command, so a hook in the vendor-data decides then.
         marker = f"/var/lib/cloud/host-keys-of-{vm.uuid}"
         renew = f"test -e {marker} || {{ rm -f /etc/ssh/ssh_host_*key*; touch {marker}; }}"
         config |= {"ssh_deletekeys": False, "bootcmd": [renew], "runcmd": [_INSTALL_SERVICES]}

@@ -7,9 +7,9 @@ import re
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.toml_errors import explain_syntax
+from agent.definitions.guest_model.vendor_data import MIME_HEADERS
 
 CLOUD_CONFIG = "#cloud-config"
-MIME_HEADERS = ("content-type:", "mime-version:")
 # cloud-init and Cloudbase-Init ignore user-data that begins otherwise.
 HEADERS = (
     *("#cloud-", "#!", "#include", "#part-handler", "## template:", *MIME_HEADERS),

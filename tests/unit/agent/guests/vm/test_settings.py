@@ -81,7 +81,7 @@ def test_own_user_data_is_unchanged_hidden_and_limited():
     vm = cloud_init.with_values(CLOUD, {"user_data": "#!/bin/sh\necho '<secret>'\n"})
     files = render_seed(vm, read_cloud_init(vm))
     assert files["user-data"] == "#!/bin/sh\necho '<secret>'\n" and "ann" in files["vendor-data"]
-    assert "ssh_deletekeys" not in files["vendor-data"] and "secret" not in vm.without_secrets().xml
+    assert "secret" not in files["vendor-data"] and "secret" not in vm.without_secrets().xml
     with pytest.raises(SlipwayError, match="exceed 16 KiB"):
         with_cloud_init(vm, CloudInit(user_data="#" * 16384))
     with pytest.raises(SlipwayError, match="must begin with"):
