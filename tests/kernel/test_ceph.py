@@ -46,6 +46,7 @@ def test_containers_on_two_nodes_share_a_directory_on_cephfs():
     create += f" --bind {FILES}/shared:/srv"
     add_storage("cephfs")
     assert sh(f"mkdir {FILES}/shared; findmnt --noheadings --output FSTYPE {FILES}") == "ceph"
+    sh(f"chown 1000000000:1000000000 {FILES}/shared")
     slipway(create)
     inside("sharing", "echo from node1 >/srv/note")
     on_node2(add_storage, "cephfs")

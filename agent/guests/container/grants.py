@@ -56,7 +56,9 @@ def check_grant(grant: Grant) -> None:
     """Raise SlipwayError unless this node has the directory or device, and may give it away."""
     if grant.kind == "bind":
         path = directories.find_directory(grant.source)
-        directories.describe_handover(path, read_only=grant.read_only)
+        directories.warn_unless_writable(
+            path, read_only=grant.read_only, user=grant.user, group=grant.group
+        )
     else:
         list(_find_devices(grant))
 

@@ -8,13 +8,14 @@ setuid root for the node's users.
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
 
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.process import run
-from agent.core.progress import report_note
+from agent.core.progress import warn
 from agent.definitions.lxc.model import FIRST_ID, ID_COUNT
 from agent.definitions.mappings import resolve_name
 from agent.guests.images import snippets, store
@@ -76,12 +77,19 @@ def _list_storage_folders() -> list[Path]:
     return [*local, *(MOUNTS / name for name in configured)]
 
 
-def describe_handover(path: Path, *, read_only: bool) -> None:
-    """Report it if `mount_directory` will change a directory's owner."""
-    if not read_only and 0 in (path.stat().st_uid, path.stat().st_gid):
-        report_note(
-            f"Guests cannot write as the node's root, so {path} gets the guest's IDs in place of "
-            "root's at the next start. The files in it keep their owners."
+def warn_unless_writable(
+    path: Path, *, read_only: bool, user: int | None = None, group: int | None = None
+) -> None:
+    """Explain why a guest may be unable to write to a directory, whose owner is never changed."""
+    seen = path.stat()
+    owners = zip((seen.st_uid, seen.st_gid), (user, group))
+    ids = [now or FIRST_ID + (wanted or 0) for now, wanted in owners]
+    # A file server decides by its own rules.
+    is_remote = find_mount(path)[2].startswith(("nfs", "cifs", "smb"))
+    if 0 in (seen.st_uid, seen.st_gid) and not (read_only or is_remote):
+        warn(
+            f"{path} has root as its owner or group, and guests never write as the node's root. "
+            f"To let the guest write to it, run: chown {ids[0]}:{ids[1]} {shlex.quote(str(path))}"
         )
 
 
@@ -107,8 +115,6 @@ def mount_directory(
         source = Path(f"/proc/{os.getpid()}/fd/{opened}")
         if source.readlink() != path:
             raise _refuse(path, "the path has a symbolic link")
-        if not read_only:
-            _hand_over(opened, path, user, group)
         first = place.with_name(f".{place.name}")
         first.mkdir()
         flags = f"nosuid,nodev,{'ro' if read_only else 'rw'}"
@@ -138,17 +144,6 @@ def _move_privately(first: Path, place: Path) -> None:
     run(["mount", "--make-private", first])
     run(["mount", "--bind", first, place])
     run(["umount", first])
-
-
-def _hand_over(opened: int, path: Path, user: int | None, group: int | None) -> None:
-    seen = os.fstat(opened)
-    owners = zip((seen.st_uid, seen.st_gid), (user, group))
-    new = [FIRST_ID + (wanted or 0) if now == 0 else -1 for now, wanted in owners]
-    try:
-        if new != [-1, -1]:
-            os.fchown(opened, *new)
-    except PermissionError:
-        report_note(f"The server of {path} decides whether the guest may write to it.")
 
 
 def _try_mapped(argv: tuple[str | Path, ...]) -> bool:

@@ -51,7 +51,7 @@ def check_new_devices(change: HardwareChange, vm: Vm) -> None:
             _check_usb(name, count)
     for share in map(split_share, sorted(set(change.shares or ()) - set(before.shares))):
         path = directories.find_directory(share.source)
-        directories.describe_handover(path, read_only=share.read_only)
+        directories.warn_unless_writable(path, read_only=share.read_only)
 
 
 def _check_usb(name: str, count: int) -> None:

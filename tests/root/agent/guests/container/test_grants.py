@@ -86,10 +86,14 @@ def test_an_ordinary_user_writes_and_opens_a_device_after_a_restart_and_a_restor
     assert not list((DISKS / f"container-{WEB}/media").glob("*"))
 
 
-def test_the_root_of_a_container_never_writes_as_the_root_of_the_node():
+def test_the_root_of_a_container_never_writes_as_the_root_of_the_node(capsys):
     os.chown(MEDIA, 0, 0)
     (MEDIA / "own").write_text("of the node")
     container(f"{CREATE} --bind {MEDIA}:/media --start")
+    assert (MEDIA.stat().st_uid, MEDIA.stat().st_gid) == (0, 0)
+    assert inside(WEB, "cat /media/own") == "of the node" and not as_user(0, "echo x >/media/new")
+    assert f"run: chown {FIRST_ID}:{FIRST_ID} {MEDIA}" in capsys.readouterr().err
+    os.chown(MEDIA, FIRST_ID, FIRST_ID)
     inside(WEB, "echo x >/media/new")
     assert (MEDIA / "new").stat().st_uid == FIRST_ID
     assert not as_user(0, "echo x >/media/own")
