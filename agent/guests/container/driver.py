@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
@@ -11,6 +12,7 @@ from pathlib import Path
 from agent.cluster import local_daemons
 from agent.core.command_plan import Command, plan_call, plan_described_call, run_plan
 from agent.core.errors import CommandFailed, ContainerError, ErrorCode
+from agent.core.process import run
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.keys import definition_copy_path, make_guest_key
 from agent.definitions.lxc import config, query
@@ -35,6 +37,8 @@ from agent.guests.registration import find_registration
 from agent.guests.vm.definition import plan_publish
 from agent.storage.ceph.availability import check_disks_can_close
 from agent.storage.ceph.model import FILE_FOLDER, POOL
+
+REPEAT_SECONDS = 10.0
 
 
 class _ContainerDriver(Driver):
@@ -129,6 +133,11 @@ def _check_start(name: str, source: Path) -> None:
 
 def _explain_timeout(name: str, seconds: int, stop: Callable[[], object]) -> None:
     """lxc-stop fails without a message."""
+    # An init that has only just started may miss the first request.
+    request = partial(run, ("lxc-stop", "--name", name, "--nowait"), check=False)
+    repetition = threading.Timer(REPEAT_SECONDS, request)
+    repetition.daemon = True
+    repetition.start()
     try:
         stop()
     except CommandFailed as error:
@@ -140,6 +149,8 @@ def _explain_timeout(name: str, seconds: int, stop: Callable[[], object]) -> Non
             f"--timeout, or kill it: slipway container stop {name} --force",
             code=ErrorCode.FAILED,
         ) from error
+    finally:
+        repetition.cancel()
 
 
 DRIVER = _ContainerDriver()

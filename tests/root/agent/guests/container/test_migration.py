@@ -255,6 +255,17 @@ def test_a_slow_container_is_killed_only_on_request(cluster, capsys, monkeypatch
     assert cluster.owner == "node2"
 
 
+def test_an_init_that_misses_the_first_request_is_asked_again(cluster, monkeypatch):
+    monkeypatch.setattr(driver, "REPEAT_SECONDS", 0.5)
+    cluster.create()
+    container(f"stop {WEB}")
+    init = DISKS / f"container-{WEB}/sbin/init"
+    init.write_text(init.read_text().replace("'exit 0' PWR", "'trap exit PWR' PWR; : >/ready"))
+    container(f"start {WEB}")
+    wait_until(init.parent.with_name("ready").exists, 30, "init", pause=0.05)
+    container(f"stop {WEB} --timeout 20")
+
+
 def test_a_command_runs_once_through_ssh(cluster, monkeypatch, capfd):
     cluster.there(container, f"create {WEB} --template tiny --disk 64M --start")
     monkeypatch.setattr(router, "call", lambda x, request, _: cluster.call(x, request, "node2"))
