@@ -1,7 +1,8 @@
 """The record of how a client of the REST API has written a guest's settings. Pure.
 
 Clients compare text, so they must read back what they have written. Only the API interprets the
-record, except that the label is also the host name that cloud-init gives a VM.
+record, except that the label is also the host name that cloud-init gives a VM, and that a container
+of the type `unmanaged` gets no network files.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from agent.definitions.guest_model.vm import Vm
 
 RECORD = "spellings"
 LABEL = "label"
+SYSTEM, UNMANAGED = "ostype", "unmanaged"
 
 
 class Spellings(LenientModel):
@@ -37,6 +39,18 @@ def with_spellings(definition: Definition, changes: Mapping[str, str | None]) ->
     merged = {**read_spellings(definition), **changes}
     texts = {key: text for key, text in merged.items() if text is not None}
     return with_record(definition, RECORD, Spellings(texts=texts))
+
+
+def has_network_files(config: ContainerConfig) -> bool:
+    """Return whether Slipway writes the container's network settings into it."""
+    return read_spellings(config).get(SYSTEM) != UNMANAGED
+
+
+def with_network_files(config: ContainerConfig, wanted: bool | None) -> ContainerConfig:
+    """Change that, unless `wanted` is None."""
+    if wanted in (None, has_network_files(config)):
+        return config
+    return with_spellings(config, {SYSTEM: None if wanted else UNMANAGED})
 
 
 def spell_label(name: str, label: str) -> dict[str, str | None]:

@@ -17,6 +17,7 @@ from agent.definitions import owner
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.parts import DeviceKind
 from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
+from agent.definitions.guest_model.spellings import SYSTEM, UNMANAGED, with_network_files
 from agent.definitions.keys import make_guest_key
 from agent.definitions.lxc import model, nics, query
 from agent.definitions.lxc.model import (
@@ -99,6 +100,7 @@ def create_container(request: CreateRequest) -> Plan:
 
     def edit(new: ContainerConfig) -> ContainerConfig:
         new = with_dns(request.apply_weight(request.apply_metadata(new)), dns)
+        new = with_network_files(new, request.network_files)
         return apply_grants(request, new, container.name, record)
 
     with (
@@ -109,7 +111,9 @@ def create_container(request: CreateRequest) -> Plan:
         archive = TemplateStore().get(request.template).path
         volumes = query.read_volume_backend(record.storage)
         root = volumes[container.name].path
-        customize = [rootfs.plan_write_host_settings(container, root)]
+        is_unmanaged = request.spellings.get(SYSTEM) == UNMANAGED
+        writes = not is_unmanaged if request.network_files is None else request.network_files
+        customize = [rootfs.plan_write_host_settings(container, root, network_files=writes)]
         if (password := _hash_password(request)) or request.ssh_keys:
             customize.append(rootfs.plan_set_login(root, password, request.ssh_keys))
         commands = plan.plan_create(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from agent.cluster.names import local_node_name
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.metadata import read_metadata
-from agent.definitions.guest_model.spellings import read_spellings
+from agent.definitions.guest_model.spellings import has_network_files, read_spellings
 from agent.definitions.guest_model.vlan_tags import split_tag
 from agent.definitions.lxc import config as lxc
 from agent.definitions.lxc import nics, query, running
@@ -38,6 +38,7 @@ def describe_container(container: Container) -> ContainerDetails:
         disks=tuple(map(_describe_disk, container.disks)),
         spellings=read_spellings(config),
         dns=read_dns(config),
+        network_files=has_network_files(config),
         snapshots=seen.snapshots,
         pending=running.list_pending(current, config),
         changes=tuple(list_changes(now, later)),

@@ -33,6 +33,9 @@ ShutdownSeconds = Annotated[
     Option("time that it has to shut down; default: 60", "SECONDS"),
 ]
 ForceAfterTimeout = Annotated[bool, OPEN, Option("kill it after the timeout instead of failing")]
+NetworkFiles = Annotated[
+    bool | None, OPEN, Option("write its network settings into its files; this is the default")
+]
 _MEMORY = Option("RAM limit", "SIZE")
 _SWAP = Option("swap limit, or 0", "SIZE")
 _CORES = Option("CPU time quota, such as 0.5, or all", "NUMBER")
@@ -261,6 +264,7 @@ class CreateRequest(MetadataRequest, DnsRequest, WeightRequest, NicSettings, Gra
     start_at_boot: Annotated[bool, OPEN, Option("start it when its node boots")] = False
     nics: Annotated[tuple[NewNic, ...], Field(max_length=MAX_NICS), OPEN] = ()
     no_default_nic: Annotated[bool, OPEN, Option("add only the NICs of --nic")] = False
+    network_files: NetworkFiles = None
     volumes: Annotated[tuple[VolumeSettings, ...], Field(max_length=MAX_VOLUMES), OPEN] = ()
     password: Annotated[
         Secret,
@@ -308,6 +312,7 @@ class SetRequest(ContainerRequest, MetadataRequest, DnsRequest, WeightRequest, G
     """
 
     revision: Open[str] = ""
+    network_files: NetworkFiles = None
     memory: Annotated[str | None, OPEN, _MEMORY] = None
     swap: Annotated[str | None, OPEN, _SWAP] = None
     cores: Annotated[str | None, OPEN, _CORES] = None
@@ -393,6 +398,7 @@ class ContainerDetails(RunningSettings):
     disks: tuple[DiskDetails, ...]
     spellings: dict[str, str]
     dns: DnsSettings
+    network_files: bool = True
     snapshots: tuple[str, ...]
     pending: tuple[str, ...]
     changes: tuple[PendingChange, ...] = ()

@@ -9,6 +9,7 @@ from dataclasses import replace
 from agent.core.command_plan import Command
 from agent.core.errors import ContainerError
 from agent.definitions.guest_model.container import ContainerConfig
+from agent.definitions.guest_model.spellings import has_network_files
 from agent.definitions.guest_model.vlan_tags import split_tag
 from agent.definitions.lxc import model, nics, query
 from agent.definitions.lxc.model import MAX_NICS, ContainerNetwork
@@ -89,10 +90,20 @@ def plan_change_with_network_files(
     container: Container, config: ContainerConfig, *, dry_run: bool
 ) -> list[Command]:
     """Plan to store a configuration, and to write its network settings into the container."""
+    if not has_network_files(config):
+        return plan_change(container, config)
     if not container.seen.is_active:
         container = prepare_offline_change(container, dry_run=dry_run)
-    dns, root = read_dns(config), container.disks[0]
-    bridged = [with_name_servers(x, dns) for x in nics.parse_nics(config).values() if x.bridge]
-    write = rootfs.plan_write_files(rootfs.render_network_files(bridged), root.path)
+    root, before = container.disks[0], _render_files(container.config)
+    # The first DNS settings of a container with DHCP replace what its DHCP client has written.
+    has_new_dns = read_dns(config) != read_dns(container.config)
+    replaced = {rootfs.RESOLVER_FILE} - before.keys() if has_new_dns else set()
+    write = rootfs.plan_update_files(before, _render_files(config), root.path, replaced)
     *change, announce = plan_change(container, config)
     return [*change, *root.plan_open(), write, *root.plan_close(), announce]
+
+
+def _render_files(config: ContainerConfig) -> dict[str, str]:
+    dns = read_dns(config)
+    bridged = [with_name_servers(x, dns) for x in nics.parse_nics(config).values() if x.bridge]
+    return rootfs.render_network_files(bridged)

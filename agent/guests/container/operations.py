@@ -17,6 +17,7 @@ from agent.core.progress import warn
 from agent.core.sizes import parse_size
 from agent.definitions.guest_model.document import parsing_definition
 from agent.definitions.guest_model.metadata import read_metadata, with_metadata
+from agent.definitions.guest_model.spellings import has_network_files, with_network_files
 from agent.definitions.ha_containers import list_containers_with_state
 from agent.definitions.lxc import config as lxc
 from agent.definitions.lxc import model, query, running
@@ -152,7 +153,9 @@ def change_settings(request: SetRequest) -> Plan:
         if container.resource:
             check_still_fails_over(container.name, container.config.parts, config.parts)
         config = with_dns(request.apply_metadata(config), request.apply_dns(read_dns(config)))
-        if read_dns(config) == read_dns(container.config):
+        config = with_network_files(config, request.network_files)
+        resumes = has_network_files(config) and not has_network_files(container.config)
+        if read_dns(config) == read_dns(container.config) and not resumes:
             return _apply(request, plan_change(container, config))
         commands = plan_change_with_network_files(container, config, dry_run=request.dry_run)
         return _apply(request, commands)

@@ -23,6 +23,7 @@ from agent.core.preconditions import Precondition, require_absent, require_outpu
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.identity import with_identity
 from agent.definitions.guest_model.metadata import read_metadata, with_metadata
+from agent.definitions.guest_model.spellings import has_network_files
 from agent.definitions.lxc import config as lxc
 from agent.definitions.lxc import nics
 from agent.definitions.lxc.model import (
@@ -126,12 +127,12 @@ def plan_clone(
         copies = [replace(copies[0], method="full")]
     moved = {"storage": target[0]} if target else {}
     record = source.record.with_disks([each.disk.model_copy(update=moved) for each in disks])
-    root = copies[0]
+    root, writes = copies[0], has_network_files(ContainerConfig(source.configuration))
     return (
         *plan_container_dir(name, record, root.volumes),
         *plan_copies(source.name, copies, running=source.state == RUNNING),
         *root.volume.plan_open(),
-        rootfs.plan_write_host_settings(container, root.volume.path),
+        rootfs.plan_write_host_settings(container, root.volume.path, network_files=writes),
         *root.volume.plan_close(),
         *_configure(name, _make_clone_config(source, container, record)),
     )

@@ -6,10 +6,11 @@ written by a user of the container's id range, who cannot change the node's file
 
 from __future__ import annotations
 
+import hashlib
 import io
 import json
 import tarfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -61,19 +62,47 @@ EXCLUDE_DEV_OPTIONS = ("--anchored", "--exclude=./dev/*", "--exclude=dev/*")
 # Extracts the archive on standard input into the directory in its argument. All containers share
 # one id range, so only a chroot keeps symbolic links from leading into another container. After
 # the chroot nothing may load a module or a library, which would be the container's.
-WRITE_FILES_SCRIPT = """import os, sys, tarfile
+# The digests of the further arguments' files are recorded in the container. With PATH=DIGEST, a
+# file is replaced only if it has that digest or the recorded one, so the user's changes survive.
+WRITE_FILES_SCRIPT = """import hashlib, os, sys, tarfile
 with tarfile.open(fileobj=sys.stdin.buffer, mode="r|") as archive:
     files = {"/" + member.name: archive.extractfile(member).read() for member in archive}
+tracked = dict(("/" + word).partition("=")[::2] for word in sys.argv[2:])
+hashlib.sha256()
+def read(path):
+    if os.path.islink(path):
+        return os.readlink(path.encode())
+    if not os.path.isfile(path):
+        return b""
+    with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
+        return file.read(1 << 20)
+def write(path, content):
+    os.makedirs(os.path.realpath(os.path.dirname(path)), exist_ok=True)
+    if os.path.lexists(path):
+        os.unlink(path)
+    with open(path, "xb") as file:
+        file.write(content)
+def digest(content):
+    return hashlib.sha256(content).hexdigest()
 os.umask(0o022)
 try:
     os.chroot(sys.argv[1])
     os.chdir("/")
+    rows = read("/etc/.slipway-files").decode(errors="replace").splitlines()
+    known, kept = dict(row.partition(" ")[::2] for row in rows), set()
     for path, content in files.items():
-        os.makedirs(os.path.realpath(os.path.dirname(path)), exist_ok=True)
-        if os.path.lexists(path):
-            os.unlink(path)
-        with open(path, "xb") as file:
-            file.write(content)
+        found = read(path) if tracked.get(path) else b""
+        if found not in (b"", content) and digest(found) not in (tracked[path], known.get(path)):
+            kept.add(path)
+            if digest(content) != tracked[path]:
+                write(path + ".slipway-new", content)
+                print(f"{path} was changed in the container, so it is kept; "
+                      f"the new settings are in {path}.slipway-new", file=sys.stderr)
+        else:
+            write(path, content)
+    known |= {path: digest(read(path)) for path in tracked.keys() - kept}
+    if tracked:
+        write("/etc/.slipway-files", "".join(f"{x} {known[x]}\\n" for x in sorted(known)).encode())
 except OSError as error:
     sys.exit(f"cannot write the host name and network settings into the container: {error}")"""
 # Sets root's password hash and adds SSH keys, which are JSON on standard input. See above.
@@ -96,7 +125,7 @@ try:
             file.write(("\\n" * bool(file.tell()) + "\\n".join(keys) + "\\n").encode())
 except (OSError, StopIteration) as error:
     sys.exit(f"cannot set root's login in the container: {str(error) or 'it has no root'}")"""
-NETWORK_FILE = "etc/systemd/network/05-slipway.network"
+NETWORK_FILE, RESOLVER_FILE = "etc/systemd/network/05-slipway.network", "etc/resolv.conf"
 
 
 def plan_bind(volume: Path, root: Path, place: Path) -> tuple[Command, ...]:
@@ -170,15 +199,38 @@ def plan_extract_backup(archive: Path, root: Path) -> tuple[Command, ...]:
     )
 
 
-def plan_write_host_settings(container: ContainerSpec, root: Path) -> Command:
-    """Plan to write the container's host name, machine id and network settings."""
-    return plan_write_files(render_identity_files(container), root)
+def plan_write_host_settings(
+    container: ContainerSpec, root: Path, *, network_files: bool = True
+) -> Command:
+    """Plan to write a new container's host name, machine id and network settings."""
+    files = render_identity_files(container)
+    if not network_files:
+        return plan_write_files({x: files[x] for x in ("etc/hostname", "etc/machine-id")}, root)
+    # With DHCP, the template's resolver file is recorded, so that it can be replaced later.
+    tracked = {*render_network_files(container.networks), RESOLVER_FILE}
+    return plan_write_files(files, root, sorted(tracked))
 
 
-def plan_write_files(files: Mapping[str, str], root: Path) -> Command:
-    """Plan to replace files in a root file system. `files` has their contents by relative path."""
+def plan_update_files(
+    before: Mapping[str, str], after: Mapping[str, str], root: Path, replaced: Collection[str] = ()
+) -> Command:
+    """Plan to replace files, except those that the user has changed and that are not `replaced`.
+
+    `before` has the contents for the previous settings, which identify the unchanged files of a
+    container that has no record of them.
+    """
+    digests = {path: hashlib.sha256(before.get(path, "").encode()).hexdigest() for path in after}
+    tracked = [path if path in replaced else f"{path}={digests[path]}" for path in after]
+    return replace(plan_write_files(after, root, tracked), warnings=EVERY_LINE)
+
+
+def plan_write_files(files: Mapping[str, str], root: Path, tracked: Sequence[str] = ()) -> Command:
+    """Plan to replace files in a root file system. `files` has their contents by relative path.
+
+    For `tracked`, see WRITE_FILES_SCRIPT.
+    """
     about = "\n".join(line for name in files for line in (f"{name}:", *files[name].splitlines()))
-    inside = ("python3", "-I", "-S", "-c", WRITE_FILES_SCRIPT, str(root))
+    inside = ("python3", "-I", "-S", "-c", WRITE_FILES_SCRIPT, str(root), *tracked)
     return Command((*AS_CONTAINER_ROOT, *inside), input=_archive(files), about_input=about)
 
 
@@ -197,7 +249,7 @@ def render_network_files(networks: Sequence[ContainerNetwork]) -> dict[str, str]
         own = NETWORK_FILE.replace(".", f"-net{nic.index}.") if nic.index else NETWORK_FILE
         files[own] = render(f"agent/container/{NETWORK_FILE}", network=nic)
         if nic.name_servers or nic.search_domains:
-            files["etc/resolv.conf"] = render("agent/container/etc/resolv.conf", network=nic)
+            files[RESOLVER_FILE] = render("agent/container/etc/resolv.conf", network=nic)
     return files
 
 

@@ -38,8 +38,9 @@ export const snippetsForm = ({ name }, current, listSnippets) => ({
     request: values => ({ name, cloud_init: { snippets: Object.fromEntries(Object.entries(values).filter(([, snippet]) => snippet)) } }),
 });
 
-export const dnsForm = ({ name }, dns) => ({
-    title: `Edit the DNS settings of ${name}`, edit: true, success: `Saved ${name}`, operation: "container.set", fields: dnsFields(dns),
+export const dnsForm = ({ name }, dns, writesFiles = true) => ({
+    title: `Edit the DNS settings of ${name}`, edit: true, success: `Saved ${name}`, operation: "container.set",
+    fields: [...dnsFields(dns), { name: "network_files", type: "checkbox", label: "Write DNS and NIC settings into the container's files", value: writesFiles }],
     request: (_values, changed) => ({ name, ...changed }),
 });
 
@@ -64,6 +65,8 @@ export function cloudInitCard(guest, { cloud_init: current }) {
         : quiet("This VM does not use cloud-init."));
 }
 
-export function dnsCard(guest, { dns }) {
-    return card({ id: "dns", title: "DNS", actions: formButton(guest, "dns-edit", "Edit", () => dnsForm(guest, dns), "Edit DNS settings") }, facts(dnsFacts(dns)));
+export function dnsCard(guest, { dns, network_files: writesFiles = true }) {
+    return card({ id: "dns", title: "DNS", actions: formButton(guest, "dns-edit", "Edit", () => dnsForm(guest, dns, writesFiles), "Edit DNS settings") }, facts([
+        ...dnsFacts(dns), !writesFiles && ["Network files", "not managed by Slipway"],
+    ]));
 }
