@@ -34,6 +34,7 @@ from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.core.sizes import parse_size
+from agent.storage import probe
 from agent.storage.management import operations
 from agent.storage.model import (
     EXISTING_KINDS,
@@ -211,6 +212,12 @@ def _add_kind(kinds: Subcommands, kind: str) -> None:
             type=Path,
             help='file with the password or key; "-" reads standard input',
         )
+    if kind in probe.WRITE_HINTS:
+        parser.add_argument(
+            "--no-disks",
+            action="store_true",
+            help="accept a share that can hold only backups or ISO images",
+        )
     parser.add_argument(
         "--nodes",
         action=ListOption,
@@ -219,7 +226,7 @@ def _add_kind(kinds: Subcommands, kind: str) -> None:
     )
     add_node_option(parser)
     add_dry_run_option(parser)
-    parser.set_defaults(secret_file=None)
+    parser.set_defaults(secret_file=None, no_disks=False)
     set_handler(parser, add_storage, report="Added storage {name}.")
 
 
@@ -231,6 +238,7 @@ def add_storage(options: argparse.Namespace) -> int:
         storage=storage,
         secret=SecretStr(_read_secret(storage, options.secret_file)),
         nodes=_parse_nodes(options.target_node if options.nodes is None else options.nodes),
+        disks=not options.no_disks,
         dry_run=options.explain,
     )
     return call_change(options, operations.register_storage, request)

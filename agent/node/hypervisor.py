@@ -20,6 +20,8 @@ POOL_DEFINITIONS = Path("/etc/libvirt/storage")
 SYSTEM_URI = "qemu:///system"
 VIRSH = ("virsh", "--connect", SYSTEM_URI)
 QEMU_USER = "libvirt-qemu"
+# The beginning of a command that runs with the rights of QEMU.
+AS_QEMU_USER = ("setpriv", "--reuid", QEMU_USER, "--regid", QEMU_USER, "--init-groups")
 # While this file exists, slipway-resume.service starts the autostart guests, in their order.
 ORDERED_START = Path("/run/slipway/ordered-start")
 SAVED_MEMORY = "its memory is saved"

@@ -188,6 +188,17 @@ def test_a_shared_group_in_use_gains_a_portal_and_a_lun():
     slipway("vm delete sharing")
 
 
+def test_an_export_that_squashes_root_is_accepted_only_without_disks(capsys):
+    add_storage("nfs")
+    line = f"storage create nfs squashed --server {HOST} --export /squashed"
+    slipway(line, status=1)
+    assert "no_root_squash" in capsys.readouterr().err
+    assert "squashed" not in slipway("storage list") + sh("mount")
+    slipway(f"{line} --no-disks")
+    assert os.listdir(MOUNTS / "squashed") == []
+    slipway("storage delete squashed")
+
+
 @contextmanager
 def cut_off(port):
     sh("sync; echo 2 >/proc/sys/vm/drop_caches")

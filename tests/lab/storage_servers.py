@@ -40,6 +40,11 @@ EXPORT {{
     Squash = No_Root_Squash; SecType = sys; Protocols = 4; Transports = TCP;
     FSAL {{ Name = VFS; }}
 }}
+EXPORT {{
+    Export_Id = 2; Path = {folder}/squashed; Pseudo = /squashed; Access_Type = RW;
+    Squash = Root_Squash; SecType = sys; Protocols = 4; Transports = TCP;
+    FSAL {{ Name = VFS; }}
+}}
 """
 SAMBA = """
 [global]
@@ -118,6 +123,7 @@ def nfs(folder: Path, dilation: SlowedVmClock | None = None) -> Iterator[Path]:
     dilation: of the time of its clients, whose leases and locks it would take away too early.
     """
     files = _folders(folder, "files", "recovery")
+    _folders(folder, "squashed")
     configuration = folder / "ganesha.conf"
     configuration.write_text(GANESHA.format(folder=folder, port=NFS_PORT, export=EXPORT))
     _folders(Path("/run"), "ganesha", "rpcbind")

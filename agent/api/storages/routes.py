@@ -15,6 +15,7 @@ from agent.api.routing import route
 from agent.api.spellings.texts import check_deletable, merge_texts, write_texts
 from agent.api.storages import settings
 from agent.api.storages.catalogue import (
+    DISKS,
     ListedStorage,
     StorageId,
     describe_kind,
@@ -123,7 +124,11 @@ def add_storage(params: CreateParameters) -> dict[str, object]:
     if secret is None and needs_secret(storage):
         raise invalid("keyring" if storage.kind == "rbd" else "password", "it is required")
     request = operations.AddStorageRequest(
-        name=params.storage, storage=storage, secret=secret or "", nodes=params.nodes or ()
+        name=params.storage,
+        storage=storage,
+        secret=secret or "",
+        nodes=params.nodes or (),
+        disks=not params.content or not set(params.content).isdisjoint(DISKS),
     )
     call(operations.register_storage, request)
     _record(params.storage, {}, params)

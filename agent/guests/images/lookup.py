@@ -16,7 +16,7 @@ from agent.guests.images.formats import (
     is_iso,
     require_regular_file,
 )
-from agent.node.hypervisor import QEMU_USER
+from agent.node.hypervisor import AS_QEMU_USER
 
 LOCKS = Path("/run/lock/slipway-images")
 
@@ -60,7 +60,7 @@ def find_iso(reference: str) -> Path:
     if not is_iso(path):
         raise ImageError("the file is not an ISO", where=reference, field="isos")
     # libvirt gives the file to QEMU's user, but not the directories above it.
-    search = ("setpriv", "--reuid", QEMU_USER, "--regid", QEMU_USER, "--init-groups", "test", "-e")
+    search = (*AS_QEMU_USER, "test", "-e")
     if reference.startswith("/") and run([*search, path], check=False).status:
         raise ImageError(
             "QEMU may not enter the directory of this ISO",

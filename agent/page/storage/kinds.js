@@ -8,21 +8,21 @@ const SERVER = text("server", "Server", "nas.example.org");
 const GROUP = text("volume_group", "Volume group");
 
 /* shared: all nodes see the same data; secret: the label of its password or key, which is needed if there is a
- * username; account: the default username. */
+ * username; account: the default username; probed: it is refused unless it can hold disks. */
 export const KINDS = {
     directory: { title: "Directory", fields: [text("path", "Path", "/srv/guests")] },
     lvm: { title: "LVM", ownDisks: true, fields: [GROUP] },
     "lvm-thin": { title: "LVM thin pool", ownDisks: true, fields: [GROUP, text("thin_pool", "Thin pool")] },
     zfs: { title: "ZFS", fields: [text("dataset", "Dataset", "tank/guests")] },
     nfs: {
-        title: "NFS", shared: true,
+        title: "NFS", shared: true, probed: true,
         fields: [
             SERVER, text("export", "Export", "/srv/guests"),
             { name: "version", label: "NFS version", type: "select", options: ["3", "4", "4.1", "4.2"], placeholder: "The newest", advanced: true },
         ],
     },
     smb: {
-        title: "SMB", shared: true, secret: "Password",
+        title: "SMB", shared: true, probed: true, secret: "Password",
         fields: [SERVER, text("share", "Share"), optional("username", "User", { placeholder: "Guest access" }), optional("domain", "Domain")],
     },
     iscsi: {
@@ -34,7 +34,7 @@ export const KINDS = {
         fields: [text("monitors", "Monitors", "192.0.2.5, 192.0.2.6", { type: "list" }), text("pool", "Pool"), optional("username", "Client", { placeholder: "admin" })],
     },
     cephfs: {
-        title: "CephFS", shared: true, secret: "Key", account: "admin",
+        title: "CephFS", shared: true, probed: true, secret: "Key", account: "admin",
         fields: [
             text("monitors", "Monitors", "192.0.2.5, 192.0.2.6", { type: "list" }), optional("file_system", "File system", { placeholder: "cephfs" }),
             optional("username", "Client", { placeholder: "admin" }),

@@ -26,10 +26,11 @@ export const addStorageForm = (members, taken) => ({
         },
         ...KINDS[kind]?.fields.map(field => withScan(field, { kind, ...values })) ?? [],
         needsSecret(kind, username) && { name: "secret", label: KINDS[kind].secret, type: "password", required: true },
+        KINDS[kind]?.probed && { name: "no_disks", label: "Only for backups or ISO images", type: "checkbox", help: "Accept a share that cannot hold disks." },
         nodesField(members, kind),
     ],
-    request: ({ name, nodes, secret, ...storage }) => ({ name, storage, secret, nodes: nodes?.toSorted() }),
-    command: ({ storage, secret, nodes }) => [`storage create ${storage.kind}`, { ...storage, secret_file: secret && "-", nodes: nodes?.join(",") || undefined }],
+    request: ({ name, nodes, secret, no_disks: noDisks, ...storage }) => ({ name, storage, secret, nodes: nodes?.toSorted(), disks: noDisks ? false : undefined }),
+    command: ({ storage, secret, nodes, disks }) => [`storage create ${storage.kind}`, { ...storage, no_disks: disks === false || undefined, secret_file: secret && "-", nodes: nodes?.join(",") || undefined }],
 });
 
 export function isEditable({ kind, storage }, members) {

@@ -26,10 +26,10 @@ from agent.core.node_entries import remove_nodes, select_by_name, select_for_nod
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import format_bytes, report_note, warn
 from agent.core.request_fields import Option
-from agent.node.storage import Zfs
+from agent.node.storage import MOUNTS, Zfs
 from agent.node.systemd import Systemd
 from agent.runtime.dispatch import router
-from agent.storage import connection, registry, usage
+from agent.storage import connection, probe, registry, usage
 from agent.storage.entries import StorageEntries, make_entry
 from agent.storage.management import growth, local
 from agent.storage.management.extension import try_extension
@@ -44,7 +44,7 @@ from agent.storage.management.plan import (
 from agent.storage.management.section import SECTION
 from agent.storage.management.settings import SettingsList, read_settings
 from agent.storage.model import SharedLvm, Storage, Wwid, format_location, needs_secret
-from agent.storage.mounts import is_unmounted_share
+from agent.storage.mounts import is_mounted, is_unmounted_share
 from agent.storage.states import read_storage_states
 
 AGENT_UNIT = "slipway-agent.service"
@@ -54,12 +54,16 @@ RETRY_SECONDS = 15.0
 
 
 class AddStorageRequest(ChangeRequest):
-    """A storage to register. `secret` is its password or key. `nodes` limits it to those."""
+    """A storage to register. `secret` is its password or key. `nodes` limits it to those.
+
+    Without `disks`, a share is also accepted if it can hold only backups or ISO images.
+    """
 
     name: str
     storage: Storage
     secret: Secret = SecretStr("")
     nodes: tuple[str, ...] = ()
+    disks: bool = True
 
 
 class RemoveStorageRequest(ChangeRequest):
@@ -239,6 +243,8 @@ def register_storage(request: AddStorageRequest) -> Plan:
 
         commit = partial(change_section, SECTION, edit, summary=f"add the storage {name}")
         if request.nodes and node not in request.nodes:
+            if storage.kind in probe.WRITE_HINTS:
+                warn(f"the share is not tested, because {node} is not among its nodes")
             return Plan(commands=commit(dry_run=request.dry_run).commands)
         if not request.dry_run:
             read_snapshot(for_change=True)
@@ -250,6 +256,8 @@ def register_storage(request: AddStorageRequest) -> Plan:
         if request.dry_run:
             return plan + preview if len(members) > 1 else plan
         try:
+            if old != new and storage.kind in probe.WRITE_HINTS and is_mounted(name):
+                probe.check_share(name, storage.kind, MOUNTS / name, for_disks=request.disks)
             commit()
         except BaseException:
             with local.lock_files():

@@ -15,7 +15,7 @@ const STORAGES = [
     { kind: "lvm-thin", volume_group: "data", thin_pool: "guests", nodes: ["node2", "node1"] },
     { kind: "zfs", dataset: "tank/guests" },
     { kind: "nfs", server: "192.0.2.5", export: "/srv/guests", version: "4.2" },
-    { kind: "smb", server: "192.0.2.5", share: "guests", domain: "example" },
+    { kind: "smb", server: "192.0.2.5", share: "guests", domain: "example", no_disks: true },
     { kind: "iscsi", portal: "192.0.2.5", port: "3261", target: TARGET },
     { kind: "rbd", monitors: "192.0.2.5, 192.0.2.6", pool: "guests", secret: "s3cret" },
     { kind: "cephfs", monitors: "192.0.2.5", file_system: "files", secret: "s3cret" },
