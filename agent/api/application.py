@@ -9,16 +9,17 @@ from contextlib import suppress
 from functools import partial
 from http import HTTPStatus
 from typing import Any, BinaryIO
+from urllib.parse import quote
 
 from pydantic_core import to_json
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
-from agent.api import decoding, workers
+from agent.api import decoding, notices, workers
 from agent.api.errors import MAX_MESSAGE_CHARACTERS, ApiError, translate_error
 from agent.api.inventory import announce_change
-from agent.api.routing import Document, Route, RouteTable, Upload, client_address
+from agent.api.routing import PREFIX, Document, Route, RouteTable, Upload, client_address
 from agent.cluster.names import local_node_name
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import ErrorCode, SlipwayError
@@ -89,7 +90,15 @@ async def _run_route_in_worker(route: Route, values: Mapping[str, Any], request:
     def run_route(stream: BinaryIO) -> bytes:
         upload = Upload(request.headers.get("content-type", ""), _read_length(request), stream)
         function = partial(route.function, *([params, upload] if route.takes_upload else [params]))
-        return _encode(_run_change(function) if is_change and not route.public else function())
+        if not is_change or route.public:
+            return _encode(function())
+        with notices.collecting(params) as warnings:
+            data = _encode(_run_change(function))
+        if not warnings:
+            return data
+        path = quote(request.scope["path"].removeprefix(PREFIX), safe="/:@")
+        notices.record_notices(f"{route.method} {path}", warnings)
+        return Document(b'{"data":%b,"warnings":%b}' % (data, to_json(warnings)))
 
     body = _stream_upload(request) if route.takes_upload else None
     answer = workers.stream_to_worker(run_route, body, must_finish=is_change)

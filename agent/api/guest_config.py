@@ -20,10 +20,10 @@ from typing import Annotated, Any, TypeVar
 from pydantic import BeforeValidator, Field, SecretStr, ValidationError
 
 from agent.api.errors import ApiError, invalid
+from agent.api.notices import report_no_effect
 from agent.api.parameters import Flag, Parameters, list_numbered_keys, parse_flag, split_words
 from agent.api.properties import OptionTexts, format_properties, parse_properties
 from agent.core.errors import SlipwayError
-from agent.core.progress import warn
 from agent.definitions.guest_model.metadata import GuestMetadata
 from agent.guests.metadata import MetadataRequest
 
@@ -153,13 +153,12 @@ def assign_unused_keys(
     return known | {next(free): disk for name, disk in disks.items() if name not in recorded}
 
 
-def check_firewall_flag(key: str, *, is_filtered: bool) -> None:
-    """Warn of a NIC's `firewall=1`, unless the guest's firewall is in force.
-
-    As in Proxmox VE, the flag filters nothing alone, and clients set it before any rule.
-    """
-    if not is_filtered:
-        warn(f"{key} is filtered only once the cluster's and the guest's firewall are enabled")
+def report_start_at_boot(texts: OptionTexts, *, is_template: bool, is_ha_managed: bool) -> None:
+    """Warn if the key `onboot` does not decide whether the guest starts."""
+    if is_ha_managed and texts.get("onboot"):
+        report_no_effect(f"onboot={texts['onboot']}", "HA decides whether the guest runs")
+    elif is_template and texts.get("onboot") == "1":
+        report_no_effect("onboot=1", "a template never starts")
 
 
 def number_devices(

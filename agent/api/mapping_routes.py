@@ -12,6 +12,7 @@ from pydantic import BeforeValidator, Field
 
 from agent.api.errors import ApiError, invalid
 from agent.api.guest_config import blaming
+from agent.api.notices import NoEffect, report_no_effect
 from agent.api.parameters import Flag, NodeName, Parameters, Words
 from agent.api.properties import format_properties, parse_properties
 from agent.api.routing import route
@@ -27,7 +28,8 @@ from agent.runtime.dispatch.router import call
 PATH = "/cluster/mapping/{type:pci|usb|dir}"
 KINDS: dict[str, MappingKind] = {"pci": "pci", "usb": "usb", "dir": "directory"}
 # Only `node`, `path`, and the `id` of a USB device without a path select a device.
-ENTRY_KEYS = ("node", "path", "id", "description", "iommugroup", "subsystem-id")
+CHECKS = ("id", "iommugroup", "subsystem-id")
+ENTRY_KEYS = ("node", "path", "description", *CHECKS)
 # The spelling of the flag mdev. No node has this name.
 MDEV = "_mdev"
 Entries = Annotated[
@@ -62,7 +64,9 @@ class ChangeParameters(MappingParameters):
 
     map: Entries | None = None
     description: str | None = None
-    mdev: Flag | None = Field(None, description="A label; a VM chooses with its own option mdev.")
+    mdev: Annotated[Flag | None, NoEffect("each VM chooses with its own option mdev", ("0",))] = (
+        None
+    )
     delete: Words = ()
 
 
@@ -124,6 +128,8 @@ def read_mapping(params: MappingParameters) -> dict[str, object]:
 @route("POST", PATH, Role.ADMINISTRATOR)
 def create_mapping(params: ChangeParameters) -> None:
     """Create a mapping."""
+    if params.delete:
+        report_no_effect("delete", "a new mapping has only the given options")
     nodes, spellings = _parse_entries(params)
     with blaming("map"):
         request = operations.CreateMappingRequest(
@@ -167,4 +173,7 @@ def _parse_entries(params: ChangeParameters) -> tuple[dict[str, tuple[str, ...]]
         if node in nodes:
             raise invalid("map", f"a mapping has one entry for each node, and {node} has two")
         nodes[node], spellings[node] = names, text
+        values = parse_properties("map", text)
+        for key in sorted(values.keys() & CHECKS) if values.get("path") else ():
+            report_no_effect(f"{key} of map", "the path alone selects the device")
     return nodes, spellings

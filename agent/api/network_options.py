@@ -9,6 +9,7 @@ from pydantic import Field
 
 from agent.api.errors import invalid
 from agent.api.inventory import rows
+from agent.api.notices import report_no_effect
 from agent.api.parameters import Flag, Parameters, Words
 from agent.api.spellings.operations import Text
 from agent.api.spellings.texts import check_deletable
@@ -94,6 +95,10 @@ def translate_options(options: InterfaceOptions, old: Interface) -> dict[str, An
             raise invalid(option, f"the type {options.type} has no such option")
     addresses, gateways = old.addresses or (), old.gateways or ()
     for suffix in ("", "6"):
+        if given.get(f"cidr{suffix}") or not given.get(f"address{suffix}"):
+            for key in filter(given.get, (f"address{suffix}", f"netmask{suffix}")):
+                reason = f"give either cidr{suffix}, or address{suffix} with netmask{suffix}"
+                report_no_effect(f"{key}={given[key]}", reason)
         if given.keys() & {f"cidr{suffix}", f"address{suffix}"}:
             addresses = values["addresses"] = _replace(addresses, _read_cidr(given, suffix), suffix)
         if (key := f"gateway{suffix}") in given:

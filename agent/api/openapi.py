@@ -20,8 +20,12 @@ ERROR_SCHEMA = {
         "errors": {"type": "object", "additionalProperties": {"type": "string"}},
     },
 }
+SUCCESS_SCHEMA = {
+    "type": "object",
+    "properties": {"warnings": {"type": "array", "items": {"type": "string"}}},
+}
 RESPONSES = {
-    "200": ("The result is the value of `data`.", {"type": "object"}),
+    "200": ("The result is the value of `data`.", SUCCESS_SCHEMA),
     "default": ("The message is also the reason phrase of the status line.", ERROR_SCHEMA),
 }
 SECURITY_SCHEMES = {

@@ -6,12 +6,13 @@ import json
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
-from typing import Any
+from typing import Annotated, Any
 
 from pydantic import Field, SecretStr
 
 from agent.access.fields import check_fields
 from agent.access.scopes import CreationScope
+from agent.api.notices import MAX_NOTICE_CHARACTERS, MAX_NOTICES
 from agent.core import audit
 from agent.core.caller import Caller, Role, current_caller
 from agent.core.cancellation import raise_if_cancelled
@@ -36,11 +37,15 @@ class StepsRequest(Request):
     Attributes:
         steps: A JSON list of operations' names with their requests, which may contain secrets.
         keep_going: The steps are independent, so a failure does not stop the following ones.
+        warnings: The first lines of the task's log.
     """
 
     label: str = Field(pattern=r"^[a-z-]{1,32}:[!-.0-9;-~]{0,128}$")
     steps: Secret
     keep_going: bool = False
+    warnings: tuple[Annotated[str, Field(max_length=MAX_NOTICE_CHARACTERS)], ...] = Field(
+        (), max_length=MAX_NOTICES
+    )
 
 
 def encode_steps(steps: Sequence[Step]) -> SecretStr:
@@ -130,6 +135,8 @@ def _check_steps(steps: Sequence[Step], caller: Caller, *, dry_run: bool) -> Non
 def run_steps(request: RunStepsRequest) -> None:
     """Run the steps in order. Raises the first error, or with `keep_going` a summary."""
     steps = _decode_steps(request, request.modules)
+    for text in request.warnings:
+        warn(text)
     try:
         with _hold_replacing_backup(steps):
             _run_in_order(steps, keep_going=request.keep_going)

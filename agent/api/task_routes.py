@@ -107,7 +107,11 @@ def read_task_log(params: LogParameters) -> list[dict[str, Any]]:
     messages: list[Message] = []
     with listening(messages.append):
         task = call(operations.replay_task_log, TaskLogRequest(id=parse_upid(params.upid)))
-    lines = [line for message in messages for line in message.text.splitlines()]
+    lines = [
+        f"WARN: {line}" if message.kind == "warning" else line
+        for message in messages
+        for line in message.text.splitlines()
+    ]
     if task.state != "running":
         ending = "OK" if task.state == "succeeded" else f"ERROR: {_describe_outcome(task)}"
         lines.append(f"TASK {ending}")

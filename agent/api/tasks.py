@@ -14,12 +14,14 @@ from contextlib import suppress
 from agent.api.authentication.user_ids import format_user_id
 from agent.api.errors import invalid
 from agent.api.inventory import call_as_reader
+from agent.api.notices import list_notices
 from agent.api.operations import start_steps_here
 from agent.api.steps import Step, StepsRequest, encode_steps
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
 from agent.core.wait import poll_until
 from agent.guests.numbers.operations import list_used_numbers
+from agent.runtime.dispatch.operations import TASK_WARNINGS, list_features
 from agent.runtime.dispatch.router import call
 from agent.runtime.tasks.model import Task
 from agent.runtime.tasks.operations import TaskRequest, read_task
@@ -48,7 +50,12 @@ def start_task(
         keep_going: The steps are independent. None is tried first, and all run even if one fails.
     """
     label = f"{kind}:{_clean(str(subject))}"
-    request = StepsRequest(label=label, steps=encode_steps(steps), keep_going=keep_going)
+    request = StepsRequest(
+        label=label,
+        steps=encode_steps(steps),
+        keep_going=keep_going,
+        warnings=_select_warnings(node),
+    )
     deadline = time.monotonic() + PATIENCE_SECONDS
     task = call(start_steps_here, request, node)
     vmid = getattr(steps[0][1], "number", None)
@@ -57,6 +64,14 @@ def start_task(
         with suppress(SlipwayError, OSError):
             poll_until(bool, lambda: _has_taken_effect(task, vmid), seconds)
     return format_upid(task)
+
+
+def _select_warnings(node: str) -> tuple[str, ...]:
+    """A member with 0.4.0 would refuse them. They are still in the answer and the audit log."""
+    warnings = list_notices()
+    if warnings and TASK_WARNINGS not in call_as_reader(list_features, Request(), node):
+        return ()
+    return warnings
 
 
 def _has_taken_effect(task: Task, vmid: int | None) -> bool:

@@ -13,9 +13,13 @@ Invalid text raises ValueError, which a route reports as an invalid parameter.
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Literal
 
+from agent.api.errors import invalid
+from agent.api.spellings.texts import read_texts
+from agent.core.errors import SlipwayError
 from agent.core.operation import Request
 from agent.guests.images.store import FILE_NAME, classify_name
 from agent.guests.templates.catalogue import ARCHIVE_SUFFIXES, find_archive_suffix, is_template_name
@@ -106,6 +110,20 @@ def resolve_storage(name: str, node: str = "") -> str:
     if name != LVM_ALIAS or any(x.name == name for x in call(list_storage_states, Request(), node)):
         return name
     return DEFAULT_STORAGE
+
+
+def resolve_disk_storage(
+    parameter: str, name: str, node: str, content: Literal["images", "rootdir"]
+) -> str:
+    """Like `resolve_storage`, for new disks. Raises ApiError if its `content` excludes them."""
+    allowed = ""
+    # Disks can also be created while the cluster is down.
+    with suppress(SlipwayError):
+        allowed = read_texts("storage").get(name, {}).get("content", "")
+    if allowed and content not in allowed.split(","):
+        reason = f"the storage {name} holds only {allowed.replace(',', ', ')}, not {content}"
+        raise invalid(parameter, reason)
+    return resolve_storage(name, node)
 
 
 def format_disk_id(storage: str, name: str, vmid: int | None) -> str:

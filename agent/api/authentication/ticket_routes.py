@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import time
-from typing import Any
+from typing import Annotated, Any
 
 from pydantic import Field, SecretStr
 
 from agent.api.authentication import login, tickets
 from agent.api.authentication.user_ids import REALM, format_user_id, parse_user_id
 from agent.api.errors import ApiError
+from agent.api.notices import EITHER, NoEffect
 from agent.api.parameters import Flag, Parameters
 from agent.api.routing import client_address, route
 from agent.api.workers import run_in_worker
@@ -31,7 +32,9 @@ class LoginParameters(Parameters):
     challenge: SecretStr = Field(
         SecretStr(""), alias="tfa-challenge", description="The `ticket` of an answer with NeedTFA."
     )
-    new_format: Flag = Field(True, alias="new-format", description="Only one format exists.")
+    new_format: Annotated[Flag, NoEffect("only one format exists", EITHER)] = Field(
+        True, alias="new-format"
+    )
 
 
 class RealmParameters(Parameters):

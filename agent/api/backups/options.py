@@ -7,6 +7,7 @@ from typing import Annotated, Literal
 from pydantic import BeforeValidator, Field
 
 from agent.api.errors import invalid
+from agent.api.notices import NoEffect
 from agent.api.parameters import Flag, Parameters, Vmid, split_words
 from agent.api.properties import parse_flag_property, parse_properties
 from agent.api.storages.catalogue import StorageId
@@ -21,7 +22,9 @@ class BackupOptions(Parameters):
     storage: StorageId | None = None
     vmid: Vmids = ()
     all: Flag | None = None
-    compress: Literal["1", "zstd"] | None = Field(None, description="Slipway always compresses.")
+    compress: Annotated[
+        Literal["1", "zstd"] | None, NoEffect("Slipway always compresses", ("1", "zstd"))
+    ] = None
     retention: str | None = Field(
         None, alias="prune-backups", description="keep-last=N; by default, all are kept."
     )

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from agent.api.errors import invalid
 from agent.api.guests import GuestRef, find_guest, list_guests, require_free
 from agent.api.inventory import call_as_reader
@@ -10,7 +12,7 @@ from agent.api.qemu.drives_change import name_volumes
 from agent.api.steps import Step
 from agent.api.storages.catalogue import find_storage
 from agent.api.storages.contents import find_volume
-from agent.api.volume_ids import parse_volume_id, resolve_storage
+from agent.api.volume_ids import parse_volume_id, resolve_disk_storage
 from agent.backup.replacement.operations import ReplaceRequest, replace_guest
 from agent.backup.restore.operations import RestoreRequest, restore_backup
 from agent.core.operation import Request
@@ -61,10 +63,11 @@ def restore_steps(
     if name in taken or (unique and not label):
         name = make_unique_name(name, vmid)
     labelling = plan_label(kind, name, label or name)
+    content: Literal["images", "rootdir"] = "images" if kind == "vm" else "rootdir"
     values = {
         "target": target.name,
         "time": item.name,
-        "storage": resolve_storage(storage, node) if storage else None,
+        "storage": resolve_disk_storage("storage", storage, node, content) if storage else None,
         "pool": pool or None,
     }
     if kind == "vm":

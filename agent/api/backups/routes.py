@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import Literal
+from typing import Annotated, Literal
 
 from pydantic import Field
 
@@ -12,6 +12,7 @@ from agent.api.backups.options import BackupOptions, Vmids, parse_retention
 from agent.api.errors import invalid
 from agent.api.guests import GuestRef, find_guest, list_guests
 from agent.api.inventory import call_as_reader
+from agent.api.notices import NoEffect, report_no_effect
 from agent.api.parameters import Flag, NodeParameters
 from agent.api.routing import route
 from agent.api.storages.catalogue import find_storage
@@ -40,6 +41,10 @@ class DumpParameters(BackupOptions, NodeParameters):
     )
     remove: Flag = Field(True, description="With 0, no older backup is deleted.")
     protected: Literal["0"] | None = None
+    notifications: Annotated[
+        Literal["auto", "notification-system"] | None,
+        NoEffect("only a job's failure raises an alert", ("auto",)),
+    ] = Field(None, alias="notification-mode")
 
 
 @route("POST", "/nodes/{node}/vzdump", Role.ADMINISTRATOR)
@@ -55,6 +60,8 @@ def back_up_guests(params: DumpParameters) -> str:
         active = call_as_reader(read_node_usage, Request(), params.node).active
         if running := [guest.vmid for guest in guests if guest.key in active]:
             raise invalid("mode", f"the guest {running[0]} is running, so use snapshot")
+    if not params.remove and keep != parse_retention(None):
+        report_no_effect(f"prune-backups={params.retention}", "remove=0 keeps all backups")
     request = BackupRequest(
         target=storage.name,
         guests=tuple(guest.name for guest in guests),

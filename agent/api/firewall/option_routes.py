@@ -3,18 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Literal
+from contextlib import suppress
+from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
-from agent.api.errors import invalid
-from agent.api.firewall import places
+from agent.api.errors import ApiError, invalid
+from agent.api.firewall import nics, places
 from agent.api.firewall.places import GuestPlace, NodePlace, Place
+from agent.api.notices import NoEffect, report_no_effect
 from agent.api.parameters import Flag, Words
 from agent.api.routing import route
 from agent.api.spellings.texts import check_deletable, merge_texts
 from agent.core.caller import Role
+from agent.core.errors import SlipwayError
+from agent.guests.container.model import ContainerQuery
+from agent.guests.container.operations import show_container
+from agent.guests.vm.model import VmQuery
+from agent.guests.vm.operations import read_vm_configuration
 from agent.network.firewall.model import FirewallConfig, GuestFirewall
+from agent.network.firewall.section import can_have_exceptions
+from agent.runtime.dispatch.router import call
 
 Policy = Literal["ACCEPT", "DROP"]
 # Slipway's field for each option, and the value that the option has by default.
@@ -25,13 +34,13 @@ GUEST_FIELDS = {
     "policy_out": ("policy_out", "ACCEPT"),
     "macfilter": ("mac_filter", True),
     "radv": ("router", False),
+    "dhcp": ("dhcp", True),
 }
 # The only value that each of these options can have.
 CLUSTER_FIXED = {"policy_out": "ACCEPT", "policy_forward": "ACCEPT"}
 GUEST_FIXED = {"ipfilter": 0, "log_level_in": "nolog", "log_level_out": "nolog"}
-# Clients send both values by default. The options select a backend that Slipway does not have, and
-# traffic that it always accepts.
-CLUSTER_RECORDED, GUEST_RECORDED = ("ebtables",), ("dhcp", "ndp")
+# Clients send both values of these by default, and must read them back.
+CLUSTER_RECORDED, GUEST_RECORDED = ("ebtables",), ("ndp",)
 
 
 class ChangeParameters(Place):
@@ -48,7 +57,9 @@ class ClusterOptions(ChangeParameters):
     policy_in: Policy | None = None
     policy_out: str | None = None
     policy_forward: str | None = None
-    ebtables: Flag | None = None
+    ebtables: Annotated[Flag | None, NoEffect("each guest's option macfilter decides", ("1",))] = (
+        None
+    )
 
 
 class NodeOptions(NodePlace, ChangeParameters):
@@ -56,8 +67,8 @@ class NodeOptions(NodePlace, ChangeParameters):
 
     enable: Flag = True
     ndp: Flag = True
-    nftables: Flag = False
-    nosmurfs: Flag = True
+    nftables: Annotated[Flag, NoEffect("the firewall always uses nftables")] = False
+    nosmurfs: Annotated[Flag, NoEffect("the firewall has no such filter")] = True
     tcpflags: Flag = False
     log_level_in: str = "nolog"
     log_level_out: str = "nolog"
@@ -66,7 +77,7 @@ class NodeOptions(NodePlace, ChangeParameters):
     tcp_flags_log_level: str = "nolog"
     log_nf_conntrack: Flag = False
     nf_conntrack_allow_invalid: Flag = False
-    nf_conntrack_max: int = 262144
+    nf_conntrack_max: Annotated[int, NoEffect("the kernel's own limit applies")] = 262144
     nf_conntrack_tcp_timeout_established: int = 432000
     nf_conntrack_tcp_timeout_syn_recv: int = 60
     protection_synflood: Flag = False
@@ -83,7 +94,7 @@ class GuestOptions(GuestPlace, ChangeParameters):
     macfilter: Flag | None = None
     radv: Flag | None = Field(None, description="It may send router advertisements.")
     dhcp: Flag | None = None
-    ndp: Flag | None = None
+    ndp: Annotated[Flag | None, NoEffect("neighbour discovery always passes", ("1",))] = None
     ipfilter: Flag | None = None
     log_level_in: str | None = None
     log_level_out: str | None = None
@@ -127,7 +138,29 @@ def read_guest_options(params: GuestPlace) -> dict[str, object]:
 @route("PUT", f"{places.GUEST}/options", Role.ADMINISTRATOR)
 def change_guest_options(params: GuestOptions) -> None:
     """Enable or disable a guest's firewall, or change its options."""
-    _change(params, GUEST_FIELDS, GUEST_FIXED, GUEST_RECORDED)
+    entry, config = params.locate(), places.read_config()
+    old: GuestFirewall = entry.find(config) or GuestFirewall(enabled=False)
+    if params.dhcp is False and not can_have_exceptions(config):
+        report_no_effect("dhcp=0", nics.NOT_UPGRADED)
+        params = params.model_copy(update={"dhcp": None})
+    more = {}
+    if params.enable and not old.enabled:
+        flags = _read_nic_flags(params, entry.name)
+        if flags.keys() - old.unfiltered_nics:
+            unfiltered = nics.choose_unfiltered(config, old.unfiltered_nics, flags)
+            more = {"unfiltered_nics": unfiltered}
+    _change(params, GUEST_FIELDS, GUEST_FIXED, GUEST_RECORDED, **more)
+
+
+def _read_nic_flags(place: GuestPlace, name: str) -> dict[str, bool]:
+    """Return the NICs that a client has given firewall=0. An unreadable guest has none."""
+    with suppress(ApiError, SlipwayError):
+        if place.guest_type == "qemu":
+            spellings = call(read_vm_configuration, VmQuery(name=name)).spellings
+        else:
+            spellings = call(show_container, ContainerQuery(name=name)).spellings
+        return {key: flag for key, flag in nics.read_flags(spellings).items() if not flag}
+    return {}
 
 
 def _list_node_defaults() -> dict[str, object]:
@@ -141,12 +174,12 @@ def _change(
     fields: Mapping[str, tuple[str, object]],
     fixed: Mapping[str, object],
     recorded: tuple[str, ...],
+    **values: Any,
 ) -> None:
     check_deletable(params.delete, *fields, *fixed, *recorded)
     for option, value in fixed.items():
         if getattr(params, option) not in (None, value):
             raise invalid(option, f"only {value} is supported")
-    values: dict[str, Any] = {}
     for option, (field, default) in fields.items():
         value = default if option in params.delete else getattr(params, option)
         if value is not None:

@@ -16,6 +16,7 @@ from agent.api.ha.state import (
     list_resources,
     read_overview,
 )
+from agent.api.notices import NoEffect, report_no_effect
 from agent.api.parameters import Flag, NodeName, Parameters, Words
 from agent.api.properties import OptionTexts
 from agent.api.routing import route
@@ -81,7 +82,9 @@ class UpdateParameters(ResourceOptions):
 class DeleteParameters(IdParameters):
     """An HA resource to remove."""
 
-    purge: Flag = Field(True, description="Rules on resource affinity also hold without HA.")
+    purge: Annotated[
+        Flag, NoEffect("rules on resource affinity are kept, and also hold without HA", ("0",))
+    ] = True
 
 
 class MigrateParameters(IdParameters):
@@ -186,6 +189,8 @@ def _list_recorded(params: ResourceOptions) -> dict[str, object]:
     limit, others = params.max_relocate, len(list_member_names()) - 1
     if limit is not None and limit != 1 and limit < others:
         raise invalid("max_relocate", f"every allowed node is tried, so use at least {others}")
+    if limit == 1 and limit < others:
+        report_no_effect("max_relocate=1", "every allowed node is tried")
     state = params.state and ("disabled" if params.state == "disabled" else "")
     return {"state": state, **params.model_dump(include={"failback", "max_relocate", "comment"})}
 

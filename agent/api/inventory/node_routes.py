@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from http import HTTPStatus
-
-from pydantic import Field
+from typing import Annotated
 
 from agent.api.errors import ApiError
 from agent.api.guests import GUEST_KINDS, GuestType, find_guest
 from agent.api.inventory import call_as_reader, rows
 from agent.api.inventory.rows import Row
 from agent.api.inventory.view import CACHE
+from agent.api.notices import EITHER, NoEffect
 from agent.api.parameters import Flag, NodeParameters, Parameters, Vmid
 from agent.api.routing import route
 from agent.core.caller import Role, current_caller
@@ -25,7 +25,7 @@ class GuestListParameters(NodeParameters):
     """Names a node and a kind of guest."""
 
     kind: GuestType
-    full: Flag = Field(False, description="The list has all fields with either value.")
+    full: Annotated[Flag, NoEffect("the list always has all fields", EITHER)] = False
 
 
 class GuestParameters(NodeParameters):

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import Literal
+from typing import Annotated, Literal
 
 from pydantic import Field
 
 from agent.api.lifecycle.guest import GuestParameters, Off, read_activity, refuse, start_guest_task
+from agent.api.notices import NoEffect
 from agent.api.parameters import Flag
 from agent.api.qemu import options
 from agent.api.qemu.device_keys import plan_trim
@@ -16,7 +17,7 @@ from agent.api.qemu.query import list_local_disks, read_vm
 from agent.api.routing import route
 from agent.api.steps import Step
 from agent.api.tasks import start_task
-from agent.api.volume_ids import STORAGE_NAME, resolve_storage
+from agent.api.volume_ids import STORAGE_NAME, resolve_disk_storage
 from agent.core.caller import Role
 from agent.core.errors import SlipwayError
 from agent.core.field_types import NodeName
@@ -32,8 +33,7 @@ class MigrateParameters(GuestParameters):
     """The destination of a guest of either kind."""
 
     target: NodeName = Field(description="The destination node.")
-    online: Flag = Field(False, description="Allow the live migration of a running VM.")
-    with_local_disks: Flag = Field(
+    with_local_disks: Annotated[Flag, NoEffect("local disks are always copied", ("1",))] = Field(
         False, alias="with-local-disks", description="Local disks are copied in any case."
     )
     bwlimit: Off = Field(False, description="The cluster's limit for migrations applies.")
@@ -43,15 +43,19 @@ class VmParameters(MigrateParameters):
     """The destination of a VM."""
 
     type: Literal["qemu"] = "qemu"
+    online: Flag = Field(False, description="Allow the live migration of a running VM.")
     force: Off = False
     migration_type: Literal["secure"] = "secure"
-    targetstorage: Literal["", "1"] = Field("1", description="Each disk keeps its storage.")
+    targetstorage: Annotated[Literal["", "1"], NoEffect("each disk keeps its storage", ("1",))] = (
+        "1"
+    )
 
 
 class ContainerParameters(MigrateParameters):
     """The destination of a container."""
 
     type: Literal["lxc"] = "lxc"
+    online: Annotated[Flag, NoEffect("a container cannot migrate live", ("0",))] = False
     restart: Flag = Field(False, description="Allow the restart of a running container.")
     timeout: int | None = Field(
         None, ge=1, le=86400, description="The seconds that it has to shut down for the restart."
@@ -113,7 +117,9 @@ def migrate_container(params: ContainerParameters) -> str:
     if not params.restart and read_activity(guest).is_active:
         raise refuse(guest, "is running and cannot migrate live, so it needs restart=1")
     if params.target_storage != "1":
-        storage = resolve_storage(params.target_storage, params.target)
+        storage = resolve_disk_storage(
+            "target-storage", params.target_storage, params.target, "rootdir"
+        )
     request = departure.MigrateRequest(
         name=guest.name, node=params.target, storage=storage, timeout=params.timeout
     )

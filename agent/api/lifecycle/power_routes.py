@@ -16,6 +16,7 @@ from agent.api.lifecycle.guest import (
     refuse_stopped,
     start_guest_task,
 )
+from agent.api.notices import EITHER, NoEffect, report_no_effect
 from agent.api.parameters import Flag
 from agent.api.routing import route
 from agent.api.steps import Step
@@ -37,17 +38,25 @@ Timeout = Annotated[
 class PowerParameters(GuestParameters):
     """An action that takes effect at once."""
 
-    skiplock: Flag = Field(False, description="Only stop and reset never wait for another task.")
-    timeout: int | None = Field(None, ge=0, description="Slipway uses its own timeouts.")
+    skiplock: Annotated[Flag, NoEffect("the task waits for the guest's other tasks", ("0",))] = (
+        False
+    )
+    timeout: Annotated[int | None, NoEffect("Slipway uses its own timeouts")] = Field(None, ge=0)
 
 
-class StopParameters(PowerParameters):
+class ForcedParameters(PowerParameters):
+    """An action that never waits for another task."""
+
+    skiplock: Annotated[Flag, NoEffect("the task never waits for another", EITHER)] = False
+
+
+class StopParameters(ForcedParameters):
     """A power-off."""
 
     keep_active: Off = Field(False, alias="keepActive")
-    overrule_shutdown: Flag = Field(
-        False, alias="overrule-shutdown", description="A power-off always ends a running shutdown."
-    )
+    overrule_shutdown: Annotated[
+        Flag, NoEffect("a power-off always ends a running shutdown", ("1",))
+    ] = Field(False, alias="overrule-shutdown")
 
 
 class ShutdownParameters(PowerParameters):
@@ -64,7 +73,7 @@ class RebootParameters(GuestParameters):
     timeout: Timeout | None = None
 
 
-class ResetParameters(PowerParameters):
+class ResetParameters(ForcedParameters):
     """A reset, which only a VM has."""
 
     type: Literal["qemu"] = "qemu"
@@ -112,6 +121,9 @@ def power_off_guest(params: StopParameters) -> str:
 def shut_down_guest(params: ShutdownParameters) -> str:
     """Ask a guest to shut down. The task ends when the guest is off."""
     guest = params.find_guest()
+    if params.timeout and not params.force_stop and read_activity(guest).is_ha_managed:
+        reason = "without forceStop=1, HA powers the guest off after its own timeout"
+        report_no_effect(f"timeout={params.timeout}", reason)
     if guest.kind == "vm":
         timeout = params.timeout or vm.STOP_SECONDS
         stop = vm.StopRequest(
@@ -119,7 +131,9 @@ def shut_down_guest(params: ShutdownParameters) -> str:
         )
         return _start_stopping(guest, "shutdown", (vms.shut_down_vm, stop))
     timeout = params.timeout or STOP_TIMEOUT_SECONDS
-    request = container.StopRequest(name=guest.name, timeout=timeout, no_kill=not params.force_stop)
+    request = container.StopRequest(
+        name=guest.name, timeout=timeout, force_after_timeout=params.force_stop
+    )
     return _start_stopping(guest, "shutdown", (containers.shut_down_container, request))
 
 

@@ -9,6 +9,7 @@ from pydantic import Field
 from agent.api.errors import invalid
 from agent.api.guests import GuestRef
 from agent.api.lifecycle.guest import GuestParameters, start_guest_task
+from agent.api.notices import NoEffect
 from agent.api.parameters import Flag
 from agent.api.routing import route
 from agent.api.steps import Step
@@ -53,7 +54,9 @@ class RollbackParameters(SnapshotParameters):
 class DeleteParameters(SnapshotParameters):
     """A snapshot to delete."""
 
-    force: Flag = Field(False, description="A snapshot that a disk lacks is deleted in any case.")
+    force: Annotated[Flag, NoEffect("the deletion fails if the storage fails", ("0",))] = Field(
+        False, description="A snapshot that a disk lacks is deleted in any case."
+    )
 
 
 @route("GET", SNAPSHOTS)

@@ -6,23 +6,24 @@ import re
 from collections.abc import Iterator, Sequence
 
 from agent.api.errors import invalid
-from agent.api.guest_config import assign_unused_keys, check_firewall_flag
-from agent.api.inventory import call_as_reader
+from agent.api.firewall.nics import plan_filtering
+from agent.api.guest_config import assign_unused_keys, report_start_at_boot
 from agent.api.labels import plan_name_change
 from agent.api.lxc import disks, nics
 from agent.api.lxc.config import format_config
 from agent.api.lxc.grants import format_grants, is_bind, parse_grants
+from agent.api.lxc.ineffective import report_ineffective
 from agent.api.lxc.options import parse_hostname, parse_settings
-from agent.api.properties import OptionTexts
+from agent.api.notices import notify
+from agent.api.properties import OptionTexts, parse_flag_property
 from agent.api.steps import Step
-from agent.api.volume_ids import resolve_storage
-from agent.core.operation import Request
+from agent.api.volume_ids import resolve_disk_storage
+from agent.definitions.lxc.query import LOCAL_STORAGE
 from agent.guests.container import disks as disk_operations
 from agent.guests.container import model
 from agent.guests.container import nics as nic_operations
 from agent.guests.container import operations
 from agent.guests.container.model import ContainerDetails, DiskDetails
-from agent.network.firewall.operations import read_firewall
 
 
 def select_keys(texts: OptionTexts, pattern: str) -> dict[str, str]:
@@ -30,12 +31,20 @@ def select_keys(texts: OptionTexts, pattern: str) -> dict[str, str]:
     return {key: text for key, text in texts.items() if re.fullmatch(pattern, key)}
 
 
-def check_firewall(name: str, texts: OptionTexts) -> None:
-    """Warn if a NIC asks for a firewall that the container does not have."""
-    for key, text in select_keys(texts, r"net\d+").items():
-        if nics.asks_for_firewall(key, text):
-            settings = call_as_reader(read_firewall, Request()).settings
-            check_firewall_flag(key, is_filtered=name in settings.filtered_guests)
+def plan_exclusions(name: str, texts: OptionTexts, existing: Sequence[DiskDetails]) -> list[Step]:
+    """Return the steps for the property `backup` of volumes, which exist by then."""
+    steps: list[Step] = []
+    for key, text in select_keys(texts, r"mp\d+").items():
+        if text and not is_bind(key, text):
+            option = disks.parse_disk(key, text, LOCAL_STORAGE)
+            same = (x for x in existing if x.path == option.path or x.volume == option.volume)
+            before = all(x.backup for x in same)
+            if (backup := parse_flag_property(key, option.kept, "backup", before)) != before:
+                change = disk_operations.SetDiskRequest(name=name, disk=option.path, backup=backup)
+                steps.append((disk_operations.change_disk, change))
+                if not backup:
+                    notify(f"{key} has backup=0, so backups do not contain {option.path}")
+    return steps
 
 
 def plan_claim(details: ContainerDetails) -> Step:
@@ -48,8 +57,9 @@ def plan_claim(details: ContainerDetails) -> Step:
 def plan_changes(details: ContainerDetails, vmid: int, texts: OptionTexts) -> list[Step]:
     """Return the operations for a change. Repeated values need none. Raises ApiError."""
     name, before = details.name, format_config(details, vmid)
+    is_template = texts.get("template", str(int(details.metadata.template))) == "1"
+    report_start_at_boot(texts, is_template=is_template, is_ha_managed=details.ha)
     texts = {key: text for key, text in texts.items() if text != str(before.get(key, ""))}
-    check_firewall(name, texts)
     fields = parse_settings(texts, before)
     granted = format_grants(details, details.spellings, disks.index_disks(details))
     fields |= parse_grants(texts, details, granted)
@@ -58,6 +68,8 @@ def plan_changes(details: ContainerDetails, vmid: int, texts: OptionTexts) -> li
         fields["spellings"] |= granted | {key: text or None for key, text in changed.items()}
     disk_steps = list(_plan_disks(details, texts))
     steps = [*_plan_nics(details, texts), *disk_steps]
+    steps += (*plan_exclusions(name, texts, details.disks), *plan_filtering(name, texts))
+    report_ineffective(texts, str(before.get("ostype", "")))
     devices = select_keys(texts, r"rootfs|(net|mp)\d+")
     if select_keys(devices, r"mp\d+"):
         # The other volumes must keep their numbers.
@@ -157,7 +169,7 @@ def _plan_new_disk(details: ContainerDetails, key: str, option: disks.DiskOption
             name=details.name,
             path=option.path,
             size=disks.format_request_size(option.size),
-            storage=resolve_storage(option.storage, details.node),
+            storage=resolve_disk_storage(key, option.storage, details.node, "rootdir"),
         )
     for disk in details.disks:
         if not disk.path and option.names(disk):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from agent.api.firewall.nics import correct_flag
 from agent.api.guest_config import Config, compute_digest
 from agent.api.lxc import disks, nics
 from agent.api.lxc.grants import format_grants
@@ -13,7 +14,11 @@ def format_config(details: ContainerDetails, vmid: int, *, current: bool = False
     """Return the settings of a container's next start, or with `current` those in effect."""
     settings, spellings = details.current if current else details, details.spellings
     config = format_settings(details, settings)
-    config |= {nic.id: nics.format_nic(nic, spellings.get(nic.id)) for nic in settings.nics}
+    for nic in settings.nics:
+        text = nics.format_nic(nic, spellings.get(nic.id))
+        config[nic.id] = correct_flag(
+            nic.id, text, is_filtered=details.filtered, unfiltered=details.unfiltered_nics
+        )
     config |= format_grants(settings, spellings, disks.index_disks(details))
     for key, disk in disks.index_disks(details).items():
         if not (current and f"disk {disk.path}" in details.pending):

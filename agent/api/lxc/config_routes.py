@@ -22,7 +22,7 @@ from agent.api.routing import route
 from agent.api.sizes import parse_new_size
 from agent.api.unreadable import format_partial_config, read_or_substitute
 from agent.core.caller import Role
-from agent.guests.container.disks import ResizeRequest, resize_disk
+from agent.guests.container.disks import ResizeRequest, change_disk, resize_disk
 from agent.guests.container.interfaces import Interface
 from agent.guests.container.model import ContainerDetails, ContainerQuery, SetRequest
 from agent.guests.container.operations import change_settings, show_container
@@ -99,7 +99,9 @@ def change_config(params: ChangeParameters) -> None:
         # An earlier request may have stored the change, and failed to publish it.
         steps = [(change_settings, SetRequest(name=details.name))]
     for operation, request in steps[1:]:
-        call(operation, request.model_copy(update={"dry_run": True}))
+        # An earlier step may add the volume whose `backup` is set.
+        if operation is not change_disk:
+            call(operation, request.model_copy(update={"dry_run": True}))
     for operation, request in steps:
         call(operation, request)
 

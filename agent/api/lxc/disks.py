@@ -24,7 +24,6 @@ from agent.node.config import ZFS_POOL
 
 ROOT_KEY = "rootfs"
 OFF_KEYS = ("acl", "quota", "ro", "shared")
-# Clients send 0 as their default, which must not take a volume out of backups or replicas.
 FREE_KEYS = ("backup", "replicate")
 KEYS = (*OFF_KEYS, *FREE_KEYS, "size", "mp")
 # For containers, all of these name the node's own guest storage.
@@ -115,6 +114,9 @@ def format_disk(key: str, disk: DiskDetails, vmid: int, spelled: str | None) -> 
         return volume
     values = {"volume": volume, "mp": None if key == ROOT_KEY else disk.path}
     values |= option.kept if option else {}
+    is_in_backups = parse_flag_property(key, option.kept if option else {}, "backup", True)
+    if key != ROOT_KEY and is_in_backups != disk.backup:
+        values["backup"] = str(int(disk.backup))
     if not (option and option.volume and option.size == disk.size_bytes):
         values["size"] = format_size(disk.size_bytes)
     return format_properties(values, implied="volume")

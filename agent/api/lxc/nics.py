@@ -46,11 +46,6 @@ def parse_nic(key: str, text: str) -> NicSettings:
         )
 
 
-def asks_for_firewall(key: str, text: str) -> bool:
-    """Return whether a NIC has `firewall=1`. Raises ApiError."""
-    return parse_flag_property(key, _parse_values(key, text), "firewall", False)
-
-
 def _parse_values(key: str, text: str) -> dict[str, str]:
     return {name: x for name, x in parse_properties(key, text, allowed=KEYS).items() if x}
 

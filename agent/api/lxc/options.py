@@ -19,6 +19,7 @@ from agent.api.guest_config import (
     parse_integer,
     parse_metadata,
 )
+from agent.api.notices import NoEffect
 from agent.api.parameters import Flag, Numbered, split_words
 from agent.api.properties import OptionTexts, parse_flag_property, parse_properties
 from agent.core.errors import ContainerError
@@ -49,6 +50,7 @@ NUMERIC_KEYS = ("console", "tty")
 OLD_DEFAULT_WEIGHT = "1024"
 # Whether each feature is on; None accepts both. The keyring always exists, and fuse is a grant.
 FEATURES = {"nesting": True, "keyctl": None, "fuse": None, "mknod": False, "force_rw_sys": False}
+ONLY_CONSOLE = "the console is always /dev/console"
 CPU_KEYS = ("cores", "cpulimit")
 DNS_FIELDS = {"nameserver": "nameservers", "searchdomain": "search_domains"}
 
@@ -75,17 +77,21 @@ class ContainerOptions(MetadataOptions):
     net: Annotated[dict[int, str], Numbered(MAX_NICS)] = Field(
         {}, description="A NIC: name, bridge, ip, gw, ip6, gw6, hwaddr, tag, rate and mtu."
     )
-    features: str | None = Field(None, description="fuse; nesting and keyctl are always on.")
+    features: Annotated[
+        str | None, NoEffect("keyctl is always available", ("1",), key="keyctl")
+    ] = Field(None, description="fuse; nesting and keyctl are always on.")
     ostype: str | None = Field(None, description="A label; all distributions are set up alike.")
     unprivileged: Flag | None = Field(None, description="Only 1.")
     arch: str | None = Field(None, description="Only amd64.")
-    cmode: str | None = Field(None, description="Only tty or console.")
+    cmode: Annotated[str | None, NoEffect(ONLY_CONSOLE, ("console",))] = Field(
+        None, description="Only tty or console."
+    )
     console: Flag | None = Field(None, description="Only 1.")
     cpuunits: int | None = Field(
         None, ge=1, le=10_000, description="The CPU weight; 100 and 1024 are normal."
     )
     hookscript: str | None = Field(None, description="Only an empty value.")
-    tty: int | None = Field(None, description="Only 2.")
+    tty: Annotated[int | None, NoEffect(ONLY_CONSOLE)] = Field(None, description="Only 2.")
 
 
 def parse_hostname(text: str) -> str:

@@ -11,21 +11,30 @@ from pydantic import BeforeValidator, Field, SecretStr
 from agent.access.model import PoolName
 from agent.api.backups import restore_steps
 from agent.api.errors import ApiError, invalid
-from agent.api.guest_config import blaming, collect_texts
+from agent.api.firewall.nics import plan_filtering
+from agent.api.guest_config import blaming, collect_texts, report_start_at_boot
 from agent.api.guests import GuestRef, require_free
 from agent.api.labels import plan_label, start_creation
-from agent.api.lifecycle.guest import Off, read_activity, start_guest_task
+from agent.api.lifecycle.guest import (
+    DeletionOptions,
+    Off,
+    read_activity,
+    require_purge,
+    start_guest_task,
+)
 from agent.api.lxc import disks, nics
-from agent.api.lxc.changes import check_firewall, select_keys
+from agent.api.lxc.changes import plan_exclusions, select_keys
 from agent.api.lxc.config_routes import CONTAINER, ContainerParameters, read_details
 from agent.api.lxc.grants import is_bind, parse_grants
+from agent.api.lxc.ineffective import report_ineffective
 from agent.api.lxc.options import ContainerOptions, parse_hostname, parse_settings
+from agent.api.notices import report_no_effect
 from agent.api.parameters import Flag, NodeParameters, Vmid
-from agent.api.properties import OptionTexts
+from agent.api.properties import OptionTexts, parse_properties
 from agent.api.routing import route
 from agent.api.steps import Step
 from agent.api.tasks import start_task
-from agent.api.volume_ids import STORAGE_NAME, resolve_storage, to_template_name
+from agent.api.volume_ids import STORAGE_NAME, resolve_disk_storage, to_template_name
 from agent.core.caller import Role
 from agent.core.field_types import NodeName
 from agent.definitions.lxc.query import LOCAL_STORAGE
@@ -77,16 +86,10 @@ class CloneParameters(ContainerParameters):
     bwlimit: Off = False
 
 
-class DeleteParameters(ContainerParameters):
+class DeleteParameters(ContainerParameters, DeletionOptions):
     """A container to delete."""
 
     force: Flag = Field(False, description="Kill the container if it runs.")
-    purge: Flag = Field(False, description="The HA resource is removed in any case.")
-    destroy_unreferenced_disks: Flag = Field(
-        False,
-        alias="destroy-unreferenced-disks",
-        description="A container knows all of its disks, and they are deleted in any case.",
-    )
 
 
 @route("POST", "/nodes/{node}/lxc", Role.ADMINISTRATOR)
@@ -95,12 +98,15 @@ def create_container(params: CreateParameters) -> str:
     texts = {key: text for key, text in collect_texts(params, ContainerOptions).items() if text}
     if params.template and params.start:
         raise invalid("start", "a template cannot start")
+    report_start_at_boot(texts, is_template=bool(params.template), is_ha_managed=False)
     if params.restore:
         return _start_creation(params, "vzrestore", *_plan_restore(params, texts))
     label = parse_hostname(params.hostname or f"ct-{params.vmid}")
 
     def start(name: str) -> str:
         steps = [_plan_creation(params, name, texts), *plan_label("container", name, label)]
+        steps += (*plan_exclusions(name, texts, ()), *plan_filtering(name, texts, params.pool))
+        report_ineffective(texts)
         require_free(params.vmid)
         return _start_creation(params, "vzcreate", name, steps)
 
@@ -121,6 +127,8 @@ def _plan_restore(params: CreateParameters, texts: OptionTexts) -> tuple[str, li
             keys[0], "a restored container has the disks, devices, NICs and logins of its backup"
         )
     fields = parse_settings(texts, {})
+    if "fuse" in parse_properties("features", texts.get("features", "")):
+        report_no_effect("fuse of features", "a restored container has the devices of its backup")
     name, steps = restore_steps(
         "container",
         params.vmid,
@@ -142,7 +150,6 @@ def _plan_restore(params: CreateParameters, texts: OptionTexts) -> tuple[str, li
 def _plan_creation(params: CreateParameters, name: str, texts: OptionTexts) -> Step:
     with blaming("ostemplate"):
         template = to_template_name(params.ostemplate)
-    check_firewall(name, texts)
     fields = {"cores": "all"} | parse_settings(texts, {})
     networks = select_keys(texts, r"net\d+")
     disk_fields, disk_spellings = _parse_new_disks(params, texts)
@@ -181,7 +188,7 @@ def _parse_new_disks(
         option = disks.parse_disk(key, text, params.storage or LOCAL_STORAGE)
         if option.volume:
             raise invalid(key, "a new container gets new disks; use STORAGE:GIBIBYTES")
-        storage = resolve_storage(option.storage, params.node)
+        storage = resolve_disk_storage(key, option.storage, params.node, "rootdir")
         size = disks.format_request_size(option.size)
         volumes.append({"path": option.path, "size": size, "storage": storage})
         spellings[key] = str(option)
@@ -199,14 +206,19 @@ def clone_container(params: CloneParameters) -> str:
 
 def _start_clone(params: CloneParameters, guest: GuestRef, label: str, new: str) -> str:
     moves = params.target not in (None, guest.node)
-    storage = resolve_storage(params.storage, guest.node) if params.storage else None
+    storage = None
+    if params.storage:
+        storage = resolve_disk_storage("storage", params.storage, guest.node, "rootdir")
     if params.full is False and storage:
         raise invalid("storage", "only a full clone can have another storage")
+    linked = params.full is False and not moves and _can_link(read_details(guest))
+    if params.full is False and not linked:
+        report_no_effect("full=0", "a linked clone needs a suitable storage, and the same node")
     request = model.CloneRequest(
         name=guest.name,
         new=new,
         number=params.newid,
-        linked=params.full is False and not moves and _can_link(read_details(guest)),
+        linked=linked,
         storage=storage,
         description=params.description,
         pool=params.pool or None,
@@ -233,7 +245,7 @@ def convert_to_template(params: ContainerParameters) -> None:
 
 @route("DELETE", CONTAINER, Role.ADMINISTRATOR)
 def delete_container(params: DeleteParameters) -> str:
-    """Delete a container with its disks, snapshots and HA resource. Its backups are kept."""
+    """Delete a container with its disks and snapshots. Its backups are kept."""
     guest = params.find_guest()
     activity = read_activity(guest)
     steps: list[Step] = [(operations.remove_container, model.ContainerRequest(name=guest.name))]
@@ -241,6 +253,8 @@ def delete_container(params: DeleteParameters) -> str:
     if activity.is_active and not params.force:
         # Clients match the end of this text.
         raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, f"{refusal} it is running")
+    if not params.purge:
+        require_purge(guest, is_ha_managed=activity.is_ha_managed)
     if params.force and (activity.is_active or activity.is_ha_managed):
         if read_details(guest).metadata.protected:
             raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, f"{refusal} it has protection=1")

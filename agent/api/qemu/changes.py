@@ -2,27 +2,24 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from http import HTTPStatus
 
 from agent.api.errors import ApiError, invalid
+from agent.api.firewall.nics import plan_filtering
 from agent.api.guest_config import blaming
-from agent.api.inventory import call_as_reader
 from agent.api.labels import plan_name_change
 from agent.api.properties import OptionTexts
 from agent.api.qemu.drives_change import DrivesChange
 from agent.api.qemu.hardware_keys import SYSTEMS
-from agent.api.qemu.nics import asks_for_firewall
+from agent.api.qemu.ineffective import report_ineffective
 from agent.api.qemu.settings_change import SettingsChange
 from agent.api.steps import Step
-from agent.core.operation import Request
 from agent.definitions.guest_model.hardware_change import PORTABLE_CPU
 from agent.definitions.guest_model.spellings import get_label, spell_label
 from agent.guests.vm import operations
 from agent.guests.vm.clones.operations import TemplateRequest, set_template
 from agent.guests.vm.configuration import VmConfiguration
 from agent.guests.vm.model import CreateRequest, RenameRequest, SetRequest
-from agent.network.firewall.operations import read_firewall
 from agent.runtime.dispatch.router import call
 
 # What a new VM has unless the client sets these keys. Cloud images need the last three.
@@ -73,7 +70,8 @@ def translate_creation(
     implied |= {"scsihw": "virtio-scsi-pci"} if not system else {}
     for key in implied.keys() - texts.keys():
         settings.set_key(key, implied[key], hidden=True)
-    fields = settings.translate(texts, is_filtered=_is_filtered(name, texts))
+    fields = settings.translate(texts)
+    report_ineffective(texts, None, drives.kinds)
     fields["spellings"] |= drives.spellings | (spell_label(name, label) if name != label else {})
     with blaming("pool"):
         request = CreateRequest(
@@ -88,15 +86,7 @@ def translate_creation(
             start=start,
         )
     template = [(set_template, TemplateRequest(name=name))] if is_template else []
-    return [(operations.create_new_vm, request), *template]
-
-
-def _is_filtered(name: str, texts: OptionTexts) -> bool:
-    """A firewall may be configured before its guest exists."""
-    with suppress(ApiError, ValueError):
-        if any(asks_for_firewall(key, texts[key]) for key in texts if key.startswith("net")):
-            return name in call_as_reader(read_firewall, Request()).settings.filtered_guests
-    return False
+    return [(operations.create_new_vm, request), *plan_filtering(name, texts, pool), *template]
 
 
 def translate_change(
@@ -116,7 +106,8 @@ def translate_change(
     """
     texts, name = _expand_cdrom(texts), vm.name
     drives = DrivesChange(texts, vm, vmid, node, force=force)
-    fields = SettingsChange(vm, drives.kinds).translate(texts, is_filtered=vm.filtered)
+    fields = SettingsChange(vm, drives.kinds).translate(texts)
+    report_ineffective(texts, vm, drives.kinds)
     fields["spellings"] |= drives.spellings
     disk_steps, deletions = drives.list_steps(name), drives.list_deletions(name)
     if deletions and vm.metadata.protected and texts.get("protection", "1") == "1":
@@ -124,7 +115,7 @@ def translate_change(
         message = f"the disks of VM {vmid} cannot be deleted, because it has protection=1"
         raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, message)
     change = SetRequest(name=name, drives=drives.changes, **fields)
-    last: list[Step] = []
+    last = plan_filtering(name, texts)
     if "template" in texts and (texts["template"] == "1") != vm.metadata.template:
         last.append((set_template, TemplateRequest(name=name, template=not vm.metadata.template)))
     if texts.get("name", label := get_label(vm.spellings, name)) != label:

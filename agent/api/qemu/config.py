@@ -45,7 +45,7 @@ def _format_settings(vm: VmConfiguration, settings: VmSettings, vmid: int) -> Co
             drive, settings.volumes.get(slot), spellings.get(slot, ""), vmid
         )
     for name, nic in settings.nics.items():
-        config[name] = format_nic(nic, spellings.get(name), is_filtered=vm.filtered)
+        config[name] = format_nic(nic, vm)
     config |= {key: format_volume(volume, vmid) for key, volume in list_unused(vm).items()}
     config |= format_passthrough(settings.hardware, spellings)
     if settings.cloud_init:

@@ -17,13 +17,14 @@ from agent.api.qemu.device_keys import plan_trim
 from agent.api.qemu.drives import parse_drive
 from agent.api.qemu.drives_change import name_volumes
 from agent.api.qemu.hardware_keys import NOMINAL_VOLUMES
+from agent.api.qemu.ineffective import report_copy_format
 from agent.api.qemu.options import VM_PATH, VmParameters
 from agent.api.qemu.query import read_vm
 from agent.api.routing import route
 from agent.api.sizes import parse_new_size
 from agent.api.steps import Step
 from agent.api.tasks import start_task
-from agent.api.volume_ids import LVM_ALIAS, resolve_storage
+from agent.api.volume_ids import LVM_ALIAS, resolve_disk_storage
 from agent.core.caller import Role
 from agent.definitions.guest_model.drives import SLOT
 from agent.guests.vm.configuration import VmConfiguration
@@ -87,7 +88,9 @@ def move_disk(params: MoveParameters) -> str:
     vm = read_vm(params)
     if params.disk in NOMINAL_VOLUMES:
         return start_task("qmmove", params.vmid, params.node, [_rename_nominal_volume(vm, params)])
-    target, storage = _find_target(vm, params), resolve_storage(params.storage, params.node)
+    target = _find_target(vm, params)
+    storage = resolve_disk_storage("storage", params.storage, params.node, "images")
+    report_copy_format(params.format, [storage], params.node)
     old = parse_drive(params.disk, str(format_config(vm, params.vmid)[params.disk]))
     options = {key: x for key, x in old.options.items() if key != "format"}
     options |= {"format": params.format} if params.format else {}

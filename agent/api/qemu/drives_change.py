@@ -12,7 +12,13 @@ from agent.api.qemu.drive_options import parse_options
 from agent.api.qemu.drives import DriveText, format_volume, list_unused, parse_drive
 from agent.api.sizes import parse_allocation
 from agent.api.steps import Step
-from agent.api.volume_ids import hide_format, parse_volume_id, resolve_storage, to_image_reference
+from agent.api.volume_ids import (
+    hide_format,
+    parse_volume_id,
+    resolve_disk_storage,
+    resolve_storage,
+    to_image_reference,
+)
 from agent.definitions.guest_model.drives import SLOT, split_slot
 from agent.guests.vm.configuration import VmConfiguration, VolumeSummary
 from agent.guests.vm.disks import model, operations
@@ -150,7 +156,7 @@ class DrivesChange:
         if allocation := parse_allocation(text.volume):
             image = text.image and to_image_reference(text.image, "import", self._node)
             values |= {
-                "storage": resolve_storage(allocation[0], self._node),
+                "storage": resolve_disk_storage(slot, allocation[0], self._node, "images"),
                 "image": image or None,
             }
             naming = {

@@ -7,12 +7,14 @@ from contextlib import suppress
 from typing import Any
 
 from agent.api.errors import ApiError
-from agent.api.guest_config import check_firewall_flag, parse_integer
+from agent.api.firewall.nics import correct_flag
+from agent.api.guest_config import parse_integer
 from agent.api.parameters import parse_flag
 from agent.api.properties import format_properties, parse_properties
 from agent.api.qemu.keys import choose
 from agent.api.sizes import DECIMAL
 from agent.definitions.guest_model.nics import KILOBYTES_PER_MEGABIT, Nic
+from agent.guests.vm.configuration import VmConfiguration
 from agent.guests.vm.model import NicSettings
 
 MODELS = {name: name for name in ("virtio", "e1000", "e1000e", "rtl8139", "vmxnet3")}
@@ -48,27 +50,20 @@ def _parse_options(values: dict[str, str]) -> dict[str, Any]:
     }
 
 
-def asks_for_firewall(key: str, text: str) -> bool:
-    """Return whether a NIC's text has firewall=1. Raises ValueError or ApiError."""
-    return parse_flag(_split(key, text)[2].get("firewall", "0"))
-
-
-def parse_nic(key: str, text: str, before: Nic | None, *, is_filtered: bool) -> NicSettings:
+def parse_nic(key: str, text: str, before: Nic | None) -> NicSettings:
     """Return what a text changes. A NIC keeps its MAC address. Raises ValueError or ApiError."""
     model, mac, values = _split(key, text)
-    if asks_for_firewall(key, text):
-        check_firewall_flag(key, is_filtered=is_filtered)
     wanted = {"model": model, **_parse_options(values), **({"mac": mac.lower()} if mac else {})}
     now = dict(before) if before else {"connected": True}
     return NicSettings(**{name: x for name, x in wanted.items() if now.get(name, 0) != x})
 
 
-def format_nic(nic: Nic, spelled: str | None, *, is_filtered: bool) -> str:
+def format_nic(nic: Nic, vm: VmConfiguration) -> str:
     """Return a NIC's text, as the client has written it while that describes the NIC."""
     mac = nic.mac.upper()
     options: dict[str, Any] = {
         "bridge": nic.bridge or None,
-        "firewall": is_filtered or None,
+        "firewall": vm.filtered or None,
         "link_down": not nic.connected or None,
         "mtu": nic.mtu or None,
         "queues": nic.queues or None,
@@ -76,8 +71,9 @@ def format_nic(nic: Nic, spelled: str | None, *, is_filtered: bool) -> str:
         "tag": nic.vlan or None,
     }
     with suppress(ApiError, ValueError):
-        _, spelled_mac, values = _split(nic.name, spelled or "")
+        _, spelled_mac, values = _split(nic.name, vm.spellings.get(nic.name, ""))
         mac = spelled_mac if spelled_mac.lower() == nic.mac else mac
         if _parse_options(values).items() <= dict(nic).items():
             options = values
-    return format_properties({nic.model or "rtl8139": mac, **options})
+    text = format_properties({nic.model or "rtl8139": mac, **options})
+    return correct_flag(nic.name, text, is_filtered=vm.filtered, unfiltered=vm.unfiltered_nics)

@@ -8,11 +8,21 @@ from typing import Annotated
 from pydantic import Field, SecretStr
 
 from agent.api.guest_config import MetadataOptions
+from agent.api.notices import NoEffect
 from agent.api.parameters import Flag, NodeParameters, Numbered, Vmid, list_numbered_keys
 
 VM_PATH = "/nodes/{node}/qemu/{vmid}"
 MAX_NICS = 32
 Texts = dict[int, str]
+Drives = Annotated[Texts, NoEffect("replication includes every disk", ("1",), key="replicate")]
+_SHARED_CONTROLLER = NoEffect(
+    "it acts like virtio-scsi-pci, where seven disks share a controller",
+    ("virtio-scsi-pci", "lsi", "megasas", "pvscsi"),
+)
+_EFI_TYPE = NoEffect("the firmware always has 4 MiB", ("4m",), key="efitype")
+_PCIE = NoEffect("Slipway chooses the bus", key="pcie")
+_USB3 = NoEffect("Slipway chooses the port", ("1",), key="usb3")
+_DIRECT_IO = NoEffect("the node's cache is always used", ("0",), key="direct-io")
 # Clients delete these keys when they do not use them. No VM has them.
 _ABSENT_KEYS = re.compile(
     r"args|hookscript|hugepages|ivshmem|amd-sev|spice_enhancements|startdate|lock"
@@ -46,7 +56,9 @@ class VmOptions(MetadataOptions):
     kvm: Flag | None = Field(None, description="Use KVM instead of emulating the CPU.")
     machine: str | None = Field(None, description="q35, pc, or a version such as pc-q35-9.2.")
     bios: str | None = Field(None, description="seabios, or ovmf for UEFI.")
-    efidisk0: str | None = Field(None, description="The UEFI variables; see pre-enrolled-keys.")
+    efidisk0: Annotated[str | None, _EFI_TYPE] = Field(
+        None, description="The UEFI variables; see pre-enrolled-keys."
+    )
     tpmstate0: str | None = Field(None, description="A TPM, with version=v2.0 or v1.2.")
     acpi: Flag | None = Field(None, description="Provide ACPI.")
     localtime: Flag | None = Field(None, description="The guest's clock has the local time.")
@@ -57,19 +69,25 @@ class VmOptions(MetadataOptions):
     tablet: Flag | None = Field(None, description="Provide a USB tablet.")
     rng0: str | None = Field(None, description="A random number generator.")
     watchdog: str | None = Field(None, description="A watchdog's model, and its action.")
-    scsihw: str | None = Field(None, description="The model of the SCSI controller.")
+    scsihw: Annotated[str | None, _SHARED_CONTROLLER] = Field(
+        None, description="The model of the SCSI controller."
+    )
     boot: str | None = Field(None, description="The boot order, such as order=scsi0;net0.")
     bootdisk: str | None = Field(None, description="The disk that the letter c in boot means.")
     cdrom: str | None = Field(None, description="The medium of the CD drive ide2.")
-    ide: Annotated[Texts, Numbered(4)] = Field({}, description="A drive.")
-    sata: Annotated[Texts, Numbered(6)] = Field({}, description="A drive.")
-    scsi: Annotated[Texts, Numbered(31)] = Field({}, description="A drive.")
-    virtio: Annotated[Texts, Numbered(16)] = Field({}, description="A disk.")
+    ide: Annotated[Drives, Numbered(4)] = Field({}, description="A drive.")
+    sata: Annotated[Drives, Numbered(6)] = Field({}, description="A drive.")
+    scsi: Annotated[Drives, Numbered(31)] = Field({}, description="A drive.")
+    virtio: Annotated[Drives, Numbered(16)] = Field({}, description="A disk.")
     net: Annotated[Texts, Numbered(MAX_NICS)] = Field({}, description="A NIC.")
     serial: Annotated[Texts, Numbered(4)] = Field({}, description="A serial port: socket.")
-    hostpci: Annotated[Texts, Numbered(16)] = Field({}, description="A PCI device or mapping.")
-    usb: Annotated[Texts, Numbered(15)] = Field({}, description="A USB device or mapping.")
-    virtiofs: Annotated[Texts, Numbered(10)] = Field({}, description="A directory's mapping.")
+    hostpci: Annotated[Texts, Numbered(16), _PCIE] = Field(
+        {}, description="A PCI device or mapping."
+    )
+    usb: Annotated[Texts, Numbered(15), _USB3] = Field({}, description="A USB device or mapping.")
+    virtiofs: Annotated[Texts, Numbered(10), _DIRECT_IO] = Field(
+        {}, description="A directory's mapping."
+    )
     vmgenid: str | None = Field(None, description="1 for a generation ID, and 0 for none.")
     cicustom: str | None = Field(None, description="Snippets, such as user=local:snippets/NAME.")
     ipconfig: Annotated[Texts, Numbered(MAX_NICS)] = Field({}, description="A NIC's addresses.")

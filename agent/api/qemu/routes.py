@@ -6,7 +6,6 @@ import re
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from http import HTTPStatus
 from typing import Literal
 
 from pydantic import Field
@@ -16,18 +15,21 @@ from agent.api.errors import ApiError, invalid
 from agent.api.guest_config import blaming, collect_texts
 from agent.api.guests import find_guest, require_free
 from agent.api.labels import plan_label, start_creation
+from agent.api.lifecycle.guest import DeletionOptions, refuse, require_purge
+from agent.api.notices import report_no_effect
 from agent.api.parameters import Flag, NodeName, Vmid
 from agent.api.qemu.changes import choose_name, translate_creation
 from agent.api.qemu.config import format_config
 from agent.api.qemu.drives import parse_drive
 from agent.api.qemu.drives_change import name_volumes
+from agent.api.qemu.ineffective import report_copy_format
 from agent.api.qemu.options import VM_PATH, VmOptions, VmParameters
 from agent.api.qemu.query import list_local_disks, read_vm
 from agent.api.routing import route
 from agent.api.sizes import DECIMAL
 from agent.api.steps import Step
 from agent.api.tasks import start_task
-from agent.api.volume_ids import resolve_storage
+from agent.api.volume_ids import resolve_disk_storage
 from agent.core.caller import Role
 from agent.definitions.guest_model.drives import SLOT
 from agent.guests.vm.clones.operations import CloneRequest, TemplateRequest, clone_vm, set_template
@@ -62,15 +64,9 @@ class CloneParameters(VmParameters):
     pool: str | None = Field(None, description="The resource pool that it joins.")
 
 
-class DeleteParameters(VmParameters):
+class DeleteParameters(VmParameters, DeletionOptions):
     """A VM to delete."""
 
-    purge: Flag = Field(False, description="Also delete an HA-managed VM.")
-    destroy_unreferenced_disks: Flag = Field(
-        False,
-        alias="destroy-unreferenced-disks",
-        description="Each volume of a VM is attached or unused, and is always deleted.",
-    )
     skiplock: Literal["0"] = Field("0", description="Only 0.")
 
 
@@ -131,7 +127,13 @@ def _start_clone(params: CloneParameters, vm: VmConfiguration, label: str, name:
     for key in ("storage", "format") if linked else ():
         if getattr(params, key):
             raise invalid(key, "it needs full=1")
-    storage = params.storage and resolve_storage(params.storage, params.node)
+    if params.full is False and not linked:
+        report_no_effect("full=0", "only a template can have linked clones")
+    storage = params.storage and resolve_disk_storage(
+        "storage", params.storage, params.node, "images"
+    )
+    sources = [each.storage for each in vm.next.volumes.values()]
+    report_copy_format(params.format, [storage] if storage else sources, params.node)
     values = {
         "description": params.description,
         "storage": storage or None,
@@ -177,11 +179,10 @@ def make_template(params: VmParameters) -> str:
 @route("DELETE", VM_PATH, Role.ADMINISTRATOR)
 def delete_vm(params: DeleteParameters) -> str:
     """Delete a stopped VM and its disks."""
-    vm = read_vm(params)
-    problem = (
-        "is HA-managed; to delete it, set purge=1" if vm.ha_managed and not params.purge else ""
-    )
-    if problem := "is running" if vm.running else problem:
-        raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, f"VM {params.vmid} {problem}")
+    vm, guest = read_vm(params), find_guest(params.vmid, "vm", params.node)
+    if vm.running:
+        raise refuse(guest, "is running")
+    if not params.purge:
+        require_purge(guest, is_ha_managed=vm.ha_managed)
     steps = [(delete_stopped_vm, VmRequest(name=vm.name))]
     return start_task("qmdestroy", params.vmid, params.node, steps)

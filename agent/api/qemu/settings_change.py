@@ -57,13 +57,13 @@ class SettingsChange:
             MetadataRequest(spellings={name: self._spellings[name]})
         self._wanted |= values
 
-    def translate(self, texts: OptionTexts, *, is_filtered: bool) -> Fields:
-        """Return the fields of SetRequest for the keys. `is_filtered`: the firewall is in force."""
+    def translate(self, texts: OptionTexts) -> Fields:
+        """Return the fields of SetRequest for the keys."""
         for name, text in texts.items():
             if name in KEYS:
                 self.set_key(name, text)
             elif name.startswith("net"):
-                self._set_nic(name, text, is_filtered)
+                self._set_nic(name, text)
         changes = self._facts.select_changes(self._wanted)
         if texts.get("cipassword") or ("cipassword" in texts and self._has_seed):
             changes |= parse_password(texts["cipassword"])
@@ -84,12 +84,12 @@ class SettingsChange:
             metadata = {x: y for x, y in metadata.items() if y != getattr(self._vm.metadata, x)}
         return {**fields, **metadata, "spellings": spellings}
 
-    def _set_nic(self, name: str, text: str, is_filtered: bool) -> None:
+    def _set_nic(self, name: str, text: str) -> None:
         before = self._vm.next.nics.get(name) if self._vm else None
         self._spellings[name] = text or None
         if text:
             with blaming(name):
-                settings = parse_nic(name, text, before, is_filtered=is_filtered)
+                settings = parse_nic(name, text, before)
             if settings != NicSettings():
                 self._nics[name] = settings
         elif before:

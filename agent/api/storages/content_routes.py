@@ -98,6 +98,8 @@ def copy_volume(params: CopyParameters) -> str:
         raise invalid("volume", "only a volume that belongs to no guest can be copied")
     if params.target_node not in (None, params.node) and not storage.shared:
         raise invalid("target_node", "a volume is copied only on its own node")
+    if ":" in params.target and params.target.partition(":")[0] not in (storage.id, storage.name):
+        raise invalid("target", "a volume is copied only within its storage")
     with blaming("target"):
         new = re.split("[:/]", params.target)[-1]
         request = volumes.CopyRequest(storage=storage.name, name=volume.item.name, new=new)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from agent.cluster.names import local_node_name
+from agent.configuration import read_section
 from agent.definitions.guest_model.container import ContainerConfig
 from agent.definitions.guest_model.metadata import read_metadata
 from agent.definitions.guest_model.spellings import has_network_files, read_spellings
@@ -17,6 +18,7 @@ from agent.guests.container.dns import read_dns
 from agent.guests.container.interfaces import list_interfaces
 from agent.guests.container.model import ContainerDetails, DiskDetails, NicDetails, RunningSettings
 from agent.guests.container.pending import list_changes
+from agent.network.firewall.section import SECTION as FIREWALL
 from agent.node import config as node_config
 
 
@@ -25,12 +27,15 @@ def describe_container(container: Container) -> ContainerDetails:
     seen, config = container.seen, container.config
     current = running.read_running_config(seen)
     now, later = _describe_settings(current), _describe_settings(config)
+    firewall = read_section(FIREWALL)
     return ContainerDetails(
         **dict(later),
         name=seen.name,
         node=local_node_name(),
         state=seen.state,
         revision=container.revision,
+        filtered=seen.name in firewall.filtered_guests,
+        unfiltered_nics=firewall.list_unfiltered_nics(seen.name),
         ha=bool(container.resource),
         start_at_boot=lxc.parse_settings(config.values).start_at_boot,
         template=seen.record.template,

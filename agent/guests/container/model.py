@@ -381,6 +381,7 @@ class ContainerDetails(RunningSettings):
 
     Attributes:
         revision: Changes with the container's configuration.
+        filtered: The guest firewall is in force for its NICs, except for `unfiltered_nics`.
         pending: The names of the settings that wait for a restart.
         changes: Those settings with both values, except for disks.
         current: The settings that are in effect.
@@ -392,6 +393,8 @@ class ContainerDetails(RunningSettings):
     state: str
     ha: bool
     revision: str = ""
+    filtered: bool = False
+    unfiltered_nics: tuple[str, ...] = ()
     start_at_boot: bool
     template: str
     metadata: GuestMetadata

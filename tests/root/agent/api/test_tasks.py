@@ -58,6 +58,13 @@ def read_log(api, upid, **more):
     return [line["t"] for line in api.get(f"{TASKS}/{upid}/log", **more).data]
 
 
+def test_a_member_with_an_older_release_is_sent_no_warnings(api, write, monkeypatch):
+    monkeypatch.setattr(tasks, "list_notices", lambda: ("a=1 has no effect",))
+    assert read_log(api, write("a").data)[0] == "WARN: a=1 has no effect"
+    monkeypatch.setattr(tasks, "call_as_reader", lambda *_: ())
+    assert read_log(api, write("a").data)[0] == "writing a"
+
+
 def test_steps_run_in_order_in_one_unit_and_are_audited_once(api, write, words, units):
     upid = write("a,b").data
     node = re.escape(local_node_name())

@@ -11,16 +11,21 @@ import pytest
 
 from agent.__main__ import main
 from agent.api import tasks, volume_ids
+from agent.api.lifecycle import guest
 from agent.api.lxc import config_routes
 from agent.backup import local_guests
+from agent.configuration import read_section
 from agent.core import wait
 from agent.core.caller import Caller, Role
 from agent.core.command_plan import plan_call
 from agent.core.process import run
 from agent.definitions.lxc import query
 from agent.definitions.lxc.model import container_dir
+from agent.guests import power
 from agent.guests.container import definition
 from agent.guests.numbers.holding import reserving_number
+from agent.ha.replication import jobs
+from agent.network.firewall.section import SECTION as FIREWALL
 from agent.node import hypervisor
 from agent.runtime.tasks import runner
 from tests.root.agent.guests.container.real_node import (
@@ -179,7 +184,7 @@ def test_an_operator_controls_the_power_of_a_container_without_nics(api, monkeyp
 def test_terraform_reads_back_what_it_has_set(api):
     numbers = {"console": 1, "cores": 2, "memory": 512, "swap": 512, "protection": 0, "tty": 2}
     numbers |= {"onboot": 0, "unprivileged": 1, "cpuunits": 1024}
-    texts = {"cmode": "tty", "arch": "amd64", "cpulimit": "0", "ostype": "unmanaged"}
+    texts = {"cmode": "tty", "arch": "amd64", "cpulimit": "0", "ostype": "debian"}
     texts |= {"features": "keyctl=1,nesting=1", "nameserver": "192.0.2.1 192.0.2.2"}
     texts |= {"searchdomain": "example.org", "tags": "b;a", "description": "two\nlines"}
     net = "bridge=vmbr1,firewall=0,ip=dhcp,ip6=auto,hwaddr=02:00:00:00:00:aB,mtu=1400,name=veth0"
@@ -208,6 +213,49 @@ def test_terraform_reads_back_what_it_has_set(api):
     config = api.get(f"{path}/config").data
     assert config["cores"] == 3 and "cpulimit" not in config and "mtu" not in config["net1"]
     assert has_properties(config["net1"], "ip=192.0.2.7/24,name=veth0,rate=1.50")
+
+
+def test_backup_0_excludes_a_volume_from_backups(api):
+    path, name = create(api, mp0="local:0.0625,mp=/a,backup=0", mp1="local:0.0625,mp=/b")
+
+    def list_saved():
+        details = config_routes.read_details(SimpleNamespace(name=name))
+        return {disk.path for disk in details.disks if disk.backup}
+
+    assert list_saved() == {"/", "/b"}
+    included = api.get(f"{path}/config").data["mp0"].replace("backup=0", "backup=1")
+    answer = api.put(f"{path}/config", mp0=included, mp2="local:0.0625,mp=/c,backup=0,replicate=0")
+    assert list_saved() == {"/", "/a", "/b"}
+    assert answer.body["warnings"] == [
+        "mp2 has backup=0, so backups do not contain /c",
+        "replicate=0 of mp2 has no effect: replication includes every volume",
+    ]
+    container(f"disk set {name} /b --no-backup")
+    container(f"disk set {name} /c --backup")
+    config = api.get(f"{path}/config").data
+    assert "backup=0" in config["mp1"] and "backup=1" in config["mp2"]
+
+
+def test_without_purge_an_ha_managed_or_replicated_container_stays(api, monkeypatch):
+    path, name = create(api)
+    with monkeypatch.context() as patch:
+        patch.setattr(power, "find_resource", lambda _kind, _name: f"container-{name}")
+        assert "purge parameter not set" in api.delete(path, force=1).message
+    monkeypatch.setattr(guest, "list_members", lambda: {"node1", "node2"})
+    status = SimpleNamespace(jobs=[SimpleNamespace(guest=name)])
+    monkeypatch.setattr(jobs, "read_replication_status", lambda: status)
+    assert "set purge=1" in api.delete(path).message and container_dir(name).exists()
+    api.finish(api.delete(path, purge=1))
+
+
+def test_a_nic_shows_whether_it_is_filtered(api):
+    path, name = create(api, net0="name=eth0,firewall=0", net1="name=eth1,firewall=1")
+    assert api.put(f"{path}/firewall/options", enable=1).data is None
+    assert read_section(FIREWALL).guest[name].unfiltered_nics == ("net0",)
+    assert main(["firewall", "guest", name, "--unfiltered-nics", "net1"]) == 0
+    assert "firewall=0" in api.get(f"{path}/config").data["net1"]
+    assert api.put(f"{path}/config", net1="name=eth1,firewall=1").data is None
+    assert read_section(FIREWALL).guest[name].unfiltered_nics == ()
 
 
 def test_volumes_grow_and_are_detached_attached_and_deleted(api):

@@ -5,6 +5,8 @@ from urllib.parse import quote
 
 from agent.access import operations as access
 from agent.access.identity import identify_account
+from agent.api.firewall import nics
+from agent.configuration import read_section
 from agent.core.caller import Caller, Role
 from agent.core.process import run
 from agent.definitions.guest_model.cloud_init import read_cloud_init
@@ -13,6 +15,7 @@ from agent.guests.images.store import list_images
 from agent.guests.vm import definition, interaction, live, operations
 from agent.guests.vm.model import SetRequest
 from agent.guests.vm.seed import write_seed
+from agent.network.firewall.section import SECTION as FIREWALL
 from agent.node import hypervisor
 from agent.storage.images import POOL_PATH
 from tests.root.agent.api.qemu.real_node import KEY, QEMU, VM, list_volumes
@@ -343,6 +346,47 @@ def test_the_definition_wins_over_the_spelling(client):
     assert (now["memory"], now["balloon"]) == ("96", 80)
 
 
+def test_the_task_names_the_options_without_effect_and_ends_with_ok(client):
+    values = {"vmid": 7100, "kvm": 0, "memory": 64, "balloon": 32, "boot": "order=scsi0;net3"}
+    answer = client.post(
+        QEMU, values, scsi0="local:0.01,replicate=0", scsi1="local:0.01,replicate=1"
+    )
+    client.finish(answer)
+    warnings = answer.body["warnings"]
+    options = [each.partition(" has no effect: ")[0] for each in warnings]
+    assert options == ["replicate=0 of scsi0", "balloon=32", "net3 in boot"]
+    log = [each["t"] for each in client.get(f"/nodes/node1/tasks/{answer.data}/log").data]
+    assert log[:3] == [f"WARN: {each}" for each in warnings] and log[-1] == "TASK OK"
+    assert client.put(f"{VM}/config", balloon=64).body == {"data": None}
+
+
+def test_only_the_clusters_administrator_exempts_a_nic_from_the_firewall(client, monkeypatch):
+    nic = "virtio,bridge=vmbr0,firewall="
+    client.finish(client.post(QEMU, vmid=7100, kvm=0, memory=64, net0=f"{nic}0", net1=f"{nic}1"))
+
+    def list_unfiltered():
+        return read_section(FIREWALL).guest["vm-7100"].unfiltered_nics
+
+    assert (
+        "net0 has firewall=0" in client.put(f"{VM}/firewall/options", enable=1).body["warnings"][0]
+    )
+    assert list_unfiltered() == ("net0",)
+    with monkeypatch.context() as patch:
+        patch.setattr(nics, "current_caller", lambda: Caller("paula", Role.ANYONE))
+        (warning,) = client.put(f"{VM}/config", net1=f"{nic}0").body["warnings"]
+    assert warning.startswith("firewall=0 of net1 has no effect") and list_unfiltered() == ("net0",)
+    assert client.put(f"{VM}/config", net1=f"{nic}0", delete="net0").data is None
+    assert list_unfiltered() == ("net1",)
+    client.finish(client.delete(VM))
+
+
+def test_the_content_of_a_storage_keeps_new_disks_out(client):
+    assert client.put("/storage/local", content="iso,backup").data
+    refused = client.post(QEMU, vmid=7100, kvm=0, scsi0="local:0.01")
+    assert client.put("/storage/local", delete="content").data
+    assert refused.errors == {"scsi0": "the storage local holds only iso, backup, not images"}
+
+
 def test_an_ha_managed_vm_changes_in_its_copy(client, monkeypatch):
     create(client, onboot=1)
     copy = definition_copy_path("vm-vm-7100")
@@ -354,7 +398,9 @@ def test_an_ha_managed_vm_changes_in_its_copy(client, monkeypatch):
         client.put(f"{VM}/config", onboot=0, machine="pc", ide0="none", serial2="socket").data
         is None
     )
-    assert "pc-i440fx-" in copy.read_text() and "purge=1" in client.delete(VM).message
+    assert (
+        "pc-i440fx-" in copy.read_text() and "purge parameter not set" in client.delete(VM).message
+    )
     run(["virsh", "create", copy])
     assert list_pending(client) == {} and client.get(f"{VM}/config").data["onboot"] == 0
     assert operations.read_vm_details(operations.VmQuery(name="vm-7100")).pending == ()

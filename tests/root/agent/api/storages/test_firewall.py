@@ -1,12 +1,15 @@
 """The firewall, as Ansible's modules and the Terraform provider bpg change it."""
 
+import time
+
 import pytest
 
 from agent.__main__ import main
 from agent.api.firewall import places
 from agent.configuration import change_section, read_deadline, read_section
+from agent.core import event_log
 from agent.core.caller import Caller, Role
-from agent.network.firewall import enforcement, plan
+from agent.network.firewall import enforcement, plan, section
 from agent.network.firewall.rules import list_guest_rules
 from agent.network.firewall.section import SECTION
 from tests.root.agent.api.storages.conftest import WEB, give_pool
@@ -115,6 +118,23 @@ def test_an_ip_set_takes_effect_in_rules(api, owner, capsys):
     assert api.delete(f"{GUEST}/rules/0").data is None and api.delete(path, force=1).data is None
     assert api.get(f"{owner}/ipset").data == api.get(f"{owner}/aliases").data == []
     assert list(api.post(f"{owner}/ipset", name="ipfilter-net0").errors) == ["name"]
+
+
+def test_dhcp_0_is_honoured_unless_a_member_could_return_to_an_older_release(api, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(section, "have_all_members", lambda _feature: False)
+        (warning,) = api.put(f"{GUEST}/options", dhcp=0).body["warnings"]
+        assert main(["firewall", "guest", "web", "--no-dhcp"]) == 1
+    assert warning.startswith("dhcp=0 has no effect") and api.get(f"{GUEST}/options").data["dhcp"]
+    assert api.put(f"{GUEST}/options", dhcp=0).body == {"data": None}
+    assert not read_section(SECTION).guest["web"].dhcp
+
+
+def test_a_call_without_a_task_has_its_warnings_in_the_audit_log(api):
+    (warning,) = api.put(f"{GUEST}/options", ndp=0).body["warnings"]
+    event = event_log.read_events(time.time(), event_log.FOLDER)[-1]
+    assert (event.kind, event.who) == ("warning", "alice")
+    assert event.what == f"PUT {GUEST}/options: {warning}" and warning.startswith("ndp=0 has no")
 
 
 def test_a_parallel_change_is_not_lost(api, monkeypatch):
