@@ -62,9 +62,8 @@ def _is_new_file_usable(folder: Path) -> bool:
         # libvirt also ignores this failure, as a server may map all users to one account.
         with suppress(OSError):
             shutil.chown(file.name, QEMU_USER, QEMU_USER)
-        ends = (f"if={file.name}", f"of={file.name}")
-        return _succeeds_as_qemu("dd", *ends, "count=1", "conv=nocreat,notrunc,fsync")
+        return _succeeds_as_qemu("tee", "--append", file.name)
 
 
 def _succeeds_as_qemu(*argv: str | Path) -> bool:
-    return run([*AS_QEMU_USER, *argv], check=False).status == 0
+    return run([*AS_QEMU_USER, *argv], input="qemu", check=False).status == 0
