@@ -80,7 +80,7 @@ class ContainerOptions(MetadataOptions):
     features: Annotated[
         str | None, NoEffect("keyctl is always available", ("1",), key="keyctl")
     ] = Field(None, description="fuse; nesting and keyctl are always on.")
-    ostype: str | None = Field(None, description="A label; all distributions are set up alike.")
+    ostype: str | None = Field(None, description="With unmanaged, no network files are written.")
     unprivileged: Flag | None = Field(None, description="Only 1.")
     arch: str | None = Field(None, description="Only amd64.")
     cmode: Annotated[str | None, NoEffect(ONLY_CONSOLE, ("console",))] = Field(

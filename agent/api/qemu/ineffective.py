@@ -67,7 +67,7 @@ def _report_nominal_volume(key: str, values: Mapping[str, str]) -> None:
 
 
 def _report_drive(slot: str, values: Mapping[str, str], vm: VmConfiguration | None) -> None:
-    allocation = parse_allocation(values.get("volume") or values.get("file", ""))
+    allocation = parse_allocation(values.get("volume", "") or values.get("file", ""))
     volume = vm.next.volumes.get(slot) if vm and not allocation else None
     disk = vm.next.drives[slot] if vm and volume and vm.next.drives[slot].kind == "disk" else None
     size = allocation[1] if allocation else volume.size_bytes if disk and volume else None
