@@ -32,7 +32,9 @@ from tests.unit.installer.answers.accepted_tables import ACCEPTED
 from tests.unit.installer.answers.files import MINIMAL_TOML, changed, load
 from tests.unit.installer.answers.servers import QUICK, reply, serving
 from tests.unit.installer.hall import Hall
-from tests.unit.installer.test_interactive import LIMIT, Play, play  # noqa: F401
+from tests.unit.installer.play import LIMIT, Play, play
+
+__all__ = ["play"]
 
 ANSWER = f'wipe = "selected"\n{MINIMAL_TOML}'.encode()
 
@@ -87,9 +89,7 @@ def test_any_text_from_the_network_can_be_shown(tmp_path: Path, url: str) -> Non
 
 
 @contextmanager
-def booted(
-    play: Play, found: SearchEnvironment, monkeypatch: pytest.MonkeyPatch  # noqa: F811
-) -> Iterator[None]:
+def booted(play: Play, found: SearchEnvironment, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     monkeypatch.setattr(start, "find_answer", partial(find_answer, surroundings=found))
     monkeypatch.setattr(engine, "wait_for_network", lambda *_: None)
     arguments = (EventReporter(), play.session, False)
@@ -102,7 +102,7 @@ def booted(
 
 
 def test_a_user_loads_the_offer_and_confirms_its_plan(
-    play: Play, tmp_path: Path, monkeypatch: pytest.MonkeyPatch  # noqa: F811
+    play: Play, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with serving(reply(200, ANSWER)) as server:
         url = f"http://127.0.0.1:{server.port}/"
@@ -121,7 +121,7 @@ def test_a_user_loads_the_offer_and_confirms_its_plan(
 
 
 def test_a_refused_offer_keeps_the_settings(
-    play: Play, tmp_path: Path, monkeypatch: pytest.MonkeyPatch  # noqa: F811
+    play: Play, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with serving(reply(403, b"")) as server:
         found = make_surroundings(tmp_path, f"http://127.0.0.1:{server.port}/")
