@@ -28,6 +28,8 @@ RESUME_DIR = Path("/var/lib/slipway/ran")
 # libvirt starts VMs only if this file is missing, and then creates it.
 AUTOSTARTED = Path("/run/libvirt/qemu/autostarted")
 UNIT = "slipway-resume.service"
+# A drain fails rather than kill a container. Only the node's shutdown cannot wait.
+SPARED_BY_DRAINS: tuple[GuestKind, ...] = ("container",)
 POLL_SECONDS = 1.0
 # A VM that is still booting misses the power button event, so the request is repeated.
 REPEAT_SHUTDOWN_SECONDS = 10.0

@@ -80,12 +80,14 @@ class Destination:
 
     `measure` returns None if its space is allocated in advance, or unknown. During a write, it is
     called at most every `shortest_pause` seconds. `choice` is what the user can choose instead.
+    `abort` ends a write that an interruption of its programs would not end.
     """
 
     name: str
     measure: Callable[[], Space | None]
     shortest_pause: float = SHORTEST_PAUSE
     choice: str = "storage"
+    abort: Callable[[], object] | None = None
 
     @classmethod
     def at(cls, folder: Path) -> Destination:
@@ -138,7 +140,10 @@ class Destination:
                 with lock:
                     if space and space.spare < 0 and not ended.is_set():
                         reached.append(space)
-                        stop_programs(set(list_descendants(os.getpid())) - earlier)
+                        if self.abort:
+                            self.abort()
+                        else:
+                            stop_programs(set(list_descendants(os.getpid())) - earlier)
 
         # The thread is not joined, because a measurement may hang on a dead storage server.
         threading.Thread(target=watch, daemon=True).start()

@@ -71,13 +71,13 @@ class Room:
                 known = partial(replace, space, compresses=may_shrink)
                 Destination(_describe(storage, self.node), known, choice="node").check(size)
 
-    def guard(self, step: Command) -> Command:
-        """Have a step that writes to these storages stop at their reserve."""
+    def guard(self, step: Command, abort: Callable[[], object] | None = None) -> Command:
+        """Have a step that writes to these storages stop at their reserve; see Destination."""
         for storage, space in self.spaces.items():
             if not space.preallocates:
                 measure = partial(_ask_member, self.node, storage, current_caller())
                 name = _describe(storage, self.node)
-                step = Destination(name, measure, SHORTEST_PAUSE, choice="node").guard(step)
+                step = Destination(name, measure, SHORTEST_PAUSE, "node", abort).guard(step)
         return step
 
 

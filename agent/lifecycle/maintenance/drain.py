@@ -25,7 +25,6 @@ from agent.core.process import run
 from agent.core.wait import Backoff, retry_with_backoff, wait_until
 from agent.definitions.keys import (
     JSON_GUEST_KINDS,
-    GuestKind,
     format_guest_key,
     make_guest_key,
     parse_claims,
@@ -59,8 +58,6 @@ from agent.storage.drbd.availability import wait_until_node_may_stop, wait_until
 UNIT = "slipway-maintenance.service"
 # Holds a marker file for each guest that was shut down and starts again when maintenance ends.
 STOPPED_GUESTS_DIR = Path("/var/lib/slipway/maintenance")
-# A drain fails rather than kill a container. Only the node's shutdown cannot wait.
-SPARED: tuple[GuestKind, ...] = ("container",)
 HA_DRAIN_TIMEOUT_SECONDS = 3600.0
 # systemd forces a power-off 1800 seconds into a shutdown. The remaining guests also need time.
 NODE_SHUTDOWN_SECONDS = 1700
@@ -234,7 +231,9 @@ def _empty(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
     stops = {_key(row) for row in made.rows if row.fate == "is shut down"}
     seconds = config.load().shutdown_seconds
     with lock_guests((parse_guest_key(one)[1] for one in stops), "maintenance"):
-        shutdown.shut_down_local_guests(seconds, STOPPED_GUESTS_DIR, only=stops, spared=SPARED)
+        shutdown.shut_down_local_guests(
+            seconds, STOPPED_GUESTS_DIR, only=stops, spared=shutdown.SPARED_BY_DRAINS
+        )
     for row in made.rows:
         if own not in parse_maintenance_records(shared.texts()):
             log.info("maintenance was ended before the node was drained")
@@ -246,7 +245,7 @@ def _empty(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
                 raise
             log.warning("%s; it starts again when the maintenance ends", error)
             shutdown.shut_down_local_guests(
-                seconds, STOPPED_GUESTS_DIR, only={_key(row)}, spared=SPARED
+                seconds, STOPPED_GUESTS_DIR, only={_key(row)}, spared=shutdown.SPARED_BY_DRAINS
             )
     # Pacemaker must know where the other guests of its guests' rules are now.
     update_constraints()

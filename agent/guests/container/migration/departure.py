@@ -304,7 +304,9 @@ class _Move:
     def _shut_down(self) -> None:
         seconds, only = shutdown.read_shutdown_timeout(), {self.container.key}
         markers = self.stopped or shutdown.RESUME_DIR
-        shutdown.shut_down_local_guests(seconds, markers, only=only, spared=("container",))
+        shutdown.shut_down_local_guests(
+            seconds, markers, only=only, spared=shutdown.SPARED_BY_DRAINS
+        )
 
     def _restart(self) -> None:
         try:

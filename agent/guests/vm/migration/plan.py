@@ -13,6 +13,7 @@ from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import Command, command, destructive_command, plan_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition
+from agent.core.process import run
 from agent.core.progress import warn
 from agent.definitions.disk_locations import VmDisk
 from agent.definitions.keys import OwnershipClaim, format_guest_key, parse_guest_key
@@ -266,6 +267,8 @@ def plan_migration(
     local, domain = _local(moving), choose_vm_identifier(name, moving.uuid)
     how = (*_migrate_arguments(moving, node, target.channel), "--persistent")
     migrate = Command(("virsh", "migrate", *how, domain, member_uri(node)), proofs=moving.unchanged)
+    # libvirt copies the disks, and continues when virsh is interrupted.
+    abort = partial(run, ("virsh", "domjobabort", domain), check=False)
     firmware = plan_call(partial(send_firmware, name, node), "guest", "send-firmware", name, node)
     return MigrationPlan(
         begin=(
@@ -273,7 +276,7 @@ def plan_migration(
             *_prepare_disks(moving, node, target),
             *((firmware,) if moving.firmware and not moving.runs else ()),
             (
-                target.room.guard(migrate)
+                target.room.guard(migrate, abort)
                 if moving.runs
                 else replace(migrate, guard=_run_to_completion)
             ),

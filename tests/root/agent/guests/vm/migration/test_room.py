@@ -7,7 +7,8 @@ import pytest
 from agent.core.command_plan import run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
-from agent.guests.vm.migration import executor
+from agent.core.wait import wait_until
+from agent.guests.vm.migration import executor, plan
 from agent.guests.vm.migration.channel import Channel
 from agent.guests.vm.migration.plan import plan_migration
 from agent.guests.vm.migration.room import list_needs, measure_file
@@ -80,13 +81,16 @@ def test_a_thick_volume_needs_its_whole_size_and_no_reserve():
 
 @pytest.mark.usefixtures("image")
 def test_a_live_migration_stops_when_others_have_taken_the_room(monkeypatch):
+    calls = []
+    monkeypatch.setattr(plan, "run", lambda argv, **_: calls.append(argv))
     answer(monkeypatch, "current", 50)
     target = replace(READY, room=room.require_room("node2", list_needs(BOTH, "node2")))
     migrate = plan_migration(BOTH, "node2", HERE, target).begin[-1]
 
     def copy(*_, **_options):
         answer(monkeypatch, "current", 4)
-        run(["sleep", "20"])
+        wait_until(lambda: calls, 20, "the abort", pause=0.05)
 
     with pytest.raises(StorageFullError, match="stopped at the reserve"):
         run_plan([migrate], copy, undo=False)
+    assert calls[0] == ("virsh", "domjobabort", "web")
