@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
@@ -30,10 +31,13 @@ def find_vm_storage(
 ) -> str:
     """Return the storage for a VM's disk that had this source. Raises SlipwayError."""
     if not source.pool or source.pool in storages.pools:
+        # An inactive pool would be mistaken for a missing one.
+        pools = {name: replace(pool, active=True) for name, pool in storages.pools.items()}
         with _suggesting_another(target):
-            volume = storages.find_volume(source)
-        if is_managed(volume):
-            return volume.storage
+            volume = replace(storages, pools=pools).find_volume(source)
+            if is_managed(volume):
+                storages.get_active_pool(volume.storage)
+                return volume.storage
     share = get_mount_name(source.path)
     if share in storages.configured:
         return share

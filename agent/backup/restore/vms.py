@@ -66,8 +66,8 @@ def prepare_vm(
         else:
             used = (*taken, *(each.source for each in volumes.values()))
             volumes[target] = storages.name_volume(storage, f"{stem}-{target}", taken=used)
-    first = changes.storage or next((x.storage for x in volumes.values()), DEFAULT_STORAGE)
-    folder = Path(storages.get_active_pool(first).path or POOL_PATH)
+    first = next((each.storage for each in volumes.values()), DEFAULT_STORAGE)
+    folder = Path(storages.get_active_pool(changes.storage or first).path or POOL_PATH)
     sources = {target: volume.source for target, volume in volumes.items()}
     restored = vms.prepare_restored_vm(backup, name, sources, folder, dry_run=dry_run)
     vm = Vm(restored.xml)

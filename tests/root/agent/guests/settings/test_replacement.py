@@ -99,8 +99,10 @@ def test_only_a_missing_local_storage_is_replaced_unasked(fast, said):
     add_disk(1, storage="fast")
     back_up(WEB)
     delete("vm", WEB)
-    for verb in ("pool-destroy", "pool-undefine"):
-        run(["virsh", verb, "fast"])
+    run(["virsh", "pool-destroy", "fast"])
+    with pytest.raises(SlipwayError, match="cannot return to its storage: .* fast is not active"):
+        call("backup.restore", guest=WEB, target="local")
+    run(["virsh", "pool-undefine", "fast"])
     call("backup.restore", guest=WEB, target="local")
     assert list_folders() == [POOL_PATH, POOL_PATH]
     assert any("is restored to the node's own storage" in line for line in said)
