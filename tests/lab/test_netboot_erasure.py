@@ -12,12 +12,7 @@ from threading import Thread
 import pytest
 from selenium.webdriver.common.by import By
 
-from image.tryout.install import (
-    AGENT_MILESTONES,
-    INSTALLER_MILESTONES,
-    LOGIN_TIMEOUT,
-    wait_for_milestones,
-)
+from image.tryout.install import AGENT_MILESTONES, INSTALLER_MILESTONES, wait_for_milestones
 from image.tryout.layouts import LAYOUTS
 from image.tryout.netboot_server import FAILURE_PATTERN, REPORT_TIMEOUT, SERVER_URL, TIMEOUT_FACTOR
 from image.tryout.qemu_command import Accelerator
@@ -29,7 +24,6 @@ from tests.lab.rack import MAC, RESTART_LIMIT, Rack, node_answer, rack
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
 PROGRAM_PORT = 8080
-DATA = "/root/data"
 QUESTION = "Install again and erase 1 node?"
 # What GRUB says for each decision of the server.
 WAIT, DISK, INSTALL = "waiting for the server", "starting from disk", "loading the kernel"
@@ -77,6 +71,7 @@ def press_and_confirm(one: Rack, button: str) -> None:
 def reset(one: Rack) -> None:
     one.machine.serial.skip_output()
     one.machine.reset()
+    one.machine.resume()
 
 
 def test_only_a_confirmed_erasure_erases_a_node(
@@ -95,8 +90,6 @@ def test_only_a_confirmed_erasure_erases_a_node(
         wait_for_milestones(serial, INSTALLER_MILESTONES, FAILURE_PATTERN, TIMEOUT_FACTOR)
         # The page offers Hold for a node whose agent has failed.
         assert "the program failed" in one.server.wait_for("failed", BOOT_LIMIT)["reason"]
-        one.ssh.wait_until_up(LOGIN_TIMEOUT)
-        one.ssh.run(["sh", "-c", f"echo precious > {DATA} && sync"])
 
         browser.press("hold", MAC)
         expect(one, "held")
@@ -123,21 +116,19 @@ def test_only_a_confirmed_erasure_erases_a_node(
         browser.screenshot("pending")
         press_and_confirm(one, "approve")
 
-        # It can be taken back even while the installer boots.
+        # It can be taken back even while the installer boots, which takes a minute or more.
         reset(one)
-        one.machine.resume()
         expect_decision(one, INSTALL)
-        one.machine.pause()
+        serial.wait_for("Linux version", RESTART_LIMIT, "the live system")
+        writes = one.machine.writes()
         browser.press("keep", MAC)
         expect(one, "failed")
-        one.machine.resume()
-        planned = f"{FAILURE_PATTERN}|{INSTALLER_MILESTONES[1].line}"
-        serial.wait_for("must boot from its disk", BOOT_LIMIT, "the installer", unless=planned)
+        wrong = f"{FAILURE_PATTERN}|{INSTALLER_MILESTONES[1].line}|{DISK}"
+        serial.wait_for("must boot from its disk", BOOT_LIMIT, "the installer", unless=wrong)
+        assert one.machine.writes() == writes > 0
         expect_decision(one, DISK)
-        serial.wait_for(AGENT_MILESTONES[0].line, BOOT_LIMIT, "the node")
-        one.ssh.wait_until_up(LOGIN_TIMEOUT)
-        assert one.ssh.output("cat", DATA) == "precious"
 
+        one.machine.pause()
         press_and_confirm(one, "retry")
         reset(one)
         wait_for_milestones(serial, INSTALLER_MILESTONES[:3], FAILURE_PATTERN, TIMEOUT_FACTOR)
