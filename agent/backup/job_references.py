@@ -26,7 +26,9 @@ def check_job_references(old: BackupJobs, new: BackupJobs, read: SectionReader) 
     for name, job in new.items():
         if job == old.get(name):
             continue
-        if reason := _find_target_problem(name, job, read):
+        # A guest's rename or deletion must not fail because the target has changed since.
+        is_same = name in old and job == old[name].model_copy(update={"guests": job.guests})
+        if not is_same and (reason := _find_target_problem(name, job, read)):
             yield f"the job {name} has an invalid target: {reason}"
         for node in (each for each in job.nodes if each not in list_member_names()):
             warn(f"there is no member {node} yet, so the job {name} does not run there")

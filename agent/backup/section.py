@@ -31,7 +31,7 @@ def take_over_jobs(jobs: BackupJobs, node: str) -> BackupJobs:
     nodes = () if own.cluster.is_founder and origin == "" else (node,)
     jobs = dict(jobs)
     for name, job in (before_join | in_units).items():
-        limited = job.model_copy(update={"nodes": nodes})
+        limited = job.model_copy(update={"nodes": job.nodes or nodes})
         if jobs.get(name) != job and jobs.setdefault(name, limited) != limited:
             jobs.setdefault(f"{name[:20]}-{node.lower()[:20]}", limited)
     return jobs

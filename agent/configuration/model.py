@@ -83,7 +83,7 @@ class Section(Generic[T]):
         spell_out: `spell_out(value, data)` adds to an export what `complete` would get wrong.
         table: The key of a table without secrets that has an entry for each guest; see
             agent.configuration.large_sections.
-        version: A release raises it to make every node run `take_over` once more.
+        version: A release raises it to make every node run `take_over` and `apply` once more.
         has_own_settings: Returns whether the node's files have settings for `take_over` again,
             as they can after a rollback and a second upgrade.
     """

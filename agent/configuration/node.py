@@ -102,7 +102,8 @@ def apply_section(section: Section[Any], *, force: bool = False) -> tuple[str, .
                 return ()
             if stored.deadline > time.time():
                 timers.schedule_revert(section.name, stored.deadline)
-            digest = hashlib.sha256(repr(stored.value_at(time.time())).encode()).hexdigest()
+            applied = section.version, stored.value_at(time.time())
+            digest = hashlib.sha256(repr(applied).encode()).hexdigest()
             status = _read_file(SectionStatus, path)
             if not force and status == SectionStatus(digest=digest):
                 return ()

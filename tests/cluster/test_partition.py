@@ -113,4 +113,5 @@ def test_acknowledged_writes_survive_a_partition(lab, members, role):
     for node in members:
         stored = records(node)
         assert acknowledged - stored.keys() == set()
-        assert f"schedule-kept-{role}" in stored and f"schedule-refused-{role}" not in stored
+        jobs = node.run(["slipway", "config", "export"]).stdout
+        assert f"kept-{role}" in jobs and f"refused-{role}" not in jobs

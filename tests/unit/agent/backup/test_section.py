@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import shutil
+from dataclasses import replace
 
 import pytest
 
 from agent.backup import job_migration, schedule, section
 from agent.backup.job_model import BackupJob
+from agent.backup.repository.model import Repository
+from agent.backup.repository.section import SECTION as REPOSITORIES
 from agent.backup.section import SECTION, read_jobs
 from agent.configuration import change_section
 from agent.configuration.sync import synchronize
@@ -98,3 +101,40 @@ def test_a_job_for_an_unknown_target_is_refused(members, monkeypatch):
     with pytest.raises(SlipwayError, match="nightly has an invalid target: .*no storage nsa"):
         change_section(SECTION, lambda _: {"nightly": NIGHTLY.model_copy(update={"to": "nsa"})})
     assert read_schedules(members) == {}
+
+
+@pytest.mark.parametrize("node", ["node1", "node2"])
+def test_a_job_keeps_the_nodes_that_it_names_when_its_node_becomes_a_member(members, node):
+    members.standalone = {node}
+    members.use(node)
+    jobs = {"usb": OLD.model_copy(update={"nodes": ("node1", "node3")})}
+    change_section(SECTION, lambda _: jobs)
+    members.standalone = set()
+    synchronize([SECTION])
+    assert read_jobs() == jobs
+
+
+def test_an_upgrade_without_a_reboot_replaces_the_units(members, tmp_path):
+    """The former command would now count as a manual backup, and delete those."""
+    members.cib.replace("schedule-old", "7|/srv||daily")
+    service = "ExecStart=/usr/bin/slipway backup run --all --here --to /srv --keep 7\n"
+    (tmp_path / "slipway-backup-old.service").write_text(service)
+    synchronize([replace(SECTION, version=1, apply=None)])
+    synchronize([SECTION])
+    assert "job run old" in schedule.read_services()["old"]
+
+
+def test_a_guest_can_leave_a_job_whose_repository_has_become_append_only(members):
+    def add_vault(values):
+        vault = Repository(location="/srv/vault", password="secret", **values)
+        change_section(REPOSITORIES, lambda _: {"vault": vault})
+
+    def save(**values):
+        change_section(SECTION, lambda _: {"nightly": NIGHTLY.model_copy(update=values)})
+
+    add_vault({})
+    save(to="vault")
+    add_vault({"append-only": True})
+    save(to="vault", guests=("db",))
+    with pytest.raises(SlipwayError, match="append-only"):
+        save(to="vault", keep=4)
