@@ -140,13 +140,24 @@ def list_saved_times(place: Path) -> list[str]:
     return sorted(path.stem for path in paths if is_backup_name(path.stem))
 
 
+def list_expiring_archives(place: Path, retention: Retention) -> Sequence[Path]:
+    """Return this node's archives in a directory that one more backup displaces."""
+    folder = place / "cluster" / local_node_name()
+    own = [
+        folder / f"{time}{ARCHIVE_SUFFIX}"
+        for time in list_saved_times(place)
+        if read_label(folder, f"{time}{LABEL_SUFFIX}").job == retention.job
+    ]
+    return retention.select_expired(own, added=1)
+
+
 def back_up_configuration(place: Path, retention: Retention) -> Path:
     """Back up the configuration of this node and its cluster. Raises SlipwayError."""
     _require_certificate()
     folder = place / "cluster" / local_node_name()
     check_inside_target(folder, place)
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    before = list_saved_times(place)
+    before, expired = list_saved_times(place), list_expiring_archives(place, retention)
     made = folder / f"{make_backup_name(datetime.now(UTC), before)}{ARCHIVE_SUFFIX}"
     # The name is random, so it cannot be a planted symbolic link that openssl would follow.
     partial = temporary_path(made)
@@ -154,11 +165,10 @@ def back_up_configuration(place: Path, retention: Retention) -> Path:
     label = retention.model_dump_json(exclude_defaults=True)
     write_atomically(made.with_suffix(LABEL_SUFFIX), label, mode=0o600)
     partial.replace(made)
-    own = [x for x in before if read_label(folder, f"{x}{LABEL_SUFFIX}").job == retention.job]
-    for old in retention.select_expired(own, added=1):
-        (folder / f"{old}{ARCHIVE_SUFFIX}").unlink()
-        (folder / f"{old}{LABEL_SUFFIX}").unlink()
-        report_output(f"deleted the expired backup {old} of the settings")
+    for old in expired:
+        old.unlink()
+        old.with_suffix(LABEL_SUFFIX).unlink()
+        report_output(f"deleted the expired backup {old.stem} of the settings")
     return made
 
 

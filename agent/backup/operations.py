@@ -18,7 +18,7 @@ from agent.backup.options import FROM, KEEP, KIND, NAMED_TARGET, TO
 from agent.backup.plan import plan_delete_backup
 from agent.backup.repository import access, editing, snapshots
 from agent.backup.section import list_own_jobs
-from agent.backup.settings import save_settings
+from agent.backup.settings import list_saved_times, plan_delete_expired_settings, save_settings
 from agent.backup.transfer import executor as transfer
 from agent.cluster.names import local_node_name
 from agent.core.caller import Role, current_caller
@@ -163,21 +163,22 @@ def back_up_here(request: BackupRequest, retention: Retention) -> Plan:
     own = executor.list_guests_to_back_up() if request.all or request.here else {}
     names = [name for name in request.guests if name in own or not request.here]
     names = sorted(own) if request.all else names
-    if request.here and not names and not settings:
-        return Plan()
+    if request.guests and not names and not request.cluster:
+        if not settings or not _reaches_target(request.target):
+            return Plan()
     target, is_repository = request.target, access.is_repository(request.target)
     if is_repository and retention.keep:
         retention = retention.model_copy(update={"repository": target})
         if access.read_repository(target).append_only:
             warn(f"the repository {target} is append-only, so no backup is deleted")
     if request.dry_run:
-        return return_unless_failed(
-            *(
-                transfer.plan_backups(names, access.open_repository(target), retention)
-                if is_repository
-                else executor.plan_backups(names, resolve_backup_target(target), retention)
-            )
+        plan, failed = (
+            transfer.plan_backups(names, access.open_repository(target), retention)
+            if is_repository
+            else executor.plan_backups(names, resolve_backup_target(target), retention)
         )
+        plan += plan_delete_expired_settings(target, retention) if settings else Plan()
+        return return_unless_failed(plan, failed)
     with _recording_failure(target, names):
         if is_repository:
             restic = access.open_repository(target)
@@ -189,6 +190,16 @@ def back_up_here(request: BackupRequest, retention: Retention) -> Plan:
     if settings:
         failed += save_settings(target, retention, required=request.cluster)
     return return_unless_failed(Plan(), failed)
+
+
+def _reaches_target(target: str) -> bool:
+    """A job's target may exist only on the members that have its guests."""
+    try:
+        list_saved_times(target)
+    except (SlipwayError, OSError) as error:
+        warn(f"the settings were not saved by {local_node_name()}: {error}")
+        return False
+    return True
 
 
 @contextmanager

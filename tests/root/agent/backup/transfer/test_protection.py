@@ -3,7 +3,9 @@
 import re
 import shlex
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -12,7 +14,8 @@ from agent.__main__ import main
 from agent.access.section import SECTION as ACCESS
 from agent.access.sign_in.second_factors import files as second_factors
 from agent.backup import disaster_recovery, failures, schedule
-from agent.backup.model import make_backup_name
+from agent.backup.model import Retention, make_backup_name
+from agent.backup.settings import save_settings
 from agent.configuration import paths, read_section
 from agent.core.files import write_atomically
 from agent.core.process import run
@@ -130,6 +133,35 @@ def test_settings_that_a_directory_lacks_are_reported(slipway, tmp_path):
     assert "could not save" in list_alerts()["settings/backup"]
     slipway(f"backup run --cluster --to {place}")
     assert list_alerts() == {}
+
+
+def test_a_job_needs_its_target_only_where_its_guests_are(slipway, tmp_path):
+    (place := tmp_path / "usb").mkdir()
+    for guest in ("web", "elsewhere"):
+        slipway(f"backup job create {guest} {guest} --on 02:00 --to {place}")
+    place.rmdir()
+    assert "does not exist" in slipway("backup job run web", status=1)
+    assert "the settings were not saved" in slipway("backup job run elsewhere")
+    assert "settings/backup" in list_alerts()
+
+
+def test_a_dry_run_lists_the_settings_that_would_expire(slipway, tmp_path):
+    (place := tmp_path / "nas").mkdir()
+    disaster_recovery.set_backup_encryption_cert(Administrator(tmp_path / "key").certificate)
+    line = f"backup run --cluster --to {place} --keep 1"
+    slipway(line)
+    (saved,) = place.glob("cluster/node1/*.cms")
+    assert str(saved) in slipway(f"{line} --dry-run") and saved.exists()
+    assert saved.stem in slipway(line) and not saved.exists()
+
+
+def test_jobs_that_come_due_together_each_save_the_settings(slipway, tmp_path):
+    (place := tmp_path / "nas").mkdir()
+    disaster_recovery.set_backup_encryption_cert(Administrator(tmp_path / "key").certificate)
+    jobs = [Retention(job=name, keep=1) for name in ("nightly", "weekly", "monthly")]
+    with ThreadPoolExecutor() as pool:
+        assert not any(pool.map(partial(save_settings, str(place), required=True), jobs))
+    assert len(list(place.glob("cluster/node1/*.cms"))) == len(jobs)
 
 
 def test_a_guest_in_no_job_is_a_warning_unless_it_needs_no_backup(slipway):
