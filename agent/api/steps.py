@@ -50,7 +50,7 @@ class StepsRequest(Request):
 
 def encode_steps(steps: Sequence[Step]) -> SecretStr:
     """Return the steps in the form in which a StepsRequest holds them."""
-    return SecretStr(json.dumps([(x.name, values.model_dump(mode="json")) for x, values in steps]))
+    return SecretStr(json.dumps([(x.name, values.dump_given_values()) for x, values in steps]))
 
 
 def _decode_steps(request: StepsRequest, modules: Sequence[str] = ("",)) -> list[Step]:
