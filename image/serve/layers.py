@@ -5,7 +5,7 @@ Each value remembers its place in the site file, so that errors can name it.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -44,23 +44,34 @@ def merge_layers(layers: Sequence[tuple[KeyPath, Mapping[str, Any]]]) -> Tree:
 
 
 def _lay(tree: Tree, table: Mapping[str, Any], place: KeyPath, key: KeyPath, layer: int) -> None:
+    names = _respell(table, key)
     if tree:
-        for name in _list_replaced_keys(table, key):
+        for name in _list_replaced_keys(names.values(), key):
             tree.pop(name, None)
-    for name, value in table.items():
-        below = tree.get(name)
+    for written, name in names.items():
+        value, below = table[written], tree.get(name)
         if isinstance(value, Mapping):
             if not isinstance(below, dict):
                 below = tree[name] = {}
-            _lay(below, value, place, (*key, name), layer)
+            _lay(below, value, (*place, written), (*key, name), layer)
         else:
             changed = layer
             if isinstance(below, SiteFileValue) and below.value == value:
                 changed = below.changed
-            tree[name] = SiteFileValue((*place, *key, name), value, layer, changed)
+            tree[name] = SiteFileValue((*place, written), value, layer, changed)
 
 
-def _list_replaced_keys(table: Mapping[str, Any], key: KeyPath) -> list[str]:
+def _respell(table: Mapping[str, Any], key: KeyPath) -> dict[str, str]:
+    """Map each key to today's spelling. A key that is given in both is left to the validation."""
+
+    def respell(name: str) -> str:
+        newer = name.replace("_", "-")
+        return newer if newer not in table and newer in answer_schema_index().keys(key) else name
+
+    return {name: respell(name) for name in table}
+
+
+def _list_replaced_keys(table: Collection[str], key: KeyPath) -> list[str]:
     """Return the keys of earlier layers that the alternatives in this table replace."""
     members = answer_schema_index().at(key)
     rules = {name: x for member in members for name, x in member.get("properties", {}).items()}

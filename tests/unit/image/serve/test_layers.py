@@ -79,6 +79,14 @@ def test_what_a_later_table_inherits(table: str, layers: list[str], result: str)
     assert render_tree(tree, {}, answer_schema_index()) == parse(table, result or layers[-1])
 
 
+@pytest.mark.parametrize("spelling", ["disk-setup", "disk_setup"])
+def test_the_older_spelling_of_a_key_replaces_it_too(spelling: str) -> None:
+    site = parse("disk-setup", 'filesystem = "ext4", disk-list = ["sda", "sdb"]')
+    tree = merge_layers([((), site), ((), parse(spelling, 'disk_list = ["sdc"]'))])
+    expected = parse("disk-setup", 'filesystem = "ext4", disk-list = ["sdc"]')
+    assert render_tree(tree, {}, answer_schema_index()) == expected
+
+
 def test_a_machine_of_the_example_erases_only_the_disk_that_it_names(tmp_path: Path) -> None:
     lines = (TOP / "examples/site.toml").read_text().splitlines()
     rule = 'disk-setup.filter = { ID_MODEL = "Example_*" }'
