@@ -41,6 +41,7 @@ from agent.cluster.store.registry import API_TOKENS, BACKUP_CERTIFICATE
 from agent.configuration import read_section
 from agent.configuration.backup import export_with_secrets
 from agent.configuration.model import load_sections
+from agent.configuration.values import parse_value
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path, write_atomically, write_if_changed
 from agent.core.model import LenientModel
@@ -60,9 +61,11 @@ from agent.definitions.replication_records import parse_replication_jobs
 from agent.guests.numbers import local as numbers
 from agent.guests.numbers.model import TABLE, NumberTable
 from agent.ha.model import parse_cluster_properties, parse_ha_groups, parse_ha_resources
+from agent.network.firewall.incoming_policy import list_dropping_without_rule
+from agent.network.firewall.section import SECTION as FIREWALL
 from agent.node import config, template_logins
 from agent.node.storage import GuestStorage
-from agent.storage import registry
+from agent.storage import probe, registry
 from agent.storage.model import Drbd, Iscsi
 from agent.storage.sources import DeviceSource, is_stored_on
 from agent.storage.volumes.query import DEFAULT_STORAGE
@@ -233,6 +236,7 @@ def build_recovery_commands(folder: Path, place: str) -> tuple[str, ...]:
         "# on every node",
         *map(shlex.join, _storages(folder / STORAGES_DIR.name, present)),
         *_mirrors(folder / STORAGES_DIR.name),
+        *_close_firewalls(folder / CONFIGURATION_NAME),
         *_apply_configuration(folder / CONFIGURATION_NAME),
         *(_standalone(state, restorer) if cib is None else _cluster(cib, restorer)),
         # A restored guest is new, so the grants and jobs that named it have lost its name.
@@ -271,6 +275,21 @@ def _read_local_state(folder: Path) -> LocalState | None:
         ) from None
 
 
+def _close_firewalls(path: Path) -> tuple[str, ...]:
+    """Slipway 0.4.0 has saved no `policy-in = "drop"`. A file keeps that policy once it is set."""
+    try:
+        saved = parse_value(FIREWALL, tomllib.loads(path.read_text()).get(FIREWALL.name, {}))
+    except (FileNotFoundError, ValueError, SlipwayError):
+        # `config apply` explains what is wrong with the file.
+        return ()
+    commands = [
+        shlex.join(["slipway", "firewall", level, name, "--policy-in", "drop"])
+        for level, name in list_dropping_without_rule(saved)
+        if "policy_in" not in getattr(saved, level)[name].model_fields_set
+    ]
+    return ("# on one node", *commands) if commands else ()
+
+
 def _apply_configuration(path: Path) -> tuple[str, ...]:
     command = shlex.join(["slipway", "config", "apply", str(path)])
     return ("# on one node", command) if path.exists() else ()
@@ -281,13 +300,16 @@ def _storages(folder: Path, present: str) -> Iterator[Sequence[str]]:
         known = tomllib.loads(path.read_text())
         if known["kind"] == "drbd":
             continue
-        words = ["slipway", "storage", "add", str(known.pop("kind")), path.stem]
+        kind = str(known.pop("kind"))
+        words = ["slipway", "storage", "add", kind, path.stem]
         for name, value in known.items():
             several = isinstance(value, list)
             option = f"--{(name.removesuffix('s') if several else name).replace('_', '-')}"
             words += [
                 word for each in (value if several else [value]) for word in (option, str(each))
             ]
+        # The share may have been only for backups, and would then be refused.
+        words += ["--no-disks"] if kind in probe.WRITE_HINTS else []
         secret = path.with_suffix(".secret")
         yield [*words, *(["--secret-file", str(secret)] if secret.exists() else [])]
 

@@ -23,7 +23,8 @@ def export_with_secrets(omitted: Collection[str]) -> str:
     for name, section in load_sections().items():
         try:
             if name not in omitted and (value := read_section(section)) != section.default:
-                tables[name] = map_secrets(dump_value(section, value), _reveal)
+                data = section.spell_out(value, dump_value(section, value))
+                tables[name] = map_secrets(data, _reveal)
         except (SlipwayError, OSError) as error:
             warn(f"the section {name} of the configuration is not backed up: {error}")
     return format_document(tables)

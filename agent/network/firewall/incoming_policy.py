@@ -7,6 +7,7 @@ every release enforces the same one, and a stored entry without a policy still d
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 from agent.network.firewall.model import FirewallConfig, GuestFirewall, Rule
@@ -62,12 +63,18 @@ def complete_policies(current: FirewallConfig, given: FirewallConfig) -> Firewal
     return settle_policies(given.model_copy(update={"guest": guests, "pool": pools}))
 
 
-def spell_out_policies(config: FirewallConfig, data: dict[str, Any]) -> dict[str, Any]:
-    """Add to an export each dropping policy that does not follow from the rules."""
+def list_dropping_without_rule(config: FirewallConfig) -> Iterator[tuple[str, str]]:
+    """Yield the level and name of each entry that drops although no rule of it accepts."""
     for level, entries in (("guest", config.guest), ("pool", config.pool)):
         for name, entry in entries.items():
             if entry.policy_in == "drop" and not any(_admits(config, x) for x in entry.rule):
-                data[level][name] = {"policy-in": "drop", **data[level][name]}
+                yield level, name
+
+
+def spell_out_policies(config: FirewallConfig, data: dict[str, Any]) -> dict[str, Any]:
+    """Add to an export each dropping policy that does not follow from the rules."""
+    for level, name in list_dropping_without_rule(config):
+        data[level][name] = {KEY: "drop", **data[level][name]}
     return data
 
 

@@ -16,9 +16,12 @@ from agent.backup.model import Retention
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.configuration import change_section
+from agent.configuration.backup import export_with_secrets
 from agent.configuration.parsing import ConfigurationFile
 from agent.core.errors import SlipwayError
 from agent.core.process import run
+from agent.network.firewall.model import FirewallConfig, GuestFirewall
+from agent.network.firewall.section import SECTION as FIREWALL
 from agent.node import template_logins
 from agent.node.storage import MOUNTS
 from agent.storage import registry
@@ -94,9 +97,9 @@ def test_a_key_and_the_backups_say_what_brings_the_cluster_back(key: Path, tmp_p
     lines = disaster_recovery.build_recovery_commands(folder, "nas")
     assert lines == (
         "# on every node",
-        "slipway storage add smb files --server nas --share x --username anna "
+        "slipway storage add smb files --server nas --share x --username anna --no-disks "
         f"--secret-file {folder}/storages/files.secret",
-        "slipway storage add nfs nas --server 192.0.2.9 --export /export",
+        "slipway storage add nfs nas --server 192.0.2.9 --export /export --no-disks",
         "# on one node",
         "slipway ha enable",
         "slipway cluster address set 192.0.2.9/24",
@@ -131,6 +134,25 @@ def test_the_shared_configuration_is_restored_with_its_secrets(key, tmp_path, mo
     restored = ConfigurationFile("", path.read_text()).parse(sections, lambda each: {})
     assert restored == {sections["share"]: {"a": share(password="hunter2")}}
     assert f"slipway config apply {path}" in disaster_recovery.build_recovery_commands(folder, "x")
+
+
+def test_a_guest_that_drops_all_incoming_traffic_is_not_opened(key, tmp_path, monkeypatch):
+    closed = FirewallConfig(guest={"web": GuestFirewall()})
+    monkeypatch.setattr("agent.configuration.backup.load_sections", lambda: {"firewall": FIREWALL})
+    monkeypatch.setattr("agent.configuration.backup.read_section", lambda _section: closed)
+    file = ConfigurationFile("", export_with_secrets(()))
+    assert file.parse({"firewall": FIREWALL}, lambda each: each.default) == {FIREWALL: closed}
+
+    # As Slipway 0.4.0 has saved it.
+    (tmp_path / "cib.xml").write_text(CIB.format(""))
+    path = tmp_path / "configuration.toml"
+    path.write_text("[firewall.guest.web]\n[firewall.guest.db]\npolicy-in = 'accept'\n")
+    assert disaster_recovery.build_recovery_commands(tmp_path, "nas")[1:5] == (
+        "# on one node",
+        "slipway firewall guest web --policy-in drop",
+        "# on one node",
+        f"slipway config apply {path}",
+    )
 
 
 def test_as_many_stay_as_were_asked_for(key: Path, tmp_path: Path) -> None:
