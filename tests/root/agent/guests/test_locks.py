@@ -9,6 +9,7 @@ from agent.__main__ import dispatch, make_parser
 from agent.backup import executor as backup
 from agent.core import process
 from agent.node import guest_lock
+from agent.storage import mounts
 from tests.root.agent.guests.disks_in_memory import STORAGES, new_node
 
 GROUPS = ("backup", "container", "guest", "ha", "migrate", "replicate", "vm")
@@ -145,7 +146,7 @@ UNLOCKED = {
     ),
     "it takes the lock once it has read the guest's name from the file": ("guest import",),
     "it reads the job, and then takes the lock as `create` does": ("replicate set",),
-    "each of its steps takes the lock": ("backup replace", "backup test"),
+    "each of its steps takes the lock": ("backup job run", "backup replace", "backup test"),
     "it runs a program of the user in the guest": (
         "container console",
         "container exec",
@@ -209,6 +210,8 @@ def test_the_lock_comes_first(name, monkeypatch, tmp_path):
     monkeypatch.setattr(
         backup, "select_backup", lambda *_: SimpleNamespace(guest="web", path=tmp_path)
     )
+    # Checking that a backup target is mounted reads nothing of the guest.
+    monkeypatch.setattr(mounts, "_list_declared_points", list)
     open_lock = guest_lock._open_lock
 
     def stop_at_web(guest, folder):

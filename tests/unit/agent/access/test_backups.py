@@ -6,7 +6,8 @@ import pytest
 
 from agent.backup import executor
 from agent.backup.labels import LABEL_FILE, BackupLabel
-from agent.backup.model import DEFINITION_FILES
+from agent.backup.model import DEFINITION_FILES, Retention, list_all_backups
+from agent.backup.retention import delete_expired
 from agent.core.caller import Role, acting_as
 from agent.core.errors import SlipwayError
 from tests.unit.agent.access.calls import refusal
@@ -24,7 +25,7 @@ def place(node, tmp_path):
         folder = tmp_path / "backups/container/db" / time
         folder.mkdir(parents=True)
         (folder / DEFINITION_FILES["container"]).write_text(CONFIG)
-        (folder / LABEL_FILE).write_text(BackupLabel(pool=pool).model_dump_json())
+        (folder / LABEL_FILE).write_text(BackupLabel(pool=pool, job="").model_dump_json())
     return tmp_path / "backups"
 
 
@@ -35,8 +36,10 @@ def test_a_namesakes_backup_is_neither_found_nor_pruned(place, accounts):
             executor.find_backup("db", place, TIMES[0])
         with pytest.raises(SlipwayError, match="on no backup"):
             executor.find_backup("mail", place, None)
-        assert [each.time for each in executor._outdated("db", "container", place, 1)] == TIMES[1:2]
-    assert [each.time for each in executor._outdated("db", "container", place, 1)] == TIMES[:2]
+        delete_expired("db", "container", place, Retention(job="", keep=1))
+    assert [each.time for each in list_all_backups(place)] == [TIMES[0], TIMES[2]]
+    delete_expired("db", "container", place, Retention(job="", keep=1))
+    assert [each.time for each in list_all_backups(place)] == [TIMES[2]]
 
 
 @pytest.mark.parametrize(

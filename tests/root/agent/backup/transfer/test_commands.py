@@ -214,7 +214,7 @@ def test_the_command_line_excludes_a_disk_and_extracts_a_file(slipway, tmp_path)
     rows = slipway("vm disk list web").splitlines()
     assert [row.split()[0] for row in rows if "no backup" in row] == ["vda"]
     assert "vdz" in slipway("vm disk set web vdz --no-backup", status=1)
-    assert "--keep has no effect" in slipway("backup run web --to vault --keep 1")
+    slipway("backup run web --to vault")
     assert slipway("backup files web --from vault") == "vdb/\n"
     assert "letter" in slipway("backup files web /vdb --from vault").splitlines()
     slipway(f"backup extract web /vdb/letter --from vault --output {tmp_path}/letter")
