@@ -8,7 +8,8 @@ from agent.core.request_fields import Option, Restriction
 TARGET_HELP = "backup target: a repository, a directory, or the name of a storage"
 
 
-def _positive(text: str) -> int:
+def count(text: str) -> int:
+    """Parse a positive number. argparse names this function in its error."""
     if int(text) < 1:
         raise ValueError(text)
     return int(text)
@@ -23,11 +24,11 @@ KIND = Option("kind of the guest, if a VM and a container have the name")
 KEEP = Option(
     "delete each guest's manual backups except the newest N; default: delete none",
     "N",
-    parse=_positive,
+    parse=count,
 )
 JOB_KEEP = Option(
     f"number of this job's backups to keep of each guest; default: {DEFAULT_RETENTION}, or a "
     "repository's retention",
     "N",
-    parse=_positive,
+    parse=count,
 )

@@ -101,9 +101,8 @@ def _add_run(actions: Subcommands) -> None:
         actions,
         "run",
         "back up guests now",
-        "Back up guests while they run, each on its own node. This never displaces a job's "
-        "backups. Earlier manual backups expire only by --keep, or by a repository's own "
-        "retention. The exit status is 1 if any backup fails.",
+        "Back up guests while they run. No backup is deleted without --keep, and never one of a "
+        "job. Each guest is backed up by its own node. The exit status is 1 if any backup fails.",
         "slipway backup run web db --to nas --keep 14",
         "slipway backup run --all --to /mnt/backups",
         "slipway backup run --pool shop --to nas",
@@ -167,7 +166,7 @@ def _add_replace(actions: Subcommands) -> None:
     set_handler(
         parser,
         restore_over_guest,
-        question="Restore {guest}, and delete its snapshots and the disks that the backup replaces?",
+        question="Restore {guest}, and delete its snapshots and the disks that are replaced?",
         report="Replaced guest {guest}.",
     )
 

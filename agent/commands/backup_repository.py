@@ -163,10 +163,11 @@ def _add_maintenance(group: Subcommands) -> None:
         "maintain",
         "run a repository's daily maintenance now",
         "Verify the next part of the data, copy new backups off-site, delete the backups that "
-        "have expired, and free their space.",
+        "have expired, and free their space. A dry run lists those backups.",
         "slipway backup repository maintain vault",
     )
     _add_name(parser)
+    add_dry_run_option(parser)
     add_no_wait_option(parser)
     set_handler(parser, maintain_repository, report="Maintained repository {name}.")
 
@@ -407,7 +408,7 @@ def call_and_refresh(
 
 def maintain_repository(options: argparse.Namespace) -> int:
     """Run a repository's maintenance."""
-    request = operations.MaintenanceRequest(name=options.name)
+    request = read_request(operations.MaintenanceRequest, options)
     return call_and_refresh(options, operations.maintain_repository, request)
 
 

@@ -16,6 +16,7 @@ from agent.backup.repository.state import RepositoryState, read_state, update_st
 from agent.backup.section import read_jobs
 from agent.core.errors import SlipwayError
 from agent.core.lock import file_lock
+from agent.core.operation import Plan
 from agent.core.progress import report_note, report_output
 
 # A little less than a week, because the maintenance does not start at the same minute every day.
@@ -98,15 +99,29 @@ def _copy_backups(source: Restic) -> None:
     report_output(f"{source.name}: copied {count} backups to {target.name}")
 
 
-def _apply_retention(restic: Restic, *, started: int, always_prune: bool) -> None:
-    state = read_state(restic.name)
-    # In a damaged repository, an older backup may be the only intact one.
-    if restic.settings.append_only or restic.settings.read_only or state.damage:
-        return
-    restic.check_writable()
+def _has_retention_now(restic: Restic) -> bool:
+    """In a damaged repository, an older backup may be the only intact one."""
+    settings = restic.settings
+    return not (settings.append_only or settings.read_only or read_state(restic.name).damage)
+
+
+def _list_expired(restic: Restic) -> list[snapshots.Snapshot]:
     saved, jobs = snapshots.list_counted_snapshots(restic), read_jobs().items()
     counts = {x: job.find_keep(in_repository=True) for x, job in jobs if job.to == restic.name}
-    expired = retention.select_expired(saved, restic.name, restic.settings, counts)
+    return retention.select_expired(saved, restic.name, restic.settings, counts)
+
+
+def plan_retention(restic: Restic) -> Plan:
+    """Return the deletions of a maintenance whose other parts succeed. Raises SlipwayError."""
+    expired = _list_expired(restic) if _has_retention_now(restic) else []
+    return Plan(commands=tuple(f"# delete the backup {each.subject}" for each in expired))
+
+
+def _apply_retention(restic: Restic, *, started: int, always_prune: bool) -> None:
+    if not _has_retention_now(restic):
+        return
+    restic.check_writable()
+    state, expired = read_state(restic.name), _list_expired(restic)
     if restic.settings.copy_to and state.copied < started:
         report_note(f"{restic.name}: no backup expires until the off-site copy succeeds")
         expired = [each for each in expired if not each.is_complete]

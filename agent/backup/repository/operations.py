@@ -76,7 +76,7 @@ class AddRequest(SetRequest):
     show_password: bool = False
 
 
-class MaintenanceRequest(Request):
+class MaintenanceRequest(ChangeRequest):
     """The repository to maintain now. A `scheduled` run prunes only once a week."""
 
     name: Name
@@ -205,6 +205,8 @@ def _locate(request: MaintenanceRequest | RepairRequest | VerifyRequest) -> str:
 def maintain_repository(request: MaintenanceRequest) -> Plan:
     """Run a repository's daily maintenance now. Raises SlipwayError if a part of it failed."""
     name = request.name
+    if request.dry_run:
+        return maintenance.plan_retention(access.open_repository(name))
     settings = access.read_repository(name)
     if errors := maintenance.maintain(name, settings, is_scheduled=request.scheduled):
         raise SlipwayError("\n".join(errors), where=f"repository {name}")

@@ -26,7 +26,7 @@ def select_expired(
 
     Only a snapshot that is known to be complete and is not protected counts, so that no other
     displaces a backup. Each job's backups are counted separately, as are the manual ones, and those
-    that record no job.
+    that record no job. Manual backups expire only if the newest was made with a count.
 
     Args:
         name: The repository's name.
@@ -41,9 +41,11 @@ def select_expired(
         elif each.has_failed:
             expired.append(each)
     for (_, _, job), group in groups.items():
+        recorded = group[0].retention
+        if job == "" and recorded.keep is None:
+            continue
         # The recorded count holds for a deleted job, and for that of another cluster. A raised
         # count holds at once, and a lowered one from the job's next run.
-        recorded = group[0].retention
         rules = [recorded.keep if recorded.repository == name else None]
         rules += [counts[job]] if job is not None and job in counts else []
         kept = {each.id for keep in rules for each in _select_kept(group, keep, settings)}

@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import re
 import shlex
 from collections import defaultdict
 
@@ -60,7 +61,12 @@ def test_jobs_and_manual_backups_displace_only_their_own(site):
     if site.target != "vault":
         planned = site("backup job run nightly --dry-run")
         assert [x.job for x in site.list_backups() if f"web/{x.time} " in planned] == ["nightly"]
-    assert first in site("backup job run nightly") + site.maintain()
+    printed = site("backup job run nightly")
+    if site.target == "vault":
+        planned = site("backup repository maintain vault --dry-run")
+        assert re.findall(r"vm web (\w+)", planned) == [first]
+        assert len(site.list_backups()) == 4
+    assert first in printed + site.maintain()
     assert site.list_jobs() == ["monthly", "", "nightly"]
     manual = site.list_backups()[1].time
     assert manual in site(f"backup run web --to {site.target} --keep 1") + site.maintain()
@@ -138,8 +144,7 @@ def test_no_backup_that_a_job_keeps_is_ever_deleted(site):
         lost = before - after
         assert all(each.time in printed for each in lost)
         for (_, job), backups in made.items():
-            # The repository's own count applies to manual backups.
-            kept = backups[-counts.get(job, site.target == "vault") :]
+            kept = backups[-counts[job] :] if job else backups
             assert not lost.intersection(kept), (step, job)
         expired |= lost
     assert expired

@@ -94,9 +94,9 @@ def test_a_container_does_not_displace_its_namesake_in_another_pool():
     assert list_kept(saved, keep(keep_last=1)) == [saved[0], saved[2]]
 
 
-def test_the_repositorys_counts_apply_to_each_job_separately():
+def test_the_repositorys_counts_apply_to_each_job_separately_and_to_no_manual_backup():
     saved = [*(make_for_job(n, job) for n, job in enumerate(["a", "", "a", "b", ""])), make(5)]
-    assert list_kept(saved, keep(keep_last=1)) == [saved[n] for n in (0, 1, 3, 5)]
+    assert list_kept(saved, keep(keep_last=1)) == [saved[n] for n in (0, 1, 3, 4, 5)]
 
 
 @pytest.mark.parametrize(
