@@ -86,3 +86,13 @@ def list_newly_dropping(old: FirewallConfig, new: FirewallConfig) -> list[str]:
         if entry.policy_in == "drop"
         and (name not in old.guest or old.guest[name].policy_in == "accept")
     )
+
+
+def list_closed_by_rule(old: FirewallConfig, new: FirewallConfig) -> Iterator[tuple[str, str]]:
+    """Yield the level and name of each entry that drops because it has got an accepting rule."""
+    for level, before, after in (("guest", old.guest, new.guest), ("pool", old.pool, new.pool)):
+        for name, entry in after.items():
+            was_automatic = name not in before or KEY in before[name].spellings
+            is_closed = entry.policy_in == "drop" and any(_admits(new, x) for x in entry.rule)
+            if was_automatic and is_closed:
+                yield level, name

@@ -31,7 +31,7 @@ from agent.core.progress import report_note, warn
 from agent.core.request_fields import Option
 from agent.definitions.guest_model.vm import Vm
 from agent.network.firewall import enforcement, plan, query
-from agent.network.firewall.incoming_policy import list_newly_dropping
+from agent.network.firewall.incoming_policy import list_closed_by_rule, list_newly_dropping
 from agent.network.firewall.model import (
     Addresses,
     Comment,
@@ -301,9 +301,8 @@ def _change(
     summary = f"{verb} the firewall settings of {plan.describe_entry(level, name)}"
     before = read_section(SECTION)
     change = change_section(SECTION, edit, dry_run=request.dry_run, summary=summary)
-    config = read_section(SECTION)
-    if names := ", ".join(list_newly_dropping(before, config)):
-        report_note(f"Incoming traffic that no rule accepts is now dropped for: {names}")
+    config = edit(before) if request.dry_run else read_section(SECTION)
+    _report_dropping(before, config, dry_run=request.dry_run)
     if level == "pool" and name in config.pool and name not in read_section(ACCESS).pools:
         warn(f"there is no pool {name} yet, so its settings have no effect")
     if not request.dry_run and level in ("node", "guest") and name in getattr(config, level):
@@ -313,6 +312,18 @@ def _change(
         elif not config.enabled:
             warn("the firewall is disabled; to enable it, run: slipway firewall enable")
     return change
+
+
+def _report_dropping(old: FirewallConfig, new: FirewallConfig, *, dry_run: bool) -> None:
+    closed = list(list_closed_by_rule(old, new))
+    for level, name in closed:
+        warn(
+            f"the first accepting rule changes the incoming policy of the {level} {name} to drop; "
+            f"to accept other traffic too, run: slipway firewall {level} {name} --policy-in accept"
+        )
+    names = ", ".join(x for x in list_newly_dropping(old, new) if ("guest", x) not in closed)
+    if names and not dry_run:
+        report_note(f"Incoming traffic that no rule accepts is now dropped for: {names}")
 
 
 def _is_member(name: str) -> bool:

@@ -59,6 +59,17 @@ def test_nothing_changes_until_the_firewall_is_enabled(stations, capsys):
     assert list_tables() == [] and list(enforcement.FOLDER.iterdir()) == []
 
 
+@pytest.mark.parametrize("level", ["guest", "pool"])
+def test_the_first_accepting_rule_warns_that_the_rest_is_dropped(stations, capsys, level):
+    add = f"rule add accept --protocol tcp --ports 80 --{level}"
+    for line in (f"{add} web --dry-run", f"{add} web"):
+        firewall(line)
+        assert f"slipway firewall {level} web --policy-in accept" in capsys.readouterr().err
+    firewall(f"{add} web", f"{level} db --policy-in accept", f"{add} db")
+    firewall(f"{level} mail --policy-in drop", f"{add} mail")
+    assert "--policy-in" not in capsys.readouterr().err
+
+
 def test_a_lockout_is_reverted_unless_it_is_confirmed(stations, capsys, monkeypatch):
     node, admin, _ = stations
     firewall("enable", "confirm", "set --management 198.51.100.0/24")
