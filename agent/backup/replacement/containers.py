@@ -13,7 +13,7 @@ from functools import partial
 from agent.backup.checksums import verify_checksums
 from agent.backup.containers import plan_restore_disk
 from agent.backup.model import Backup
-from agent.backup.replacement.disks import plan_report, select_replaced
+from agent.backup.replacement.disks import explain_kept, plan_report, select_replaced
 from agent.backup.restore.containers import restore_container
 from agent.backup.restore.model import RestoreChanges
 from agent.core.command_plan import Command, plan_call
@@ -85,7 +85,7 @@ def _plan_replacement(
         yield from plan_restore_disk(backup, name, each, state)
     first, *others = plan_store(container, config, switched)
     yield from (replace(first, proofs=stopped), *others, plan_announce(container))
-    yield from map(_plan_report_kept, kept)
+    yield from (_plan_report_kept(each, saved) for each in kept)
     yield from _plan_delete(container, doomed)
     yield from (replace(step, final=True) for step in plan_store(container, config, after))
     yield plan_announce(container)
@@ -113,11 +113,16 @@ def _detach(disk: ContainerDisk) -> ContainerDisk:
     return disk.model_copy(update={"path": ""})
 
 
-def _plan_report_kept(state: DiskState) -> Command:
+def _plan_report_kept(state: DiskState, saved: ContainerMetadata) -> Command:
     if not state.disk.path:
         return plan_report(f"Keeping the detached disk {state.disk}")
     what = f"{_detach(state.disk)} (was {state.disk})"
-    return plan_report(f"Keeping {what}, which the backup lacks, detached")
+    disk, places = state.disk, {x.path: x.id for x in saved.disks}
+    if disk.path in places and query.list_nested_subvolumes(state.name, disk.storage):
+        reason = "whose btrfs subvolumes the backup lacks"
+    else:
+        reason = explain_kept(disk.path, disk.id, places, is_excluded=not disk.backup)
+    return plan_report(f"Keeping {what}, {reason}, detached")
 
 
 def _plan_delete(container: Container, doomed: Collection[DiskState]) -> Iterator[Command]:

@@ -32,6 +32,15 @@ def select_replaced(
     }
 
 
+def explain_kept(place: str, disk: Disk, saved: Mapping[str, Disk], *, is_excluded: bool) -> str:
+    """Return a clause that says why `select_replaced` has left out an attached disk. Pure."""
+    if place in saved:
+        return "which is now excluded from backups" if is_excluded else "which is not the saved one"
+    return (
+        "whose place is empty in the backup" if disk in saved.values() else "which the backup lacks"
+    )
+
+
 def plan_report(text: str) -> Command:
     """Plan to print what happens to a disk. A dry run shows the same text."""
     return plan_described_call(partial(report_output, text), text)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from agent.backup import files
 from agent.backup.checksums import verify_checksums
-from agent.backup.replacement.disks import plan_report, select_replaced
+from agent.backup.replacement.disks import explain_kept, plan_report, select_replaced
 from agent.backup.restore.model import RestoreChanges
 from agent.backup.restore.source import Source
 from agent.backup.restore.vms import VmRestore, prepare_vm
@@ -52,13 +52,14 @@ def replace_vm(source: Source, name: str, changes: RestoreChanges, *, dry_run: b
             settle_departures(read_vm(name).key)
         vm = read_vm(name)
         _check_replaceable(vm)
-        replaced = _find_replaced(source, vm)
+        saved = _read_saved_disks(source, vm.name)
+        replaced = _find_replaced(saved, vm)
         present = {x: each.storage for x, each in replaced.items() if ownership.is_managed(each)}
         changes = changes if changes.storage else replace(changes, disk_storages=present)
         owned = ownership.list_owned_sources(vm)
         new = prepare_vm(source, name, changes, dry_run=dry_run, taken=owned)
         check_can_gain(vm, new.volumes)
-        switch = _Switch(vm, new, replaced.values())
+        switch = _Switch(vm, new, saved, replaced.values())
         if dry_run:
             fills = (step for steps in new.volumes.values() for step in steps)
             return apply_plan(fills, dry_run=True) + switch.apply(dry_run=True)
@@ -81,32 +82,38 @@ def _check_replaceable(vm: VmState) -> None:
         ownership.check_exclusive(vm, map(read_storages().find_volume, sources))
 
 
-def _find_replaced(source: Source, vm: VmState) -> dict[str, Volume]:
-    """Return the volumes whose place a saved disk takes, by their targets."""
+def _list_included(definition: Vm, stored: Vm) -> dict[str, DeviceSource]:
+    excluded = list_excluded_disks(definition, stored)
+    return {x.target: x.source for x in list_disks(definition) if x.target not in excluded}
 
-    def list_included(definition: Vm, stored: Vm) -> dict[str, DeviceSource]:
-        excluded = list_excluded_disks(definition, stored)
-        return {x.target: x.source for x in list_disks(definition) if x.target not in excluded}
 
-    owned = ownership.list_owned_sources(vm)
+def _read_saved_disks(source: Source, name: str) -> dict[str, DeviceSource]:
     # Early releases left some disks out without recording that.
     with listening(lambda _message: None):
-        targets = source.read_disks(source.backup, vm.name)
-    saved = list_included(*files.read_definitions(source.backup.path))
-    present = list_included(vm.stored, vm.stored)
-    found = select_replaced(
-        {x: each for x, each in saved.items() if x in targets},
-        {x: each for x, each in present.items() if each in owned},
-        owned,
-    )
+        targets = source.read_disks(source.backup, name)
+    saved = _list_included(*files.read_definitions(source.backup.path))
+    return {x: each for x, each in saved.items() if x in targets}
+
+
+def _find_replaced(saved: Mapping[str, DeviceSource], vm: VmState) -> dict[str, Volume]:
+    """Return the volumes whose place a saved disk takes, by their targets."""
+    owned = ownership.list_owned_sources(vm)
+    present = _list_included(vm.stored, vm.stored)
+    found = select_replaced(saved, {x: each for x, each in present.items() if each in owned}, owned)
     return {target: read_storages().find_volume(each) for target, each in found.items()}
 
 
 class _Switch:
     """The change from the present volumes to the restored ones, which is planned in advance."""
 
-    def __init__(self, vm: VmState, new: VmRestore, replaced: Collection[Volume]) -> None:
-        self._vm, self._new = vm, new
+    def __init__(
+        self,
+        vm: VmState,
+        new: VmRestore,
+        saved: Mapping[str, DeviceSource],
+        replaced: Collection[Volume],
+    ) -> None:
+        self._vm, self._new, self._saved, self._replaced = vm, new, saved, replaced
         find = read_storages().find_volume
         self._attached = {find(x.source): x.target for x in list_disks(vm.stored) if x.is_own}
         disks = {each: each.source for each in self._attached}
@@ -168,9 +175,15 @@ class _Switch:
                 note_volume(self._vm.name, volume, seen.identity)
 
     def _plan_report_kept(self, volume: Volume) -> Command:
-        if target := self._attached.get(volume):
-            return plan_report(f"Keeping {volume} (was {target}), which the backup lacks, detached")
-        return plan_report(f"Keeping the detached disk {volume}")
+        if not (target := self._attached.get(volume)):
+            return plan_report(f"Keeping the detached disk {volume}")
+        if volume in self._replaced:
+            reason = "on which a kept disk is based"
+        else:
+            source = next(x.source for x in list_disks(self._vm.stored) if x.target == target)
+            is_excluded = target in list_excluded_disks(self._vm.stored)
+            reason = explain_kept(target, source, self._saved, is_excluded=is_excluded)
+        return plan_report(f"Keeping {volume} (was {target}), {reason}, detached")
 
     def _plan_delete(self) -> Iterator[Command]:
         users = DiskUsers()

@@ -99,7 +99,10 @@ def _check_possible(backup: Backup, name: str, changes: RestoreChanges) -> None:
         check_name_free(backup.kind, name)
     except SlipwayError as error:
         if error.code is ErrorCode.CONFLICT:
-            error.hint = "delete it first, or use --as NEW_NAME"
+            error.hint = (
+                "Use --as with an unused name. To restore over an existing guest, see: "
+                "slipway backup replace --help"
+            )
         raise
     if changes.root_bytes and backup.kind == "vm":
         raise SlipwayError("--size applies only to containers", code=ErrorCode.INVALID)

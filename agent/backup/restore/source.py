@@ -11,12 +11,14 @@ from agent.backup import files
 from agent.backup.checksums import verify_checksums
 from agent.backup.executor import find_backup
 from agent.backup.folders import resolve_backup_target
+from agent.backup.labels import read_label
 from agent.backup.model import MAX_TEXT_BYTES, Backup
 from agent.backup.repository import access, editing
 from agent.backup.transfer.mounts import mount_backup
 from agent.backup.transfer.restoring import read_repository_disks
 from agent.backup.vms import Fill, read_folder_disks
 from agent.core import schema_version
+from agent.core.progress import report_note
 
 
 @dataclass(frozen=True)
@@ -33,13 +35,25 @@ class Source:
 
 @contextmanager
 def open_backup(target: str, guest: str, time: str | None) -> Iterator[Source]:
-    """Open one of the caller's backups, by default the newest. Raises SlipwayError."""
+    """Open one of the caller's backups, by default the newest, and report it.
+
+    Raises SlipwayError.
+    """
     if not access.is_repository(target):
-        yield open_folder_backup(resolve_backup_target(target), guest, time)
+        source = open_folder_backup(resolve_backup_target(target), guest, time)
+        _report_choice(source.backup, read_label(source.backup.path).job)
+        yield source
         return
     restic = access.open_repository(target)
-    with mount_backup(restic, editing.find_readable_backup(restic, guest, time)) as mounted:
+    saved = editing.find_readable_backup(restic, guest, time)
+    with mount_backup(restic, saved) as mounted:
+        _report_choice(mounted, saved.label.job)
         yield Source(mounted, read_repository_disks)
+
+
+def _report_choice(backup: Backup, job: str | None) -> None:
+    origin = f" (job {job})" if job and job.isprintable() else " (manual)" if job == "" else ""
+    report_note(f"Using the backup {backup.time} of {backup.guest}{origin}")
 
 
 def open_folder_backup(place: Path, guest: str, time: str | None) -> Source:

@@ -139,6 +139,21 @@ def test_a_vm_keeps_the_disks_that_the_backup_lacks(said):
     assert {*POOL_PATH.glob(f"{WEB}*")} == {*kept, *list_paths().values()}
     assert {f"Deleting the volume local/{old.name}", "Deleting the snapshot later"} <= set(said)
     assert sum(line.startswith("Keeping") for line in said) == len(kept)
+    assert f"{successor.name} (was {swapped}), which is not the saved one" in plan
+
+
+def test_the_backup_is_named_and_an_excluded_disk_is_explained(said):
+    create("vm", WEB)
+    target, path = add_disk(1)
+    back_up(WEB)
+    [backup] = POOL_PATH.glob(f"backup/vm/{WEB}/*")
+    call("vm.disk.set", name=WEB, disk=target, backup=False)
+    plan = "\n".join(replace(dry_run=True).commands)
+    assert f"{path.name} (was {target}), which is now excluded from backups" in plan
+    with pytest.raises(SlipwayError) as caught:
+        call("backup.restore", guest=WEB, target="local", dry_run=True)
+    assert "--as" in caught.value.hint and "slipway backup replace" in caught.value.hint
+    assert said.count(f"Using the backup {backup.name} of {WEB} (manual)") == 2
 
 
 def test_a_vm_whose_disk_is_lost_is_replaced():
