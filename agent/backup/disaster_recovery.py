@@ -28,6 +28,7 @@ from agent.backup.files import check_inside_target
 from agent.backup.job_model import BackupJobs
 from agent.backup.labels import read_label
 from agent.backup.model import Retention, is_backup_name, make_backup_name
+from agent.backup.repository import recovered
 from agent.backup.repository.section import SECTION as REPOSITORIES
 from agent.backup.schedule_formats import parse_records
 from agent.backup.section import read_jobs
@@ -40,7 +41,6 @@ from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import API_TOKENS, BACKUP_CERTIFICATE
 from agent.configuration import read_section
 from agent.configuration.backup import export_with_secrets
-from agent.configuration.model import load_sections
 from agent.configuration.values import parse_value
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path, write_atomically, write_if_changed
@@ -81,6 +81,7 @@ CONFIGURATION_NAME = "configuration.toml"
 REPOSITORIES_NAME = "repositories.toml"
 LOCAL_STATE_NAME = "local.json"
 SECOND_FACTORS_NAME = "second-factor"
+HEADING = "# on "
 # These sections of the shared configuration are restored by their own commands.
 SEPARATE_SECTIONS = ("storages", "backup-jobs", REPOSITORIES.name)
 
@@ -199,7 +200,7 @@ def _files() -> dict[str, bytes]:
     found[LOCAL_STATE_NAME] = state.model_dump_json().encode()
     if configuration := export_with_secrets(SEPARATE_SECTIONS):
         found[CONFIGURATION_NAME] = configuration.encode()
-    if repositories := export_with_secrets(load_sections().keys() - {REPOSITORIES.name}):
+    if repositories := recovered.export_repositories():
         found[REPOSITORIES_NAME] = repositories.encode()
     return found
 
@@ -232,7 +233,7 @@ def build_recovery_commands(folder: Path, place: str) -> tuple[str, ...]:
     present = repository.storage if repository else ""
     cib, state, texts = _read_cib(folder), _read_local_state(folder), read_saved_records(folder)
     restorer = _GuestRestorer(folder, place, texts)
-    return (
+    lines = (
         "# on every node",
         *map(shlex.join, _storages(folder / STORAGES_DIR.name, present)),
         *_mirrors(folder / STORAGES_DIR.name),
@@ -241,11 +242,16 @@ def build_recovery_commands(folder: Path, place: str) -> tuple[str, ...]:
         *(_standalone(state, restorer) if cib is None else _cluster(cib, restorer)),
         # A restored guest is new, so the grants and jobs that named it have lost its name.
         *_apply_configuration(folder / CONFIGURATION_NAME),
-        # This replaces the repository from which the guests are restored, which may be a copy.
-        *_apply_configuration(folder / REPOSITORIES_NAME),
+        # This may rename the repository from which the guests are restored.
+        *_apply_repositories(folder / REPOSITORIES_NAME, place),
         *_jobs(parse_records(texts) | (state.jobs if state else {})),
         *_second_factors(folder / SECOND_FACTORS_NAME),
         *_tokens(texts, folder),
+    )
+    # A heading needs commands.
+    pairs = zip(lines, (*lines[1:], HEADING))
+    return tuple(
+        x for x, after in pairs if not (x.startswith(HEADING) and after.startswith(HEADING))
     )
 
 
@@ -295,13 +301,25 @@ def _apply_configuration(path: Path) -> tuple[str, ...]:
     return ("# on one node", command) if path.exists() else ()
 
 
+def _apply_repositories(path: Path, place: str) -> tuple[str, ...]:
+    """Settings that were decrypted by hand, or from another target, have not been fitted."""
+    if not recovered.find_changes(path, place):
+        return _apply_configuration(path)
+    heading, command = _apply_configuration(path)
+    return (
+        heading,
+        f"# First give {place} its present location and login in this file:",
+        f"# {command}",
+    )
+
+
 def _storages(folder: Path, present: str) -> Iterator[Sequence[str]]:
     for path in sorted(x for x in folder.glob("*.toml") if x.stem != present):
         known = tomllib.loads(path.read_text())
         if known["kind"] == "drbd":
             continue
         kind = str(known.pop("kind"))
-        words = ["slipway", "storage", "add", kind, path.stem]
+        words = ["slipway", "storage", "create", kind, path.stem]
         for name, value in known.items():
             several = isinstance(value, list)
             option = f"--{(name.removesuffix('s') if several else name).replace('_', '-')}"

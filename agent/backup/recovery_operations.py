@@ -7,7 +7,7 @@ from typing import Annotated
 
 from agent.backup import disaster_recovery
 from agent.backup.options import FROM
-from agent.backup.repository import access, settings_backup
+from agent.backup.repository import access, recovered, settings_backup
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request, Secret, operation
@@ -52,6 +52,7 @@ def extract_settings(request: ExtractionRequest) -> None:
     key = request.key.get_secret_value() if request.key else None
     restic = access.open_repository(request.target)
     settings_backup.extract_settings(restic, key, request.time, request.folder)
+    recovered.fit_file(request.folder / disaster_recovery.REPOSITORIES_NAME, request.target)
 
 
 @operation("backup.recover", role=Role.ADMINISTRATOR, changes=False)

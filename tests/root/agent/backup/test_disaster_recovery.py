@@ -97,9 +97,9 @@ def test_a_key_and_the_backups_say_what_brings_the_cluster_back(key: Path, tmp_p
     lines = disaster_recovery.build_recovery_commands(folder, "nas")
     assert lines == (
         "# on every node",
-        "slipway storage add smb files --server nas --share x --username anna --no-disks "
+        "slipway storage create smb files --server nas --share x --username anna --no-disks "
         f"--secret-file {folder}/storages/files.secret",
-        "slipway storage add nfs nas --server 192.0.2.9 --export /export --no-disks",
+        "slipway storage create nfs nas --server 192.0.2.9 --export /export --no-disks",
         "# on one node",
         "slipway ha enable",
         "slipway cluster address set 192.0.2.9/24",
@@ -147,7 +147,7 @@ def test_a_guest_that_drops_all_incoming_traffic_is_not_opened(key, tmp_path, mo
     (tmp_path / "cib.xml").write_text(CIB.format(""))
     path = tmp_path / "configuration.toml"
     path.write_text("[firewall.guest.web]\n[firewall.guest.db]\npolicy-in = 'accept'\n")
-    assert disaster_recovery.build_recovery_commands(tmp_path, "nas")[1:5] == (
+    assert disaster_recovery.build_recovery_commands(tmp_path, "nas")[:4] == (
         "# on one node",
         "slipway firewall guest web --policy-in drop",
         "# on one node",

@@ -128,12 +128,30 @@ def test_the_key_and_a_copy_recover_the_settings(slipway, key, tmp_path, monkeyp
     recover = ("backup", "recover", tmp_path / "found", "--from", "old", "--key")
     assert "does not decrypt" in slipway(*recover, other, status=1)
     add_storage, apply = re.findall(r"(?m)^slipway (.+)$", slipway(*recover, key))
-    assert add_storage == "storage add directory more --path /var/lib/more"
+    assert add_storage == "storage create directory more --path /var/lib/more"
     slipway(*shlex.split(apply))
     assert list_names(slipway) == ["offsite", "vault"]
     assert access.open_repository("offsite").query("snapshots")
     records = slipway.read_records()
     assert PASSWORD not in records and key.read_text().splitlines()[2] not in records
+
+
+def test_a_recovery_keeps_the_new_location(slipway, key, tmp_path, monkeypatch):
+    lost = slipway.add("vault", "--keep-daily", "7")
+    slipway("backup", "run", "--cluster", "--to", "vault")
+    moved, found = lost.rename(tmp_path / "moved"), tmp_path / "found"
+    monkeypatch.setattr(paths, "STATE", tmp_path / "new configuration")
+    slipway.repository("add", "vault", moved, "--key", key)
+    recover = ("backup", "recover", found, "--from", "vault")
+    printed = slipway(*recover, "--key", key)
+    assert "# on every node" not in printed
+    [apply] = re.findall(r"(?m)^slipway (.+)$", printed)
+    slipway(*shlex.split(apply))
+    settings = access.read_repository("vault")
+    assert (settings.location, settings.keep_daily) == (str(moved), 7)
+    assert access.open_repository("vault").query("snapshots")
+    (found / "repositories.original.toml").replace(found / "repositories.toml")
+    assert f"\n# slipway {apply}" in slipway(*recover)
 
 
 def test_no_repository_becomes_read_only_while_a_member_could_not_read_that(slipway, monkeypatch):
