@@ -92,6 +92,10 @@ def _explain_unknown(
         return KeyValidationProblem(
             path, f"is one key because of its quotes: write {key} without them"
         )
+    if path[:-1] and key.replace("_", "-") in allowed.keys(()):
+        return KeyValidationProblem(
+            path, "is not a known key here; it belongs at the top of the file, before any table"
+        )
     hint = suggest_close_match(key, known)
     if not hint and len(known) <= MAX_LISTED_KEYS:
         hint = f", expected one of {', '.join(sorted(known))}"

@@ -130,6 +130,13 @@ def test_names_of_attributes_are_not_keys(key: str) -> None:
     assert line.endswith(f"{key}: is not a known key")
 
 
+def test_a_key_of_the_top_level_is_sent_there() -> None:
+    assert errors_of_text(MINIMAL_TOML + 'wipe = "selected"\n') == [
+        "answer.toml:15:1: disk-setup.wipe: is not a known key here; "
+        "it belongs at the top of the file, before any table"
+    ]
+
+
 def test_a_key_in_both_spellings_is_refused() -> None:
     assert errors_of_text(MINIMAL_TOML + 'disk_list = ["sdb"]\n') == [
         "answer.toml:15:1: disk-setup.disk_list: is given twice, also as disk-list"
