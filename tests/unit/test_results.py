@@ -53,7 +53,8 @@ def project(tmp_path):
 
 
 def run_module(project, *argv):
-    env = {"PYTHONPATH": str(TOP)}
+    # pytest closes its temporary root to other users, which would lock out other tests' nginx.
+    env = {"PYTHONPATH": str(TOP), "PYTEST_DEBUG_TEMPROOT": str(project.parent)}
     return run([sys.executable, "-m", *argv], cwd=project, env=env, check=False)
 
 

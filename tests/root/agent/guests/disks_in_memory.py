@@ -159,6 +159,8 @@ class Disks:
                 self.at(place).text = Path(archive).read_text()
             case ("chown", *_, place):
                 self.at(place)
+            case ("findmnt", "--fstab", *_):
+                pass
             case ("tune2fs" | "unshare" | "systemctl" | "sync" | "slipway", *_):
                 pass
             case _:

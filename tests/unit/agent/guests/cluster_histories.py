@@ -44,6 +44,7 @@ from agent.ha.model import HaPlacement
 from agent.ha.replication import diverged_disks
 from agent.ha.replication import jobs as replication
 from agent.ha.replication import plan
+from agent.ha.transfers import room
 from agent.node import hypervisor
 from tests.unit.agent.definitions.world import Node, World
 from tests.unit.agent.guests.volumes import Pool, syncoid
@@ -115,6 +116,8 @@ class Years(World):
         patch.setattr(start_guard, "write_atomically", lambda *_: None)
         patch.setattr(hypervisor, "list_domain_definitions", self.machines)
         patch.setattr(containers, "list_containers", lambda: ())
+        # The model's pools have no size.
+        patch.setattr(room, "read_room", lambda node, _needs: room.Room(node, {}))
 
     def members(self, known: Sequence[SimpleNamespace]) -> list[SimpleNamespace]:
         return [each for each in known if each.name in self.nodes]
@@ -190,6 +193,8 @@ class Years(World):
             case "install", "--directory", *_, folder:
                 if folder.startswith(str(self.place)):
                     Path(folder).mkdir(parents=True, exist_ok=True)
+            case "install", *_, path if path.endswith(backup.labels.LABEL_FILE):
+                Path(path).write_text('{"job": ""}')
             case "mkdir", _, folder:
                 Path(folder).mkdir()
             case "mv", "--no-target-directory", old, new:

@@ -10,7 +10,8 @@ from agent.access.model import AccessConfig, format_grantee
 from agent.access.rights import Rights
 from agent.api import guests
 from agent.api.inventory import announce_change, view
-from agent.backup import operations as backups
+from agent.backup import job_operations as backups
+from agent.backup.job_model import BackupJob
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.core.caller import Caller, Role
 from agent.core.errors import CommandFailed, TransientError
@@ -108,7 +109,7 @@ def lab(cluster, monkeypatch):  # noqa: F811
         (collection, "run", run_quorumtool),
         (collection, "COLLECTION_SECONDS", 30),
         (settings, "summarize_claimed", summarize),
-        (backups, "read_section", lambda _: cluster.jobs),
+        (backups, "read_jobs", lambda: cluster.jobs),
         (view, "read_rights", lambda: rights),
         (guests, "read_rights", lambda: rights),
     ):
@@ -248,10 +249,12 @@ def test_replication_jobs(api, lab, monkeypatch):
 
 
 def test_guests_without_a_backup_schedule(api, lab):
-    lab.jobs["nightly"] = SimpleNamespace(on="daily", guests=("web",))
+    lab.jobs["nightly"] = BackupJob(on="daily", to="/srv", guests=("web",))
     found = api.get("/cluster/backup-info/not-backed-up").data
     assert found == [{"vmid": 100, "type": "lxc", "name": "mail"}]
-    lab.jobs["all"] = SimpleNamespace(on="weekly", guests=())
+    lab.jobs["elsewhere"] = BackupJob(on="weekly", to="/srv", nodes=("node9",))
+    assert api.get("/cluster/backup-info/not-backed-up").data == found
+    lab.jobs["all"] = BackupJob(on="weekly", to="/srv")
     assert api.get("/cluster/backup-info/not-backed-up").data == []
 
 
