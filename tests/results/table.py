@@ -28,8 +28,8 @@ FEATURES = {
     "VMs and containers": "*guest* *container* *life* boot cloud_image devices firmware_state "
     "host_links identities nothing_is_lost one_node operations",
     "HA, migration and replication": "*fencing *migration ha_scores home_* jobs placement "
-    "replication transfers",
-    "Backups": "*backup* disaster_recovery servers shared_repository",
+    "replication room transfers",
+    "Backups": "*backup* disaster_recovery ha_replacement servers shared_repository",
     "Maintenance and upgrades": "upgrade* kernel_update maintenance planned_stop rollback shutdown",
     "REST API and accounts": "api* logins roles sign_in",
     "Alerts": "alerts mail",
