@@ -208,7 +208,7 @@ def test_the_lock_comes_first(name, monkeypatch, tmp_path):
     new_node(STORAGES["zfs"])
     monkeypatch.setattr(backup, "list_kinds_to_back_up", lambda: [("vm", "web")])
     monkeypatch.setattr(
-        backup, "select_backup", lambda *_: SimpleNamespace(guest="web", path=tmp_path)
+        backup, "select_backup", lambda *_: SimpleNamespace(guest="web", time="", path=tmp_path)
     )
     # Checking that a backup target is mounted reads nothing of the guest.
     monkeypatch.setattr(mounts, "_list_declared_points", list)
