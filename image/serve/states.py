@@ -75,7 +75,7 @@ NEW = MachineStatus("seen", None, False)
 TRANSITIONS: dict[tuple[State, Input], State] = {
     ("seen", "approve"): "approved",
     ("seen", "hold"): "held",
-    # A node is on its disks, and nobody has confirmed its erasure.
+    # A node is on its disks, and its erasure is not confirmed.
     ("seen", "found"): "installed",
     ("approved", "hold"): "held",
     ("approved", "found"): "installed",
