@@ -1,1 +1,0 @@
-"""Aliases for released names, and adapters for released signatures."""

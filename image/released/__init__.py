@@ -1,1 +1,0 @@
-"""Adapters for functions and classes of released versions. Current code does not use them."""
