@@ -26,7 +26,7 @@ OPERATIONS = (
     "agent.commands.syntax",
     "agent.configuration.operations",
     "agent.configuration.secrets.operations",
-    "agent.definitions.operations",
+    "agent.ownership.operations",
     "agent.guests.consoles.operations",
     "agent.guests.container.disk_hooks",
     "agent.guests.container.disks",
@@ -110,7 +110,7 @@ SECTIONS = (
     "agent.backup.repository.section",
     "agent.backup.section",
     "agent.bmc.section",
-    "agent.definitions.mappings",
+    "agent.guest_model.mappings",
     "agent.guests.templates.section",
     "agent.ha.placement.section",
     "agent.ha.transfers.section",
@@ -119,7 +119,7 @@ SECTIONS = (
     "agent.network.guest_networks.section",
     "agent.storage.management.section",
 )
-# Each has a tuple HANDLERS of agent.definitions.handler.Handler. A guest gets its settings in this
+# Each has a tuple HANDLERS of agent.ownership.handler.Handler. A guest gets its settings in this
 # order, so it is protected before a pool's users or Pacemaker can start it.
 GUEST_HANDLERS = (
     "agent.network.firewall.handlers",
@@ -132,7 +132,7 @@ GUEST_HANDLERS = (
 # Each has a DRIVER: agent.guests.driver.Driver.
 GUEST_DRIVERS = {"vm": "agent.guests.vm.driver", "container": "agent.guests.container.driver"}
 # It has USERS: agent.storage.users.StorageUsers.
-STORAGE_USERS = "agent.definitions.disk_dependencies"
+STORAGE_USERS = "agent.ownership.disk_dependencies"
 # It has start_containers_on_storage; see agent.storage.users.
 LATE_STORAGES = "agent.guests.late_storages"
 # It has read_recent_usage; see agent.guests.placement.load.

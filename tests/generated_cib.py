@@ -3,7 +3,7 @@
 from xml.etree.ElementTree import Element, SubElement, fromstring
 
 from agent.cluster.pacemaker.guard import add_property
-from agent.definitions.keys import OwnershipClaim
+from agent.ownership.keys import OwnershipClaim
 from agent.ha import memory
 from agent.ha.plan import HaCandidate, HaClusterState, plan_ha_add
 

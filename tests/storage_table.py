@@ -3,8 +3,8 @@
 from pathlib import Path
 from unittest.mock import patch
 
-from agent.definitions.lxc.query import describe_storage
-from agent.definitions.lxc.volumes import ContainerVolumes
+from agent.guest_model.lxc.query import describe_storage
+from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.node.hypervisor import Pool
 from agent.node.storage import Directory
 from agent.storage.model import KINDS

@@ -11,8 +11,8 @@ from agent.access.model import AccessConfig, Grant
 from agent.access.references import digest_identity, format_reference, parse_reference
 from agent.access.section import SECTION
 from agent.configuration import read_section
-from agent.definitions.handler import Handler
-from agent.definitions.identity import GuestId
+from agent.ownership.handler import Handler
+from agent.ownership.identity import GuestId
 
 
 def _make_reference(guest: GuestId) -> str:

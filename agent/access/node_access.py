@@ -12,15 +12,15 @@ from agent.access.fields import refusal_error
 from agent.access.rights import read_rights
 from agent.core.caller import Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.disks import Disk, list_disks
-from agent.definitions.guest_model.host_devices import read_host_devices
-from agent.definitions.guest_model.metadata import read_metadata
-from agent.definitions.guest_model.parts import DeviceKind, DeviceOrSetting
-from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.guest_model.volume_record import read_volume_record
-from agent.definitions.keys import make_guest_key
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.disks import Disk, list_disks
+from agent.guest_model.host_devices import read_host_devices
+from agent.guest_model.metadata import read_metadata
+from agent.guest_model.parts import DeviceKind, DeviceOrSetting
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import read_volume_record
+from agent.ownership.keys import make_guest_key
 
 # Every other kind of part gives a guest access to the node.
 OWN_PARTS = frozenset(

@@ -11,9 +11,9 @@ from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
-from agent.definitions import query
-from agent.definitions.identity import parse_identity
-from agent.definitions.keys import (
+from agent.ownership import query
+from agent.ownership.identity import parse_identity
+from agent.ownership.keys import (
     SUFFIXES,
     GuestKind,
     definition_copy_path,
@@ -21,9 +21,9 @@ from agent.definitions.keys import (
     parse_claims,
     parse_guest_key,
 )
-from agent.definitions.operations import list_local_keys
-from agent.definitions.owner import locate_guest
-from agent.definitions.sealing import DefinitionCipher
+from agent.ownership.operations import list_local_keys
+from agent.ownership.owner import locate_guest
+from agent.ownership.sealing import DefinitionCipher
 
 
 def parse_reference(reference: str) -> tuple[str, str]:

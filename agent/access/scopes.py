@@ -16,8 +16,8 @@ from agent.access.rights import Rights, read_rights
 from agent.core.caller import Caller, Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.scope import Scope
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.keys import SUFFIXES, GuestKind, make_guest_key, parse_guest_key
+from agent.guest_model.container import ContainerConfig
+from agent.ownership.keys import SUFFIXES, GuestKind, make_guest_key, parse_guest_key
 from agent.node.hypervisor import AMBIGUOUS_VM_NAME
 
 ResultT = TypeVar("ResultT")

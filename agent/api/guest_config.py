@@ -1,7 +1,7 @@
 """The parts of `config` that VMs and containers share.
 
 A change is a mapping from keys to texts, in which "" deletes a key. Each text is recorded as the
-key's spelling (agent.definitions.guest_model.spellings), and is read back while it still describes
+key's spelling (agent.guest_model.spellings), and is read back while it still describes
 the guest.
 """
 
@@ -24,7 +24,7 @@ from agent.api.notices import report_no_effect
 from agent.api.parameters import Flag, Parameters, list_numbered_keys, parse_flag, split_words
 from agent.api.properties import OptionTexts, format_properties, parse_properties
 from agent.core.errors import SlipwayError
-from agent.definitions.guest_model.metadata import GuestMetadata
+from agent.guest_model.metadata import GuestMetadata
 from agent.guests.metadata import MetadataRequest
 
 Config = dict[str, str | int | float]

@@ -9,8 +9,8 @@ from collections.abc import Callable
 
 from agent.api.steps import Step
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.guest_model.spellings import spell_label
-from agent.definitions.keys import GuestKind
+from agent.guest_model.spellings import spell_label
+from agent.ownership.keys import GuestKind
 from agent.guests.container import model as container
 from agent.guests.container.operations import change_settings, rename_container
 from agent.guests.vm import model as vm

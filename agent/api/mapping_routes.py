@@ -19,8 +19,8 @@ from agent.api.routing import route
 from agent.api.spellings.texts import check_deletable, read_texts, write_texts
 from agent.core.caller import Role
 from agent.core.operation import Request
-from agent.definitions.guest_model.device_names import USB_IDS, MappingName
-from agent.definitions.mappings import PARSERS, MappingKind
+from agent.guest_model.device_names import USB_IDS, MappingName
+from agent.guest_model.mappings import PARSERS, MappingKind
 from agent.guests.devices import operations
 from agent.guests.devices.operations import ListedMapping
 from agent.runtime.dispatch.router import call

@@ -14,7 +14,7 @@ from agent.backup.containers import find_archive
 from agent.core.errors import CommandFailed
 from agent.core.process import PIPE_BYTES, stream_output
 from agent.core.progress import Meter, metering, warn
-from agent.definitions.lxc.model import ROOT_PATH, ContainerDisk, ContainerMetadata
+from agent.guest_model.lxc.model import ROOT_PATH, ContainerDisk, ContainerMetadata
 
 # The messages of btrfs, ext4 and ZFS for files that exceed a disk.
 DISK_IS_FULL = re.compile("Disk quota exceeded|No space left on device|less than current used")

@@ -20,14 +20,14 @@ from agent.core.command_plan import (
 from agent.core.errors import SlipwayError
 from agent.core.preconditions import Precondition, require_output
 from agent.core.progress import warn
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.metadata import read_metadata, with_metadata
-from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.definitions.ha_containers import read_owned_container
-from agent.definitions.lxc import config as lxc
-from agent.definitions.lxc import nics, query
-from agent.definitions.lxc.grants import is_grant_line
-from agent.definitions.lxc.model import (
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.metadata import read_metadata, with_metadata
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
+from agent.ownership.ha_containers import read_owned_container
+from agent.guest_model.lxc import config as lxc
+from agent.guest_model.lxc import nics, query
+from agent.guest_model.lxc.grants import is_grant_line
+from agent.guest_model.lxc.model import (
     CONFIG_FILE,
     METADATA_FILE,
     ROOT_PATH,
@@ -36,9 +36,9 @@ from agent.definitions.lxc.model import (
     NamedStorage,
     container_dir,
 )
-from agent.definitions.lxc.record import is_disk_line, with_disks
-from agent.definitions.lxc.state import RUNNING, ContainerState, DiskState
-from agent.definitions.lxc.volumes import ContainerVolumes, guard_transfers
+from agent.guest_model.lxc.record import is_disk_line, with_disks
+from agent.guest_model.lxc.state import RUNNING, ContainerState, DiskState
+from agent.guest_model.lxc.volumes import ContainerVolumes, guard_transfers
 from agent.guests.container.attachment import plan_release
 from agent.guests.container.copying import DiskCopy, plan_copies
 from agent.guests.container.dns import read_dns, with_dns

@@ -15,10 +15,10 @@ from agent.core.errors import SlipwayError
 from agent.core.model import LenientModel
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.operation import Request, operation
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.metadata import read_metadata
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import make_guest_key, parse_guest_key
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.metadata import read_metadata
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import make_guest_key, parse_guest_key
 
 
 class SettingsStatus(LenientModel):

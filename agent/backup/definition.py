@@ -7,13 +7,13 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
-from agent.definitions.guest_model import firmware, restore
-from agent.definitions.guest_model.cloud_init import as_new_instance
-from agent.definitions.guest_model.excluded_disks import DISK_KINDS, list_excluded_disks
-from agent.definitions.guest_model.parts import DeviceKind, DeviceOrSetting
-from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.definitions.guest_model.vm import DRIVES, Vm
-from agent.definitions.guest_model.volume_record import without_volume_record
+from agent.guest_model import firmware, restore
+from agent.guest_model.cloud_init import as_new_instance
+from agent.guest_model.excluded_disks import DISK_KINDS, list_excluded_disks
+from agent.guest_model.parts import DeviceKind, DeviceOrSetting
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
+from agent.guest_model.vm import DRIVES, Vm
+from agent.guest_model.volume_record import without_volume_record
 from agent.storage.sources import DeviceSource
 
 RAW = "raw"

@@ -47,17 +47,17 @@ from agent.core.files import temporary_path, write_atomically, write_if_changed
 from agent.core.model import LenientModel
 from agent.core.process import run
 from agent.core.progress import report_output
-from agent.definitions.guest_model.disks import list_disks
-from agent.definitions.guest_model.excluded_disks import list_excluded_disks
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import (
+from agent.guest_model.disks import list_disks
+from agent.guest_model.excluded_disks import list_excluded_disks
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import (
     SUFFIXES,
     definition_copy_path,
     make_guest_key,
     parse_claims,
     parse_guest_key,
 )
-from agent.definitions.replication_records import parse_replication_jobs
+from agent.ownership.replication_records import parse_replication_jobs
 from agent.guests.numbers import local as numbers
 from agent.guests.numbers.model import TABLE, NumberTable
 from agent.ha.model import parse_cluster_properties, parse_ha_groups, parse_ha_resources

@@ -26,7 +26,7 @@ from agent.core.errors import SlipwayError
 from agent.core.lock import file_lock
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import report_note
-from agent.definitions.keys import check_name, make_guest_key
+from agent.ownership.keys import check_name, make_guest_key
 from agent.node.guest_lock import lock_guest
 
 UNKNOWN_GUEST = "there is no guest"

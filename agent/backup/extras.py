@@ -11,8 +11,8 @@ from pathlib import Path
 
 from agent.backup.files import AUTOSTART_MARKER, FIRMWARE_STATE, STORED_DEFINITION, medium_path
 from agent.core.command_plan import Command, command, plan_write_secret
-from agent.definitions.guest_model import firmware
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model import firmware
+from agent.guest_model.vm import Vm
 
 # Enough for a cloud-init seed or a driver floppy, but not for installation media.
 MAX_MEDIUM_BYTES = 64 << 20

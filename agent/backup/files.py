@@ -15,8 +15,8 @@ from agent.backup.definition import find_uefi_variables_path
 from agent.backup.model import DEFINITION_FILES, MAX_TEXT_BYTES
 from agent.core.bounded import read_bounded
 from agent.core.errors import SlipwayError
-from agent.definitions.guest_model import firmware, restore
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model import firmware, restore
+from agent.guest_model.vm import Vm
 
 # Backups of 0.1.0 and 0.2.0 have neither: the VM's stored definition with its secrets, and its UEFI
 # variables and TPM state.

@@ -11,8 +11,8 @@ from agent.backup.repository.section import SECTION as REPOSITORIES
 from agent.backup.section import SECTION, read_jobs
 from agent.configuration import change_section, read_section
 from agent.core.progress import report_note
-from agent.definitions.handler import Handler
-from agent.definitions.identity import GuestId
+from agent.ownership.handler import Handler
+from agent.ownership.identity import GuestId
 
 
 def _read_jobs(guest: GuestId) -> dict[str, Any] | None:

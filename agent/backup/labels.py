@@ -15,10 +15,10 @@ from agent.backup.plan import insert_before_flush
 from agent.core.bounded import read_bounded
 from agent.core.command_plan import Command, plan_write_file
 from agent.core.errors import SlipwayError
-from agent.definitions.guest_model.excluded_disks import DISK_KINDS, list_excluded_disks
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import parse_guest_key
-from agent.definitions.lxc.record import parse_metadata
+from agent.guest_model.excluded_disks import DISK_KINDS, list_excluded_disks
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import parse_guest_key
+from agent.guest_model.lxc.record import parse_metadata
 from agent.guests.numbers.model import GuestNumber
 from agent.guests.numbers.table import read_number
 

@@ -18,8 +18,8 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.query import run_query
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError
 from agent.core.process import run
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import (
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import (
     SUFFIXES,
     GuestKind,
     OwnershipClaim,
@@ -28,8 +28,8 @@ from agent.definitions.keys import (
     parse_claims,
     parse_guest_key,
 )
-from agent.definitions.lxc import query as containers_query
-from agent.definitions.owner import read_active_nodes
+from agent.guest_model.lxc import query as containers_query
+from agent.ownership.owner import read_active_nodes
 from agent.node import hypervisor
 
 

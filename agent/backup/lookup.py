@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from agent.backup.folders import resolve_backup_target
 from agent.backup.model import NamedBackup, is_backup_of, list_all_backups
 from agent.backup.repository import access, snapshots
-from agent.definitions.identity import GuestId
+from agent.ownership.identity import GuestId
 
 
 def find_own_backup(target: str, guest: GuestId, time: str | None) -> NamedBackup | None:

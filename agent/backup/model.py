@@ -14,8 +14,8 @@ from pydantic import PositiveInt
 from agent.core.bounded import read_bounded
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
-from agent.definitions.guest_model.identity import abbreviate, qualify
-from agent.definitions.identity import GuestId, parse_identity
+from agent.guest_model.identity import abbreviate, qualify
+from agent.ownership.identity import GuestId, parse_identity
 
 BackupKind = Literal["vm", "container"]
 KINDS: tuple[BackupKind, ...] = ("vm", "container")

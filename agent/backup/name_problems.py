@@ -11,7 +11,7 @@ from agent.core.caller import Role
 from agent.core.errors import CommandFailed, CommandTimeout
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
-from agent.definitions.keys import parse_guest_key
+from agent.ownership.keys import parse_guest_key
 
 
 class NameProblems(LenientModel):

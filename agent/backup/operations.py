@@ -28,7 +28,7 @@ from agent.core.obstacle import describe_error_with_remedy
 from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
 from agent.core.progress import report_output, warn
 from agent.core.request_fields import OPEN, Open, Option, Restriction
-from agent.definitions.owner import locate_guest
+from agent.ownership.owner import locate_guest
 from agent.runtime.dispatch import router
 
 # A listing spends this long on checking backups. The next one continues the work.

@@ -16,9 +16,9 @@ from agent.backup.model import Backup
 from agent.backup.repository.snapshots import RepositoryBackup
 from agent.core.caller import Caller, Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.guest_model.identity import qualify
-from agent.definitions.identity import parse_identity
-from agent.definitions.keys import make_guest_key, parse_guest_key
+from agent.guest_model.identity import qualify
+from agent.ownership.identity import parse_identity
+from agent.ownership.keys import make_guest_key, parse_guest_key
 
 AnyBackup = TypeVar("AnyBackup", Backup, RepositoryBackup)
 

@@ -32,8 +32,8 @@ from agent.core.command_plan import (
     plan_write_secret,
 )
 from agent.core.preconditions import require_absent, require_output
-from agent.definitions.guest_model.restore import list_boot_files
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.restore import list_boot_files
+from agent.guest_model.vm import Vm
 from agent.guests.vm.firmware import plan_restore_non_disk_data
 from agent.node.hypervisor import KEEP_FIRMWARE, QEMU_USER, choose_vm_identifier
 from agent.storage.space import UNKNOWN_SIZE, Destination

@@ -15,7 +15,7 @@ from pydantic import ValidationError
 from agent.backup.job_model import NAME_PATTERN, BackupJob, BackupJobs
 from agent.backup.model import DEFAULT_RETENTION
 from agent.cluster.store.registry import BACKUP_SCHEDULES
-from agent.definitions.keys import check_name
+from agent.ownership.keys import check_name
 
 _RECORD = re.compile(r"([0-9]{1,9})\|([^|]*)\|([^|]*)\|(.*)")
 _COMMAND = re.compile(

@@ -8,7 +8,7 @@ from agent.backup.job_references import check_job_references
 from agent.cluster.names import local_node_name
 from agent.configuration import ReleasedRecords, Section, read_local_section, read_section
 from agent.configuration.store import decode_section, read_local_origin, read_local_snapshot
-from agent.definitions.keys import check_name
+from agent.ownership.keys import check_name
 
 
 def check_jobs(old: BackupJobs, new: BackupJobs) -> None:

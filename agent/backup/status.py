@@ -24,8 +24,8 @@ from agent.cluster.names import local_node_name
 from agent.core.errors import SlipwayError
 from agent.core.model import Model
 from agent.core.process import run
-from agent.definitions.identity import GuestId, identify
-from agent.definitions.keys import JSON_GUEST_KINDS, JsonGuestKind, make_guest_key
+from agent.ownership.identity import GuestId, identify
+from agent.ownership.keys import JSON_GUEST_KINDS, JsonGuestKind, make_guest_key
 
 # A guest may miss one run of its schedule.
 LATE_INTERVALS = 2

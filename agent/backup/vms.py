@@ -18,11 +18,11 @@ from agent.backup.model import Backup
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
-from agent.definitions.disk_dependencies import resolve_disk_path
-from agent.definitions.guest_model import firmware, restore
-from agent.definitions.guest_model.excluded_disks import list_excluded_disks
-from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.guest_model.vm import Vm
+from agent.ownership.disk_dependencies import resolve_disk_path
+from agent.guest_model import firmware, restore
+from agent.guest_model.excluded_disks import list_excluded_disks
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.vm import Vm
 from agent.guests.vm.disks.activation import plan_activate_disks
 from agent.node import hypervisor
 from agent.storage.mounts import get_mount_name

@@ -54,7 +54,7 @@ class EnrolRequest(MessageWithNodeAddresses):
 class GuestNameCheckRequest(EnrolmentMessage):
     """POST /v1/guests: check for guest names that the cluster already uses.
 
-    `guests` holds identities by guest key; see agent.definitions.name_conflicts.
+    `guests` holds identities by guest key; see agent.ownership.name_conflicts.
     """
 
     id: TokenId

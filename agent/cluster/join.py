@@ -88,7 +88,7 @@ def join(
 
     Args:
         say: Receives a progress message before each step.
-        guests: This node's guests; see agent.definitions.name_conflicts.
+        guests: This node's guests; see agent.ownership.name_conflicts.
 
     Raises TransientError for a transient failure (call again with backoff), OperatorRequiredError,
     or another SlipwayError.

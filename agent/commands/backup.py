@@ -43,7 +43,7 @@ from agent.core.cli_terminal import is_terminal, set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.core.sizes import parse_size
-from agent.definitions.lxc.model import MIN_DISK_BYTES
+from agent.guest_model.lxc.model import MIN_DISK_BYTES
 
 
 def add_parser(commands: Subcommands) -> None:

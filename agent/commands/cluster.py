@@ -23,7 +23,7 @@ from agent.commands.placement import add_balance_commands
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import ChangeRequest, Request
-from agent.definitions.report import format_definitions_report
+from agent.ownership.report import format_definitions_report
 from agent.lifecycle.membership import operations as membership
 
 # Exit statuses of `cluster status`.

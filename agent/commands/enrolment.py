@@ -10,7 +10,7 @@ from agent.cluster.enrolment import services
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.definitions import name_conflicts
+from agent.ownership import name_conflicts
 
 
 def add_parser(commands: Subcommands) -> None:

@@ -28,7 +28,7 @@ from agent.core.caller import acting_as, current_caller
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.definitions.keys import GuestKind
+from agent.ownership.keys import GuestKind
 from agent.guests import operations
 from agent.guests.numbers.operations import list_guest_numbers
 from agent.guests.vm import host_devices

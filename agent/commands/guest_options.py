@@ -14,7 +14,7 @@ from agent.commands.input_files import (
 from agent.core.cli_options import split_commas
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.ssh_keys import check_public_key, list_key_lines
-from agent.definitions.guest_model.metadata import GuestMetadata
+from agent.guest_model.metadata import GuestMetadata
 
 MAX_KEY_FILE_BYTES = 256 * 1024
 MAX_PASSWORD_FILE_BYTES = 4096

@@ -17,7 +17,7 @@ from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
-from agent.definitions.keys import format_guest_key
+from agent.ownership.keys import format_guest_key
 from agent.lifecycle.maintenance import operations
 from agent.lifecycle.maintenance.model import STOP_RULE, DrainPlan, format_drain_plan
 from agent.lifecycle.maintenance.operations import (

@@ -18,7 +18,7 @@ from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
-from agent.definitions.mappings import MappingKind
+from agent.guest_model.mappings import MappingKind
 from agent.guests.devices import operations
 
 DEVICES_HELP = "a node's PCI addresses with commas, its USB IDs or port, or its directory"

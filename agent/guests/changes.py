@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from agent.core.operation import Plan, apply_plan
-from agent.definitions.identity import identify
-from agent.definitions.keys import GuestKind, make_guest_key
-from agent.definitions.names import check_name_free
+from agent.ownership.identity import identify
+from agent.ownership.keys import GuestKind, make_guest_key
+from agent.ownership.names import check_name_free
 from agent.guests.driver import load_driver
 from agent.guests.numbers.holding import carrying_number
 from agent.guests.registration import find_registration

@@ -7,12 +7,12 @@ from contextlib import suppress
 
 from agent.core.errors import SlipwayError
 from agent.core.progress import warn
-from agent.definitions import query as definitions
-from agent.definitions.disk_locations import is_storage_used_by_vm
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.keys import make_guest_key
-from agent.definitions.lxc import query as containers
-from agent.definitions.lxc.model import ContainerStorage
+from agent.ownership import query as definitions
+from agent.guest_model.disk_locations import is_storage_used_by_vm
+from agent.guest_model.container import ContainerConfig
+from agent.ownership.keys import make_guest_key
+from agent.guest_model.lxc import query as containers
+from agent.guest_model.lxc.model import ContainerStorage
 from agent.guests.shutdown import schedule_guest_start
 from agent.node import hypervisor
 from agent.node.storage import GuestStorage

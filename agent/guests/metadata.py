@@ -10,15 +10,15 @@ from pydantic import AfterValidator, Field
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest
 from agent.core.request_fields import OPEN, Open, Option, Restriction
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.metadata import (
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.metadata import (
     Definition,
     GuestMetadata,
     read_metadata,
     with_metadata,
 )
-from agent.definitions.guest_model.spellings import with_spellings
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.spellings import with_spellings
+from agent.guest_model.vm import Vm
 
 MAX_TAGS = 32
 TAG = r"[A-Za-z0-9_][A-Za-z0-9_+.-]{0,63}"
@@ -59,7 +59,7 @@ class MetadataRequest(ChangeRequest):
     """New values for the fields of GuestMetadata. None leaves a field unchanged.
 
     Attributes:
-        spellings: See agent.definitions.guest_model.spellings.with_spellings.
+        spellings: See agent.guest_model.spellings.with_spellings.
     """
 
     OPTION_GROUP: ClassVar[str] = "metadata"

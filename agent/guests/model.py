@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator
 
 from agent.core.model import Model
-from agent.definitions.keys import JsonGuestKind
+from agent.ownership.keys import JsonGuestKind
 
 GuestPowerState = Literal["running", "paused", "stopped", "other"]
 MAX_NAME_BYTES = 255

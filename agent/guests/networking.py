@@ -11,14 +11,14 @@ from agent.core.operation import IS_DRY_RUN
 from agent.core.progress import report_note
 from agent.core.request_fields import Option
 from agent.core.ssh_keys import check_public_key
-from agent.definitions.guest_model import isolation
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.nics import list_nics
-from agent.definitions.guest_model.vlan_tags import split_tag
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.lxc import query
-from agent.definitions.lxc.nics import parse_nics
-from agent.definitions.query import read_local_definition
+from agent.guest_model import isolation
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.nics import list_nics
+from agent.guest_model.vlan_tags import split_tag
+from agent.guest_model.vm import Vm
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.nics import parse_nics
+from agent.ownership.query import read_local_definition
 from agent.network.guest_networks.needs import list_network_needs
 from agent.network.guest_networks.section import ensure_tag_network
 

@@ -10,11 +10,11 @@ from agent.core.caller import Role
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
 from agent.core.request_fields import Open
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import GuestKind, make_guest_key
-from agent.definitions.query import read_active_guests
-from agent.definitions.running import save_stopped_vm_state
-from agent.definitions.start_guard import authorize_start, transfer_claim
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import GuestKind, make_guest_key
+from agent.ownership.query import read_active_guests
+from agent.ownership.running import save_stopped_vm_state
+from agent.ownership.start_guard import authorize_start, transfer_claim
 from agent.guests import power, query, shutdown
 from agent.guests.driver import Shutdown
 from agent.guests.model import Guest, GuestName, GuestOwner, PowerName

@@ -15,8 +15,8 @@ from agent.core.errors import CommandFailed, SlipwayError, TransientError
 from agent.core.files import list_written_files, write_atomically
 from agent.core.process import run
 from agent.core.wait import Backoff, poll_until, retry_with_backoff
-from agent.definitions import query as definitions
-from agent.definitions.keys import GuestKind, format_guest_key, make_guest_key, parse_guest_key
+from agent.ownership import query as definitions
+from agent.ownership.keys import GuestKind, format_guest_key, make_guest_key, parse_guest_key
 from agent.guests import power
 from agent.guests.driver import load_driver
 from agent.guests.start_order import StartSequence, read_start_metadata

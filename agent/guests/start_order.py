@@ -12,11 +12,11 @@ from math import inf
 from agent.cluster import local_daemons
 from agent.cluster.view import has_quorum
 from agent.core.errors import SlipwayError
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.metadata import GuestMetadata, read_metadata
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import parse_guest_key
-from agent.definitions.query import read_local_definition
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.metadata import GuestMetadata, read_metadata
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import parse_guest_key
+from agent.ownership.query import read_local_definition
 
 # How long later guests wait for one that cannot start, for example because its storage is late.
 PATIENCE_SECONDS = 120

@@ -15,7 +15,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
 from agent.core.process import run
-from agent.definitions.disk_dependencies import DiskUsers
+from agent.ownership.disk_dependencies import DiskUsers
 from agent.guests.vm.model import DiskBytes, StorageName
 from agent.node import hypervisor
 from agent.storage import zvols

@@ -18,7 +18,7 @@ from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import parse_nvpairs
 from agent.core.model import Model
-from agent.definitions.keys import JSON_GUEST_KINDS, JsonGuestKind, parse_guest_key
+from agent.ownership.keys import JSON_GUEST_KINDS, JsonGuestKind, parse_guest_key
 
 OPEN_GROUP_PREFIX, RESTRICTED_GROUP_PREFIX = "slipway-group-", "slipway-only-"
 AGENTS = ("VirtualDomain", "lxc")

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from agent.definitions.disk_locations import is_shared
-from agent.definitions.guest_model.images import list_devices_with_backing_files
-from agent.definitions.guest_model.parts import DeviceKind, DeviceOrSetting
-from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.disk_locations import is_shared
+from agent.guest_model.images import list_devices_with_backing_files
+from agent.guest_model.parts import DeviceKind, DeviceOrSetting
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
+from agent.guest_model.vm import Vm
 from agent.node import hypervisor
 from agent.node.storage import StorageKind
 from agent.storage.sources import DeviceSource

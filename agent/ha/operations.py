@@ -14,9 +14,9 @@ from agent.cluster.status import ClusterState
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
 from agent.core.request_fields import OPEN, Open, Option
-from agent.definitions import query as definitions
-from agent.definitions.owner import locate_guest
-from agent.definitions.sync import sync_definitions
+from agent.ownership import query as definitions
+from agent.ownership.owner import locate_guest
+from agent.ownership.sync import sync_definitions
 from agent.ha import handover, plan, query
 from agent.ha.failed_starts import plan_retry
 from agent.ha.lock import lock_ha_configuration

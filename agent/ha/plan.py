@@ -14,14 +14,14 @@ from agent.cluster.pacemaker.guard import plan_cib_write
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import require_absent
-from agent.definitions.keys import (
+from agent.ownership.keys import (
     OwnershipClaim,
     definition_copy_path,
     format_guest_key,
     parse_guest_key,
 )
-from agent.definitions.lxc.model import CONFIG_FILE, METADATA_FILE, container_dir
-from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.guest_model.lxc.model import CONFIG_FILE, METADATA_FILE, container_dir
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.ha import resource_xml
 from agent.ha.model import (
     COPY_STORAGE,

@@ -10,10 +10,10 @@ from uuid import uuid4
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.core.process import run
-from agent.definitions import query as definitions
-from agent.definitions.guest_model.capabilities import parse_machine_types
-from agent.definitions.keys import definition_copy_path, format_guest_key
-from agent.definitions.lxc import query as containers
+from agent.ownership import query as definitions
+from agent.guest_model.capabilities import parse_machine_types
+from agent.ownership.keys import definition_copy_path, format_guest_key
+from agent.guest_model.lxc import query as containers
 from agent.guests.networking import DEFAULT_BRIDGE, provide_vlan
 from agent.guests.numbers.operations import list_used_numbers
 from agent.importing.domain import CPU_MODES

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from agent.core.operation import Plan, apply_plan
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.lxc import model, nics, query
-from agent.definitions.lxc.model import (
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.lxc import model, nics, query
+from agent.guest_model.lxc.model import (
     ContainerDisk,
     ContainerMetadata,
     ContainerNetwork,
     ContainerSpec,
 )
-from agent.definitions.names import check_name_free
+from agent.ownership.names import check_name_free
 from agent.guests.container import plan, rootfs
 from agent.guests.container.creation import recheck_name
 from agent.guests.images.compression import find_decompressor

@@ -9,7 +9,7 @@ from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.definitions.lxc.model import ID_COUNT
+from agent.guest_model.lxc.model import ID_COUNT
 from agent.guests.images.compression import CHUNK_BYTES
 from agent.importing.model import ForeignContainer, SourceError
 from agent.importing.proxmox_container import describe_container, find_holder, list_mount_paths

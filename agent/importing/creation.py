@@ -6,11 +6,11 @@ from pathlib import Path
 
 from agent.core.command_plan import Command
 from agent.core.operation import Plan, apply_plan
-from agent.definitions.guest_model.disks import list_disks
-from agent.definitions.guest_model.firmware import has_uefi_or_tpm_state
-from agent.definitions.guest_model.nics import with_ovs_ports
-from agent.definitions.guest_model.volume_record import update_volume_record
-from agent.definitions.names import check_name_free
+from agent.guest_model.disks import list_disks
+from agent.guest_model.firmware import has_uefi_or_tpm_state
+from agent.guest_model.nics import with_ovs_ports
+from agent.guest_model.volume_record import update_volume_record
+from agent.ownership.names import check_name_free
 from agent.guests.images.store import read_storage_folders
 from agent.guests.networking import disconnect_vm_copy
 from agent.guests.numbers.holding import reserving_number

@@ -12,11 +12,11 @@ from pathlib import Path
 from string import ascii_lowercase
 from xml.etree.ElementTree import Element, SubElement, indent
 
-from agent.definitions.guest_model.cloud_init import with_cloud_init
-from agent.definitions.guest_model.document import serialize
-from agent.definitions.guest_model.new_vm import add_root_ports
-from agent.definitions.guest_model.nics import NicChange, with_nic
-from agent.definitions.guest_model.vm import Vm, get_seed_path
+from agent.guest_model.cloud_init import with_cloud_init
+from agent.guest_model.document import serialize
+from agent.guest_model.new_vm import add_root_ports
+from agent.guest_model.nics import NicChange, with_nic
+from agent.guest_model.vm import Vm, get_seed_path
 from agent.guests.metadata import MetadataRequest
 from agent.importing.model import Drive, ForeignVm, Nic, PciSlot
 from agent.storage.sources import DeviceSource

@@ -13,8 +13,8 @@ from tempfile import TemporaryDirectory
 from agent.core.command_plan import Command, plan_described_call
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.process import run
-from agent.definitions.guest_model import firmware
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model import firmware
+from agent.guest_model.vm import Vm
 from agent.importing.domain import get_variables_template
 from agent.importing.model import ForeignVm
 
@@ -27,7 +27,7 @@ TIMEOUT_SECONDS = 120
 
 
 def convert_state(vm: ForeignVm, variables: bytes, tpm: bytes) -> dict[str, bytes]:
-    """Return the state by its names in `agent.definitions.guest_model.firmware`, from the volumes'
+    """Return the state by its names in `agent.guest_model.firmware`, from the volumes'
     contents.
 
     What cannot be converted is added to the VM's `left_out`.

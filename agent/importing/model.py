@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.guest_model.cloud_init import CloudInit
+from agent.guest_model.cloud_init import CloudInit
 
 MAX_CORES = 4096
 MAX_MEMORY_MIB = 64 << 20

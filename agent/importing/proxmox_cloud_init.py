@@ -6,7 +6,7 @@ from contextlib import suppress
 from ipaddress import ip_address, ip_interface
 from urllib.parse import unquote
 
-from agent.definitions.guest_model.cloud_init import CloudInit, NicAddresses
+from agent.guest_model.cloud_init import CloudInit, NicAddresses
 from agent.importing.model import ForeignVm
 from agent.importing.settings import Settings, keep_printable, split_lines
 

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Container, Mapping
 from contextlib import suppress
 
-from agent.definitions.lxc.model import MAX_VOLUMES, MIN_DISK_BYTES, check_mount_path
+from agent.guest_model.lxc.model import MAX_VOLUMES, MIN_DISK_BYTES, check_mount_path
 from agent.guests.images.formats import MAX_DISK_BYTES
 from agent.importing.model import (
     MAX_CORES,

@@ -7,7 +7,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from agent.core.command_plan import Command, plan_described_call
-from agent.definitions.guest_model.firmware import MAX_BYTES
+from agent.guest_model.firmware import MAX_BYTES
 from agent.guests.images.formats import MAX_DISK_BYTES
 from agent.importing import firmware, proxmox_vm
 from agent.importing.model import Drive, SourceError

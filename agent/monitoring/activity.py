@@ -22,9 +22,9 @@ from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.progress import report_output
 from agent.core.scope import Scope
-from agent.definitions.keys import make_guest_key
-from agent.definitions.lxc.model import LXC_DIR
-from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.ownership.keys import make_guest_key
+from agent.guest_model.lxc.model import LXC_DIR
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.node import guest_lock
 from agent.node.hypervisor import RUNNING_VMS
 from agent.runtime.dispatch import router

@@ -14,7 +14,7 @@ from agent.backup.repository.section import SECTION as BACKUP_REPOSITORIES
 from agent.backup.section import SECTION as BACKUP_JOBS
 from agent.bmc.model import NodeBmcs
 from agent.core.table import omission_error
-from agent.definitions.mappings import Mappings
+from agent.guest_model.mappings import Mappings
 from agent.guests.templates.section import SECTION as TEMPLATE_SOURCES
 from agent.ha.placement.rules import PlacementConfig
 from agent.ha.transfers.model import TransfersConfig

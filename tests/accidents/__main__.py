@@ -7,7 +7,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from agent.__main__ import make_parser
-from agent.definitions.lxc.query import choose_storage
+from agent.guest_model.lxc.query import choose_storage
 from agent.node import config
 from tests.accidents.container_disks import ContainerDisks
 from tests.accidents.containers import Containers

@@ -10,9 +10,9 @@ from tempfile import NamedTemporaryFile
 
 from agent.core.command_plan import run_plan
 from agent.core.process import run
-from agent.definitions.lxc import query
-from agent.definitions.lxc.model import FIRST_ID, LXC_DIR, ContainerStorage
-from agent.definitions.lxc.state import DiskState
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.model import FIRST_ID, LXC_DIR, ContainerStorage
+from agent.guest_model.lxc.state import DiskState
 from agent.guests.container import attachment
 from agent.guests.container.renaming import read_unfinished_rename
 from agent.guests.templates.store import STORE_DIR, TemplateStore

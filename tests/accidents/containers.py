@@ -10,8 +10,8 @@ from tempfile import TemporaryDirectory
 
 from agent.core.command_plan import run_plan
 from agent.core.process import run
-from agent.definitions.lxc import config
-from agent.definitions.lxc.model import (
+from agent.guest_model.lxc import config
+from agent.guest_model.lxc.model import (
     FIRST_ID,
     LXC_DIR,
     METADATA_FILE,
@@ -20,7 +20,7 @@ from agent.definitions.lxc.model import (
     ContainerSpec,
     rootfs_dir,
 )
-from agent.definitions.lxc.volumes import make_volume_backend
+from agent.guest_model.lxc.volumes import make_volume_backend
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from tests.accidents.guests import Guest, Guests
 from tests.accidents.node import Node

@@ -8,7 +8,7 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 
 from agent.core.process import run
-from agent.definitions.disk_locations import list_vm_disks
+from agent.guest_model.disk_locations import list_vm_disks
 from agent.node import hypervisor
 from tests.accidents.guests import Guest, Guests
 from tests.accidents.node import Node

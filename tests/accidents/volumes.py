@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from agent.core.process import run
-from agent.definitions.guest_model.disks import list_disks
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.guest_model.volume_record import read_volume_record
+from agent.guest_model.disks import list_disks
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import read_volume_record
 from agent.node import hypervisor
 from tests.accidents.machines import MACHINE
 from tests.accidents.node import Node

@@ -23,8 +23,8 @@ from uuid import NAMESPACE_DNS, uuid5
 
 from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker.cib import SAVED
-from agent.definitions.keys import hash_definition
-from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.ownership.keys import hash_definition
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from tests.bench import ha
 from tests.cluster.laboratory import laboratory
 from tests.cluster.members import (
@@ -56,7 +56,7 @@ WRITE = """
 import os, sys, time
 from dataclasses import replace
 sys.path.insert(0, "/usr/lib/slipway")
-from agent.definitions.sync import Cib, SyncExecutor, WriteClaim, parse_claims
+from agent.ownership.sync import Cib, SyncExecutor, WriteClaim, parse_claims
 seen = Cib().texts()
 claim = parse_claims(seen)["vm-vm0"]
 claim = replace(claim, generation=claim.generation + 1)

@@ -150,8 +150,8 @@ def state_sent(source: Node, target: Node) -> bool | None:
     """Whether the target has a bundle with the source's present files."""
     script = (
         "import sys; sys.path.insert(0, '/usr/lib/slipway')\n"
-        "from agent.definitions.guest_model import firmware, vm\n"
-        "from agent.definitions.bundles import list_bundles\n"
+        "from agent.guest_model import firmware, vm\n"
+        "from agent.ownership.bundles import list_bundles\n"
         f"files = firmware.read_state(vm.Vm(open('/{COPIES}/vm-win.xml').read()))\n"
         "sys.exit(files != list_bundles()['vm-win'][-1].read())"
     )

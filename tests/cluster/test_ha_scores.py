@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from agent.definitions.keys import OwnershipClaim
+from agent.ownership.keys import OwnershipClaim
 from agent.ha import plan
 from agent.ha.model import HaGroup
 from agent.ha.plan import HaCandidate

@@ -4,7 +4,7 @@ from itertools import permutations
 
 import pytest
 
-from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from tests.cluster.ceph_steps import sh, wait
 from tests.cluster.laboratory import wait_online
 from tests.cluster.members import (

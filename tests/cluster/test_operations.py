@@ -13,7 +13,7 @@ import pytest
 
 from agent.core.caller import Role
 from agent.core.operation import load_operations
-from agent.definitions.keys import definition_copy_path
+from agent.ownership.keys import definition_copy_path
 from image.tryout.wait import wait_until
 from tests.cluster import replicas
 from tests.cluster.busy import busy_members

@@ -23,13 +23,13 @@ TELLS = {each.name + "x" * each.has_keys: set(each.watchers) for each in RECORD_
 STOPPED = {"inactive", "failed"}
 OUTCOME = "replicated-vm-web__node1"
 SAVE_OUTCOME = """
-from agent.definitions.replication_outcomes import save_outcome
-from agent.definitions.replication_records import ReplicationOutcome
+from agent.ownership.replication_outcomes import save_outcome
+from agent.ownership.replication_records import ReplicationOutcome
 outcome = ReplicationOutcome("node2", int(sys.argv[1]), 1, sys.argv[2])
 save_outcome(Cib(), "vm-web", "node1", outcome)
 """
 READ_TIME = """
-from agent.definitions.replication_outcomes import read_latest_outcome
+from agent.ownership.replication_outcomes import read_latest_outcome
 print(read_latest_outcome(Cib().texts(), "vm-web", "node1").time)
 """
 ANNOUNCE = """

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from agent.core.process import run
-from agent.definitions.lxc.model import FIRST_ID
+from agent.guest_model.lxc.model import FIRST_ID
 from image.tryout.wait import wait_until
 from tests.cluster.guests import start_host
 from tests.cluster.laboratory import Laboratory

@@ -10,7 +10,7 @@ import pytest
 
 from agent.cluster.pacemaker.cib import extract_records, parse_nvpairs
 from agent.core.process import run
-from agent.definitions.keys import parse_claims
+from agent.ownership.keys import parse_claims
 from agent.lifecycle.upgrade.releases import REPOSITORY, read_medium_releases
 from image.packaging import agent_deb
 from image.tryout.wait import wait_until

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from agent.definitions.lxc.model import container_dir
+from agent.guest_model.lxc.model import container_dir
 from tests.firewall_model import check_random_rules
 from tests.firewall_wire import check_stateful_rules
 from tests.kernel import KERNEL

@@ -7,7 +7,7 @@ import pytest
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.wait import wait_until
-from agent.definitions.lxc.query import choose_storage, read_volume_backend
+from agent.guest_model.lxc.query import choose_storage, read_volume_backend
 from agent.node import config
 from agent.storage.volumes.model import Ability
 from agent.storage.volumes.query import read_storages

@@ -10,7 +10,7 @@ from image.tryout.wait import wait_until
 from tests.lab.login import Login
 from tests.lab.tiny_guest import COMMAND_LINE
 
-# Every node has the files here, so they tie no VM to one (agent.definitions.guest_model.domain).
+# Every node has the files here, so they tie no VM to one (agent.guest_model.domain).
 FOLDER = "/usr/share/qemu/tiny-guest"
 # Not in /run: guests start with the node, before anybody could make a folder there.
 LOGS = "/var/log/guests"

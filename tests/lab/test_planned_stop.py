@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.definitions.keys import definition_copy_path
+from agent.ownership.keys import definition_copy_path
 from agent.node.storage import MOUNTS
 from image.tryout.cluster import SETTLE_TIMEOUT, make_cluster_ready_predicate
 from image.tryout.fleet import FAILURE_PATTERN, JOIN_TIMEOUT, EmulatedMember

@@ -15,7 +15,7 @@ from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker.cib import Cib
 from agent.core import event_log, process
 from agent.core.process import run
-from agent.definitions import replication_records, unavailable_nodes
+from agent.ownership import replication_records, unavailable_nodes
 from agent.lifecycle.maintenance import model as maintenance
 from agent.lifecycle.upgrade import model as upgrade
 from agent.monitoring.alerts import settings

@@ -34,15 +34,15 @@ from agent.core import process
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.model import Model
 from agent.core.process import run
-from agent.definitions import query as definitions
-from agent.definitions.keys import parse_claims
-from agent.definitions.lxc import config as lxc
-from agent.definitions.lxc import query as containers
-from agent.definitions.lxc.model import FIRST_ID
-from agent.definitions.lxc.model import LXC_DIR as CONTAINERS
-from agent.definitions.lxc.volumes import make_volume_backend
-from agent.definitions.mixed_versions import parse_copy_requests
-from agent.definitions.replication_records import (
+from agent.ownership import query as definitions
+from agent.ownership.keys import parse_claims
+from agent.guest_model.lxc import config as lxc
+from agent.guest_model.lxc import query as containers
+from agent.guest_model.lxc.model import FIRST_ID
+from agent.guest_model.lxc.model import LXC_DIR as CONTAINERS
+from agent.guest_model.lxc.volumes import make_volume_backend
+from agent.ownership.mixed_versions import parse_copy_requests
+from agent.ownership.replication_records import (
     ReplicationJob,
     ReplicationOutcome,
     parse_replica_nodes,

@@ -33,7 +33,7 @@ PROVEN = {
     "agent/storage/ceph/osds.py": "an OSD's directory, which can be created again from its disk",
     "agent/cluster/trust/state_dir.py": "the folder is Slipway's own, and not in use",
     "agent/core/command_plan.py": "`delete_tree_argv` is the words alone",
-    "agent/definitions/sync.py": "an HA-managed VM with the UUID of its copy; it is archived first",
+    "agent/ownership/sync.py": "an HA-managed VM with the UUID of its copy; it is archived first",
     "agent/runtime/dispatch/ssh_sessions.py": "the script of a session deletes itself",
     "agent/lifecycle/first_boot/steps/secrets.py": "the folder is Slipway's own",
     "agent/backup/repository/verification.py": "its own copies, once nothing is damaged",

@@ -11,9 +11,9 @@ from tests.places import TOP
 # The lowest comes first. A module belongs to the layer with the longest matching name.
 LAYERS = """
 agent agent.core agent.node agent.cluster agent.runtime agent.configuration agent.bmc agent.storage
-agent.definitions agent.access agent.network agent.ha agent.guests agent.backup agent.importing
-agent.monitoring agent.lifecycle agent.service agent.api agent.commands agent.__main__
-installer.inventory installer.core installer.answers installer.plan installer.report
+agent.guest_model agent.ownership agent.access agent.network agent.ha agent.guests agent.backup
+agent.importing agent.monitoring agent.lifecycle agent.service agent.api agent.commands
+agent.__main__ installer.inventory installer.core installer.answers installer.plan installer.report
 installer.execute installer.rescue installer.session installer.ui installer agent.scripting
 image.serve image.core image.packaging image.rootfs image.media image.tryout image.admin
 image.pipeline image
@@ -47,28 +47,18 @@ def find_layer(module):
     return LAYERS.index(max((x for x in LAYERS if f"{module}.".startswith(f"{x}.")), key=len))
 
 
-def is_adapter(module):
-    return module.split(".")[1:2] == ["released"]
-
-
 @pytest.fixture(scope="module")
 def imports():
-    """Adapters may import anything, and the import hook reads their table."""
-    pairs = list_imports(list_modules(*PROGRAMS))
-    return [(x, y) for x, y in pairs if not is_adapter(x) and x != "agent.released_names"]
+    return list(list_imports(list_modules(*PROGRAMS)))
 
 
 def test_no_module_imports_a_higher_layer(imports):
     assert [(x, y) for x, y in imports if find_layer(y) > find_layer(x)] == []
 
 
-def test_current_code_imports_no_adapter(imports):
-    assert [(x, y) for x, y in imports if is_adapter(y)] == []
-
-
 def test_every_package_is_a_layer():
     found = [x.parent for name in PROGRAMS for x in (TOP / name).glob("*/__init__.py")]
-    names = {f"{x.parent.name}.{x.name}" for x in found if x.name != "released"}
+    names = {f"{x.parent.name}.{x.name}" for x in found}
     assert names - set(LAYERS) == set()
 
 

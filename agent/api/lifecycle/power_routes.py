@@ -21,7 +21,7 @@ from agent.api.parameters import Flag
 from agent.api.routing import route
 from agent.api.steps import Step
 from agent.core.caller import Role
-from agent.definitions.lxc.config import STOP_TIMEOUT_SECONDS
+from agent.guest_model.lxc.config import STOP_TIMEOUT_SECONDS
 from agent.guests.container import model as container
 from agent.guests.container import operations as containers
 from agent.guests.vm import model as vm

@@ -18,7 +18,7 @@ from agent.api.notices import notify
 from agent.api.properties import OptionTexts, parse_flag_property
 from agent.api.steps import Step
 from agent.api.volume_ids import resolve_disk_storage
-from agent.definitions.lxc.query import LOCAL_STORAGE
+from agent.guest_model.lxc.query import LOCAL_STORAGE
 from agent.guests.container import disks as disk_operations
 from agent.guests.container import model
 from agent.guests.container import nics as nic_operations

@@ -17,8 +17,8 @@ from agent.api.lxc.grants import is_bind
 from agent.api.properties import format_properties, parse_flag_property, parse_properties
 from agent.api.sizes import DECIMAL, format_size, parse_allocation, parse_size
 from agent.api.volume_ids import LVM_ALIAS, STORAGE_NAME, format_disk_id, parse_volume_id
-from agent.definitions.lxc.model import MIN_DISK_BYTES, ROOT_PATH, MountPath
-from agent.definitions.lxc.query import LOCAL_STORAGE
+from agent.guest_model.lxc.model import MIN_DISK_BYTES, ROOT_PATH, MountPath
+from agent.guest_model.lxc.query import LOCAL_STORAGE
 from agent.guests.container.model import ContainerDetails, DiskDetails
 from agent.node.config import ZFS_POOL
 

@@ -10,7 +10,7 @@ from typing import Any
 from agent.api.guest_config import blaming, number_devices, parse_integer
 from agent.api.parameters import parse_flag
 from agent.api.properties import OptionTexts, format_properties, parse_properties
-from agent.definitions.guest_model.grants import parse_grant
+from agent.guest_model.grants import parse_grant
 from agent.guests.container.model import GrantsRequest, RunningSettings
 
 FUSE = "/dev/fuse"

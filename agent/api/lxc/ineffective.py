@@ -10,7 +10,7 @@ from agent.api.lxc.options import DNS_FIELDS
 from agent.api.notices import NoEffect, report_no_effect
 from agent.api.properties import OptionTexts, parse_properties
 from agent.api.sizes import parse_allocation, parse_size
-from agent.definitions.guest_model.spellings import SYSTEM, UNMANAGED
+from agent.guest_model.spellings import SYSTEM, UNMANAGED
 
 VOLUME = (NoEffect("replication includes every volume", ("1",), key="replicate"),)
 ROOT = (*VOLUME, NoEffect("backups always contain the root disk", ("1",), key="backup"))

@@ -9,7 +9,7 @@ from typing import Any
 from agent.api.errors import ApiError, invalid
 from agent.api.guest_config import blaming, parse_integer
 from agent.api.properties import format_properties, parse_flag_property, parse_properties
-from agent.definitions.lxc.model import parse_addresses, parse_gateways
+from agent.guest_model.lxc.model import parse_addresses, parse_gateways
 from agent.guests.container.model import NicDetails, NicSettings
 from agent.guests.networking import DEFAULT_BRIDGE
 

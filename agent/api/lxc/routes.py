@@ -37,7 +37,7 @@ from agent.api.tasks import start_task
 from agent.api.volume_ids import STORAGE_NAME, resolve_disk_storage, to_template_name
 from agent.core.caller import Role
 from agent.core.field_types import NodeName
-from agent.definitions.lxc.query import LOCAL_STORAGE
+from agent.guest_model.lxc.query import LOCAL_STORAGE
 from agent.guests.container import model, operations
 from agent.guests.container.migration.departure import MigrateRequest
 from agent.guests.container.migration.operations import migrate_to_node

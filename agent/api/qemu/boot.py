@@ -9,7 +9,7 @@ from contextlib import suppress
 from agent.api.errors import ApiError
 from agent.api.parameters import split_words
 from agent.api.properties import parse_properties
-from agent.definitions.guest_model.drives import SLOT
+from agent.guest_model.drives import SLOT
 from agent.guests.vm.configuration import VmSettings
 
 # The older form of the order has a letter for each kind of device.

@@ -14,8 +14,8 @@ from agent.api.qemu.hardware_keys import SYSTEMS
 from agent.api.qemu.ineffective import report_ineffective
 from agent.api.qemu.settings_change import SettingsChange
 from agent.api.steps import Step
-from agent.definitions.guest_model.hardware_change import PORTABLE_CPU
-from agent.definitions.guest_model.spellings import get_label, spell_label
+from agent.guest_model.hardware_change import PORTABLE_CPU
+from agent.guest_model.spellings import get_label, spell_label
 from agent.guests.vm import operations
 from agent.guests.vm.clones.operations import TemplateRequest, set_template
 from agent.guests.vm.configuration import VmConfiguration

@@ -11,7 +11,7 @@ from agent.api.properties import format_properties, parse_properties
 from agent.api.qemu.keys import Facts, Fields, Key, make_flag, make_neutral
 from agent.api.qemu.options import MAX_NICS
 from agent.api.volume_ids import to_image_reference
-from agent.definitions.guest_model.cloud_init import OWN_FILES
+from agent.guest_model.cloud_init import OWN_FILES
 from agent.guests.vm.cloud_init import PASSWORD_HASH
 
 MASKED_PASSWORD = "**********"

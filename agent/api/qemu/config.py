@@ -12,7 +12,7 @@ from agent.api.qemu.drives import format_drive, format_volume, list_unused
 from agent.api.qemu.keys import HIDDEN, Facts, Key, read_facts
 from agent.api.qemu.nics import format_nic
 from agent.api.qemu.passthrough_keys import format_passthrough
-from agent.definitions.guest_model.spellings import get_label
+from agent.guest_model.spellings import get_label
 from agent.guests.vm.configuration import VmConfiguration, VmSettings
 
 KEYS = hardware_keys.KEYS | device_keys.KEYS | cloud_init_keys.KEYS

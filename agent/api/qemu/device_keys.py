@@ -10,7 +10,7 @@ from agent.api.parameters import parse_flag, split_words
 from agent.api.properties import format_properties, parse_properties
 from agent.api.qemu.keys import Facts, Fields, Key, choose, make_flag, name_choice
 from agent.api.steps import Step
-from agent.definitions.guest_model.devices import DEFAULT_VIDEO_MIB
+from agent.guest_model.devices import DEFAULT_VIDEO_MIB
 from agent.guests.vm.configuration import VmConfiguration
 from agent.guests.vm.model import VmQuery
 from agent.guests.vm.operations import trim_vm_disks

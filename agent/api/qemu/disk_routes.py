@@ -26,7 +26,7 @@ from agent.api.steps import Step
 from agent.api.tasks import start_task
 from agent.api.volume_ids import LVM_ALIAS, resolve_disk_storage
 from agent.core.caller import Role
-from agent.definitions.guest_model.drives import SLOT
+from agent.guest_model.drives import SLOT
 from agent.guests.vm.configuration import VmConfiguration
 from agent.guests.vm.disks.model import MoveRequest, ResizeRequest
 from agent.guests.vm.disks.operations import move_vm_disk, resize_disk

@@ -10,7 +10,7 @@ from agent.api.guest_config import parse_integer
 from agent.api.parameters import parse_flag
 from agent.api.qemu.keys import choose, name_choice
 from agent.api.sizes import DECIMAL
-from agent.definitions.guest_model.drives import DriveOptions
+from agent.guest_model.drives import DriveOptions
 
 MEBIBYTE = 1 << 20
 _DIRECTIONS = {"": "total", "_rd": "read", "_wr": "write"}

@@ -16,7 +16,7 @@ from agent.api.qemu import drive_options
 from agent.api.qemu.keys import choose
 from agent.api.sizes import format_size, parse_allocation, parse_size
 from agent.api.volume_ids import LVM_ALIAS, STORAGE_NAME, VolumeId, format_disk_id, hide_format
-from agent.definitions.guest_model.drives import Drive, DriveKind
+from agent.guest_model.drives import Drive, DriveKind
 from agent.guests.vm.configuration import VmConfiguration, VolumeSummary
 from agent.storage.volumes.query import DEFAULT_STORAGE
 

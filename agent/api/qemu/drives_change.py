@@ -19,7 +19,7 @@ from agent.api.volume_ids import (
     resolve_storage,
     to_image_reference,
 )
-from agent.definitions.guest_model.drives import SLOT, split_slot
+from agent.guest_model.drives import SLOT, split_slot
 from agent.guests.vm.configuration import VmConfiguration, VolumeSummary
 from agent.guests.vm.disks import model, operations
 from agent.guests.vm.model import DriveChange, NewDisk

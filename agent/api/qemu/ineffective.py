@@ -13,7 +13,7 @@ from agent.api.qemu.hardware_keys import NOMINAL_VOLUMES, SYSTEMS
 from agent.api.sizes import parse_allocation, parse_size
 from agent.api.storages.catalogue import describe_kind, list_storages
 from agent.api.volume_ids import LVM_ALIAS
-from agent.definitions.guest_model.drives import SLOT
+from agent.guest_model.drives import SLOT
 from agent.guests.vm.configuration import VmConfiguration
 from agent.storage.volumes.query import DEFAULT_STORAGE
 

@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 
 from agent.api.parameters import parse_flag
 from agent.api.qemu.options import MAX_NICS
-from agent.definitions.guest_model.cloud_init import CloudInit
+from agent.guest_model.cloud_init import CloudInit
 from agent.guests.vm.configuration import VmConfiguration, VmSettings
 
 Fields = dict[str, Any]

@@ -9,9 +9,9 @@ from agent.api.guest_config import blaming, number_devices
 from agent.api.parameters import parse_flag
 from agent.api.properties import OptionTexts, format_properties, parse_properties
 from agent.api.qemu.keys import Fields, choose, name_choice
-from agent.definitions.guest_model import device_names as names
-from agent.definitions.guest_model.device_names import NO_ROM, Share, is_mapping
-from agent.definitions.guest_model.hardware import Hardware
+from agent.guest_model import device_names as names
+from agent.guest_model.device_names import NO_ROM, Share, is_mapping
+from agent.guest_model.hardware import Hardware
 
 CACHES = {"auto": "", "always": "cached", "never": "uncached"}
 

@@ -31,7 +31,7 @@ from agent.api.steps import Step
 from agent.api.tasks import start_task
 from agent.api.volume_ids import resolve_disk_storage
 from agent.core.caller import Role
-from agent.definitions.guest_model.drives import SLOT
+from agent.guest_model.drives import SLOT
 from agent.guests.vm.clones.operations import CloneRequest, TemplateRequest, clone_vm, set_template
 from agent.guests.vm.configuration import VmConfiguration
 from agent.guests.vm.migration.operations import MigrateRequest, migrate_vm

@@ -14,10 +14,10 @@ from agent.api.qemu.config import KEYS
 from agent.api.qemu.keys import HIDDEN, Facts, Fields, list_cloud_init_facts, read_facts
 from agent.api.qemu.nics import parse_nic
 from agent.api.qemu.passthrough_keys import translate_passthrough
-from agent.definitions.guest_model.device_change import DeviceChange
-from agent.definitions.guest_model.drives import SLOT
-from agent.definitions.guest_model.hardware import HOST_CPU_MODES
-from agent.definitions.guest_model.hardware_change import MAX_CORES, HardwareChange
+from agent.guest_model.device_change import DeviceChange
+from agent.guest_model.drives import SLOT
+from agent.guest_model.hardware import HOST_CPU_MODES
+from agent.guest_model.hardware_change import MAX_CORES, HardwareChange
 from agent.guests.metadata import MetadataRequest
 from agent.guests.vm.configuration import VmConfiguration
 from agent.guests.vm.model import CloudInitChange, NicSettings

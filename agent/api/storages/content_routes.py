@@ -21,7 +21,7 @@ from agent.api.volume_ids import format_disk_id, parse_volume_id, to_template_na
 from agent.backup import operations as backups
 from agent.backup.repository.operations import ChangeBackupRequest, change_backup
 from agent.core.caller import Role
-from agent.definitions.keys import parse_guest_key
+from agent.ownership.keys import parse_guest_key
 from agent.guests import volumes
 from agent.guests.container import disks as container_disks
 from agent.guests.images import operations as images

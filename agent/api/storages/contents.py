@@ -13,7 +13,7 @@ from agent.api.guests import GUEST_TYPES, list_guests
 from agent.api.storages.catalogue import ListedStorage
 from agent.api.volume_ids import IMG, VolumeId, format_disk_id, hide_format
 from agent.backup.model import TIME_FORMAT
-from agent.definitions.keys import parse_guest_key
+from agent.ownership.keys import parse_guest_key
 from agent.monitoring.inventory.contents.model import ItemKind, StoredItem
 from agent.monitoring.inventory.contents.operations import ContentsRequest, list_contents
 from agent.runtime.dispatch.router import call

@@ -20,11 +20,11 @@ from agent.core.command_plan import Command, plan_call
 from agent.core.errors import SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import warn
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.lxc import query
-from agent.definitions.lxc.config import AUTOSTART_KEY
-from agent.definitions.lxc.model import ROOT_PATH, ContainerDisk, ContainerMetadata
-from agent.definitions.lxc.state import DiskState
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.config import AUTOSTART_KEY
+from agent.guest_model.lxc.model import ROOT_PATH, ContainerDisk, ContainerMetadata
+from agent.guest_model.lxc.state import DiskState
 from agent.guests.container import disks, plan, renaming
 from agent.guests.container.definition import (
     Container,

@@ -28,11 +28,11 @@ from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.core.request_fields import OPEN, Open, Option
-from agent.definitions.identity import GuestId, find_guests, identify
-from agent.definitions.keys import check_name, make_guest_key
-from agent.definitions.lxc.model import check_name as check_container_name
-from agent.definitions.names import is_on_this_node
-from agent.definitions.owner import locate_guest
+from agent.ownership.identity import GuestId, find_guests, identify
+from agent.ownership.keys import check_name, make_guest_key
+from agent.guest_model.lxc.model import check_name as check_container_name
+from agent.ownership.names import is_on_this_node
+from agent.ownership.owner import locate_guest
 from agent.guests.changes import rename_guest
 from agent.guests.networking import provide_tag_networks
 from agent.guests.numbers.model import NumberedGuest

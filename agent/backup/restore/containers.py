@@ -12,11 +12,11 @@ from agent.backup.restore.storages import find_container_storage
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.operation import Plan
 from agent.core.progress import report_note, warn
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.identity import with_identity
-from agent.definitions.lxc import query
-from agent.definitions.lxc.grants import with_grants
-from agent.definitions.lxc.model import (
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.identity import with_identity
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.grants import with_grants
+from agent.guest_model.lxc.model import (
     CONFIG_FILE,
     ContainerDisk,
     ContainerMetadata,

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.vm import Vm
 
 
 @dataclass(frozen=True)

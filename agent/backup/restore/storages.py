@@ -13,8 +13,8 @@ from dataclasses import replace
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
-from agent.definitions.lxc import query as containers
-from agent.definitions.lxc.model import ContainerDisk, ContainerStorage, NamedStorage
+from agent.guest_model.lxc import query as containers
+from agent.guest_model.lxc.model import ContainerDisk, ContainerStorage, NamedStorage
 from agent.guests.vm.disks.ownership import is_managed
 from agent.node import config
 from agent.storage import registry

@@ -13,10 +13,10 @@ from agent.backup.restore.model import RestoreChanges
 from agent.backup.restore.source import Source
 from agent.backup.restore.storages import find_vm_storage
 from agent.core.command_plan import Command
-from agent.definitions.guest_model.disks import list_disks, with_cache_mode
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.identity import read_all_definitions
-from agent.definitions.keys import make_guest_key
+from agent.guest_model.disks import list_disks, with_cache_mode
+from agent.guest_model.vm import Vm
+from agent.ownership.identity import read_all_definitions
+from agent.ownership.keys import make_guest_key
 from agent.guests.networking import disconnect_vm_copy
 from agent.guests.vm.disks.ownership import name_disk
 from agent.guests.vm.model import VolumeNaming

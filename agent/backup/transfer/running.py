@@ -19,9 +19,9 @@ from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import Program, run, start_program
 from agent.core.progress import warn
-from agent.definitions.guest_model.disks import has_connected_agent
-from agent.definitions.guest_model.document import serialize
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.disks import has_connected_agent
+from agent.guest_model.document import serialize
+from agent.guest_model.vm import Vm
 from agent.node import hypervisor
 from agent.node.qemu_monitor import call_monitor
 from agent.storage.space import Space

@@ -23,10 +23,10 @@ from agent.core.command_plan import MAX_WARNINGS, Command, plan_described_call
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import ERROR_CHARACTERS, Program, export_variable, start_program
 from agent.core.progress import report_output, report_progress, warn
-from agent.definitions.guest_model import firmware, restore
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.identity import abbreviate, read_identity
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model import firmware, restore
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.identity import abbreviate, read_identity
+from agent.guest_model.vm import Vm
 from agent.node import hypervisor
 
 # The mount's device number changes, and would make restic store every directory again.

@@ -10,8 +10,8 @@ from agent.backup import local_guests
 from agent.backup.transfer.segments import SegmentedDisk, stamp_all
 from agent.core.command_plan import run_plan
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.guest_model.disks import SOURCE_LAYERS, list_disks
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.disks import SOURCE_LAYERS, list_disks
+from agent.guest_model.vm import Vm
 from agent.node import hypervisor
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.model import Volume

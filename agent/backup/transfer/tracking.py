@@ -25,9 +25,9 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.model import Model
 from agent.core.progress import warn
-from agent.definitions.guest_model.disks import list_disks
-from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.disks import list_disks
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.vm import Vm
 from agent.node.qemu_monitor import call_monitor, find_block_node
 from agent.storage.volumes.nbd import Export, connect_to_export
 

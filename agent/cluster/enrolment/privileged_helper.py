@@ -68,7 +68,7 @@ class PrivilegedHelper:
     Attributes:
         look: Reads the current membership.
         clashes: Describes the guests of a node whose names the cluster already uses; see
-            agent.definitions.name_conflicts.
+            agent.ownership.name_conflicts.
     """
 
     folder: ClusterStateDir

@@ -16,7 +16,7 @@ from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import format_bytes
 from agent.core.sizes import parse_size
-from agent.definitions.guest_model.drives import DriveOptions
+from agent.guest_model.drives import DriveOptions
 from agent.guests.vm.disks import model, operations
 from agent.guests.vm.model import SetRequest, VmQuery
 from agent.guests.vm.operations import change_vm_settings, read_vm_configuration

@@ -14,9 +14,9 @@ from agent.commands.output import (
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.definitions.guest_model.cloud_init import CloudInit
-from agent.definitions.guest_model.hardware import Hardware
-from agent.definitions.guest_model.nics import Nic
+from agent.guest_model.cloud_init import CloudInit
+from agent.guest_model.hardware import Hardware
+from agent.guest_model.nics import Nic
 from agent.guests.vm import model, operations
 from agent.guests.vm.details import VmDetails
 

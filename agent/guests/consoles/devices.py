@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from agent.core.process import ENVIRONMENT
-from agent.definitions.guest_model.hardware import list_display_types
+from agent.guest_model.hardware import list_display_types
 from agent.guests.consoles.model import ConsoleRequest
 from agent.guests.container.sessions import make_attach_argv
 from agent.guests.vm.definition import read_vm

@@ -7,7 +7,7 @@ from typing import Literal
 from agent.core.model import LenientModel
 from agent.core.operation import Request
 from agent.core.request_fields import Open
-from agent.definitions.keys import GuestKind
+from agent.ownership.keys import GuestKind
 from agent.guests.model import GuestName
 
 ConsoleType = Literal["vnc", "serial", "shell"]

@@ -7,9 +7,9 @@ from agent.cluster.names import local_node_name
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import operation
-from agent.definitions.guest_model.hardware import has_serial_console, list_display_types
-from agent.definitions.lxc.state import RUNNING
-from agent.definitions.owner import locate_guest
+from agent.guest_model.hardware import has_serial_console, list_display_types
+from agent.guest_model.lxc.state import RUNNING
+from agent.ownership.owner import locate_guest
 from agent.guests.consoles.model import ConsoleRequest, ConsolesQuery, ConsoleType, GuestConsoles
 from agent.guests.container.definition import read_container
 from agent.guests.vm.definition import read_vm

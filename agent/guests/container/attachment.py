@@ -17,8 +17,8 @@ from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 from agent.core.model import Model
 from agent.core.wait import wait_until
-from agent.definitions.lxc import query
-from agent.definitions.lxc.model import (
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.model import (
     MAX_VOLUMES,
     RUNTIME_DIR,
     ContainerDisk,
@@ -27,8 +27,8 @@ from agent.definitions.lxc.model import (
     container_dir,
     mount_lock_path,
 )
-from agent.definitions.lxc.state import ContainerState
-from agent.definitions.lxc.volumes import ContainerVolumes
+from agent.guest_model.lxc.state import ContainerState
+from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.guests.container.plan import require_stopped
 from agent.node.storage import LvmThin
 

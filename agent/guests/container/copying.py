@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Literal
 
 from agent.core.command_plan import Command, command
-from agent.definitions.lxc.config import plan_lxc_freeze, plan_lxc_unfreeze
-from agent.definitions.lxc.model import RUNTIME_DIR
-from agent.definitions.lxc.state import DiskState
-from agent.definitions.lxc.volumes import ContainerVolumes, guard_transfers, make_destination
+from agent.guest_model.lxc.config import plan_lxc_freeze, plan_lxc_unfreeze
+from agent.guest_model.lxc.model import RUNTIME_DIR
+from agent.guest_model.lxc.state import DiskState
+from agent.guest_model.lxc.volumes import ContainerVolumes, guard_transfers, make_destination
 from agent.node.storage import Directory
 from agent.storage.volumes.file_systems import FileSystemVolume
 from agent.storage.volumes.meters import plan_metered_copy

@@ -13,21 +13,21 @@ from agent.core.operation import Plan, apply_plan
 from agent.core.process import run
 from agent.core.progress import warn
 from agent.core.sizes import parse_size
-from agent.definitions import owner
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.definitions.guest_model.spellings import SYSTEM, UNMANAGED, with_network_files
-from agent.definitions.keys import make_guest_key
-from agent.definitions.lxc import model, nics, query
-from agent.definitions.lxc.model import (
+from agent.ownership import owner
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
+from agent.guest_model.spellings import SYSTEM, UNMANAGED, with_network_files
+from agent.ownership.keys import make_guest_key
+from agent.guest_model.lxc import model, nics, query
+from agent.guest_model.lxc.model import (
     METADATA_FILE,
     ContainerDisk,
     ContainerMetadata,
     ContainerNetwork,
     ContainerSpec,
 )
-from agent.definitions.names import check_name_free
+from agent.ownership.names import check_name_free
 from agent.guests.container import attachment, networks, plan, rootfs
 from agent.guests.container.definition import Container, read_container
 from agent.guests.container.dns import DnsSettings, read_dns, with_dns

@@ -14,17 +14,17 @@ from agent.cluster.names import local_node_name
 from agent.core.command_plan import Command, plan_replace_file, plan_write_file
 from agent.core.errors import ContainerError, ErrorCode
 from agent.core.progress import report_note
-from agent.definitions import owner
-from agent.definitions.copies import write_copy
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.identity import read_identity, with_identity
-from agent.definitions.ha_containers import read_owned_container
-from agent.definitions.keys import hash_definition, make_guest_key
-from agent.definitions.lxc import query, running
-from agent.definitions.lxc.model import CONFIG_FILE, METADATA_FILE, ContainerMetadata, container_dir
-from agent.definitions.lxc.record import with_disks
-from agent.definitions.lxc.state import INCOMPLETE, ContainerState, DiskState
-from agent.definitions.lxc.volumes import ContainerVolumes
+from agent.ownership import owner
+from agent.ownership.copies import write_copy
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.identity import read_identity, with_identity
+from agent.ownership.ha_containers import read_owned_container
+from agent.ownership.keys import hash_definition, make_guest_key
+from agent.guest_model.lxc import query, running
+from agent.guest_model.lxc.model import CONFIG_FILE, METADATA_FILE, ContainerMetadata, container_dir
+from agent.guest_model.lxc.record import with_disks
+from agent.guest_model.lxc.state import INCOMPLETE, ContainerState, DiskState
+from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.guests.container import attachment, plan
 from agent.guests.driver import lock_owned_guest
 from agent.guests.power import find_resource

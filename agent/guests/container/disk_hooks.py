@@ -6,9 +6,9 @@ from pathlib import Path
 
 from agent.core.caller import Role
 from agent.core.operation import Request, operation
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.lxc import query
-from agent.definitions.lxc.grants import STAGING
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.grants import STAGING
 from agent.guests.container import attachment, grants
 from agent.guests.devices.directories import release_folder
 

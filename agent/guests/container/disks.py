@@ -20,10 +20,10 @@ from agent.core.errors import ContainerError, ErrorCode
 from agent.core.operation import Plan, apply_plan, operation
 from agent.core.request_fields import OPEN, Open, Option
 from agent.core.sizes import parse_size
-from agent.definitions.lxc import model, query
-from agent.definitions.lxc.model import ROOT_PATH, ContainerDisk, MountPath
-from agent.definitions.lxc.state import DiskState
-from agent.definitions.replication_records import parse_replication_jobs
+from agent.guest_model.lxc import model, query
+from agent.guest_model.lxc.model import ROOT_PATH, ContainerDisk, MountPath
+from agent.guest_model.lxc.state import DiskState
+from agent.ownership.replication_records import parse_replication_jobs
 from agent.guests.container import plan, rootfs
 from agent.guests.container.copying import DiskCopy, plan_copies
 from agent.guests.container.creation import check_path_unused, make_volume

@@ -8,8 +8,8 @@ from pydantic import AfterValidator, Field
 
 from agent.core.field_types import check_domain, parse_address
 from agent.core.model import LenientModel
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.metadata import read_record, with_record
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.metadata import read_record, with_record
 
 RECORD = "dns"
 _Address = Annotated[str, AfterValidator(lambda text: str(parse_address(text)))]

@@ -13,13 +13,13 @@ from agent.cluster import local_daemons
 from agent.core.command_plan import Command, plan_call, plan_described_call, run_plan
 from agent.core.errors import CommandFailed, ContainerError, ErrorCode
 from agent.core.process import run
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.keys import definition_copy_path, make_guest_key
-from agent.definitions.lxc import config, query
-from agent.definitions.lxc.grants import list_grants
-from agent.definitions.lxc.model import CONFIG_FILE, container_dir
-from agent.definitions.lxc.state import FROZEN, RUNNING
-from agent.definitions.start_guard import authorize_start
+from agent.guest_model.container import ContainerConfig
+from agent.ownership.keys import definition_copy_path, make_guest_key
+from agent.guest_model.lxc import config, query
+from agent.guest_model.lxc.grants import list_grants
+from agent.guest_model.lxc.model import CONFIG_FILE, container_dir
+from agent.guest_model.lxc.state import FROZEN, RUNNING
+from agent.ownership.start_guard import authorize_start
 from agent.guests.container import plan, renaming
 from agent.guests.container.definition import (
     Container,

@@ -15,11 +15,11 @@ from agent.core.errors import ContainerError, ErrorCode
 from agent.core.files import write_if_changed
 from agent.core.operation import IS_DRY_RUN
 from agent.core.progress import warn
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.grants import Grant, parse_grant
-from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.lxc import grants as lines
-from agent.definitions.lxc.model import FIRST_ID, ContainerMetadata
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.grants import Grant, parse_grant
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.lxc import grants as lines
+from agent.guest_model.lxc.model import FIRST_ID, ContainerMetadata
 from agent.guests.container.model import GrantsRequest
 from agent.guests.devices import directories, usb
 

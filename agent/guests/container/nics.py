@@ -11,9 +11,9 @@ from agent.core.caller import Role
 from agent.core.errors import ContainerError, ErrorCode
 from agent.core.operation import Plan, apply_plan, operation
 from agent.core.request_fields import OPEN
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.lxc import nics
-from agent.definitions.lxc.model import ContainerNetwork
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.lxc import nics
+from agent.guest_model.lxc.model import ContainerNetwork
 from agent.guests.container import networks
 from agent.guests.container.definition import (
     Container,

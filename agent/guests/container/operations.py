@@ -15,13 +15,13 @@ from agent.core.errors import ContainerError, ErrorCode
 from agent.core.operation import Plan, Request, apply_plan, operation
 from agent.core.progress import warn
 from agent.core.sizes import parse_size
-from agent.definitions.guest_model.document import parsing_definition
-from agent.definitions.guest_model.metadata import read_metadata, with_metadata
-from agent.definitions.guest_model.spellings import has_network_files, with_network_files
-from agent.definitions.ha_containers import list_containers_with_state
-from agent.definitions.lxc import config as lxc
-from agent.definitions.lxc import model, query, running
-from agent.definitions.lxc.state import RUNNING, STOPPED
+from agent.guest_model.document import parsing_definition
+from agent.guest_model.metadata import read_metadata, with_metadata
+from agent.guest_model.spellings import has_network_files, with_network_files
+from agent.ownership.ha_containers import list_containers_with_state
+from agent.guest_model.lxc import config as lxc
+from agent.guest_model.lxc import model, query, running
+from agent.guest_model.lxc.state import RUNNING, STOPPED
 from agent.guests import changes
 from agent.guests.container import creation, plan, power, snapshots
 from agent.guests.container.definition import (

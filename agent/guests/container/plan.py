@@ -20,13 +20,13 @@ from agent.core.command_plan import (
 )
 from agent.core.errors import ContainerError, ErrorCode
 from agent.core.preconditions import Precondition, require_absent, require_output
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.identity import with_identity
-from agent.definitions.guest_model.metadata import read_metadata, with_metadata
-from agent.definitions.guest_model.spellings import has_network_files
-from agent.definitions.lxc import config as lxc
-from agent.definitions.lxc import nics
-from agent.definitions.lxc.model import (
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.identity import with_identity
+from agent.guest_model.metadata import read_metadata, with_metadata
+from agent.guest_model.spellings import has_network_files
+from agent.guest_model.lxc import config as lxc
+from agent.guest_model.lxc import nics
+from agent.guest_model.lxc.model import (
     CONFIG_FILE,
     METADATA_FILE,
     NO_NIC,
@@ -35,9 +35,9 @@ from agent.definitions.lxc.model import (
     ContainerStorage,
     container_dir,
 )
-from agent.definitions.lxc.record import with_disks
-from agent.definitions.lxc.state import INCOMPLETE, RUNNING, STOPPED, ContainerState, DiskState
-from agent.definitions.lxc.volumes import ContainerVolumes, guard_transfers
+from agent.guest_model.lxc.record import with_disks
+from agent.guest_model.lxc.state import INCOMPLETE, RUNNING, STOPPED, ContainerState, DiskState
+from agent.guest_model.lxc.volumes import ContainerVolumes, guard_transfers
 from agent.guests.container import rootfs
 from agent.guests.container.copying import DiskCopy, plan_copies, plan_while_frozen
 from agent.node.storage import LvmThin

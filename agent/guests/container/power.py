@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from agent.core.command_plan import Command
 from agent.core.errors import ContainerError, ErrorCode
-from agent.definitions.lxc.state import FROZEN
+from agent.guest_model.lxc.state import FROZEN
 from agent.guests import power
 from agent.guests.container.definition import Container
 from agent.guests.driver import Shutdown

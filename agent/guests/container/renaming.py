@@ -12,10 +12,10 @@ from pathlib import Path
 
 from agent.core.command_plan import Command, command, plan_replace_file
 from agent.core.errors import ContainerError, ErrorCode
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.lxc import query
-from agent.definitions.lxc.model import CONFIG_FILE, METADATA_FILE, container_dir
-from agent.definitions.lxc.record import with_disks
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.model import CONFIG_FILE, METADATA_FILE, container_dir
+from agent.guest_model.lxc.record import with_disks
 from agent.guests.container import plan, rootfs
 from agent.guests.container.definition import Container
 from agent.guests.vm.definition import plan_publish

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from agent.core.command_plan import EVERY_LINE, Command, command
 from agent.core.template import render
-from agent.definitions.lxc.model import FIRST_ID, ID_COUNT, ContainerNetwork, ContainerSpec
+from agent.guest_model.lxc.model import FIRST_ID, ID_COUNT, ContainerNetwork, ContainerSpec
 from agent.storage.volumes.meters import make_archive_meter
 
 # Runs a program as the container's root. lxc-usernsexec would exit with 0 after a fatal signal.

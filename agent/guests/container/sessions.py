@@ -12,7 +12,7 @@ from agent.core.caller import Role, current_caller
 from agent.core.model import LenientModel
 from agent.core.operation import operation
 from agent.core.request_fields import Open
-from agent.definitions.lxc.state import RUNNING
+from agent.guest_model.lxc.state import RUNNING
 from agent.guests.container import power
 from agent.guests.container.definition import locate_container, read_container
 from agent.guests.container.model import ContainerRequest

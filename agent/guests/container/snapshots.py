@@ -12,7 +12,7 @@ from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.model import LenientModel
 from agent.core.progress import warn
-from agent.definitions.guest_model.metadata import read_record, with_record
+from agent.guest_model.metadata import read_record, with_record
 from agent.guests.container.definition import Container, lock_container, plan_announce, plan_store
 from agent.guests.container.model import CreateSnapshotRequest, SnapshotDetails
 from agent.guests.vm.snapshots.model import MAX_SNAPSHOTS

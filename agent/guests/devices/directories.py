@@ -16,8 +16,8 @@ from pathlib import Path
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.core.progress import warn
-from agent.definitions.lxc.model import FIRST_ID, ID_COUNT
-from agent.definitions.mappings import resolve_name
+from agent.guest_model.lxc.model import FIRST_ID, ID_COUNT
+from agent.guest_model.mappings import resolve_name
 from agent.guests.images import snippets, store
 from agent.node import config
 from agent.node.hypervisor import read_directory_pools

@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.mappings import resolve_name
+from agent.guest_model.mappings import resolve_name
 from agent.guests.devices import node_use
 
 # VFIO accepts a group whose other devices have no driver, or one of these.

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.guest_model.device_names import USB_PORT
-from agent.definitions.mappings import resolve_name
+from agent.guest_model.device_names import USB_PORT
+from agent.guest_model.mappings import resolve_name
 from agent.guests.devices import node_use
 
 HUB_CLASS = "09"

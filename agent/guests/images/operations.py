@@ -21,9 +21,9 @@ from agent.core.preconditions import require_output
 from agent.core.progress import report_output
 from agent.core.request_fields import Open, Option
 from agent.core.urls import mask_secrets
-from agent.definitions.disk_dependencies import list_dependent_guests, read_vms
-from agent.definitions.guest_model.volume_record import read_volume_record
-from agent.definitions.keys import format_guest_key
+from agent.ownership.disk_dependencies import list_dependent_guests, read_vms
+from agent.guest_model.volume_record import read_volume_record
+from agent.ownership.keys import format_guest_key
 from agent.guests.images import snippets, store, transfer
 from agent.guests.images.compression import remove_suffix
 from agent.guests.images.formats import require_regular_file

@@ -13,7 +13,7 @@ from pathlib import Path
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.text_encoding import decode_file
-from agent.definitions.guest_model.cloud_init import MAX_RECORD_BYTES
+from agent.guest_model.cloud_init import MAX_RECORD_BYTES
 from agent.guests.images.store import FILE_NAME, select_folders
 
 FOLDER = "snippets"

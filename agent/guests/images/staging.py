@@ -13,7 +13,7 @@ from tempfile import NamedTemporaryFile
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path
 from agent.core.process import run
-from agent.definitions.disk_dependencies import check_unused_by_guests
+from agent.ownership.disk_dependencies import check_unused_by_guests
 from agent.guests.images import snippets, store, transfer
 from agent.guests.images.formats import ImageError
 from agent.guests.images.model import Checksum, Destination

@@ -10,8 +10,8 @@ from agent.cluster.names import local_node_name
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import SlipwayError
 from agent.core.progress import warn
-from agent.definitions.keys import GuestKind, make_guest_key
-from agent.definitions.sync import sync_definitions
+from agent.ownership.keys import GuestKind, make_guest_key
+from agent.ownership.sync import sync_definitions
 from agent.guests.numbers import local, plan, table
 from agent.guests.numbers.model import Entry
 

@@ -11,7 +11,7 @@ from pydantic import Field
 from agent.cluster.store.registry import GUEST_NUMBERS
 from agent.core.model import LenientModel
 from agent.core.request_fields import Option
-from agent.definitions.keys import GuestKind, parse_guest_key
+from agent.ownership.keys import GuestKind, parse_guest_key
 
 MIN_NUMBER, MAX_NUMBER = 100, 999_999_999
 GuestNumber = Annotated[int, Field(ge=MIN_NUMBER, le=MAX_NUMBER)]

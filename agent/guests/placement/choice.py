@@ -12,8 +12,8 @@ from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import Cib
 from agent.configuration import read_section
 from agent.core.errors import SlipwayError
-from agent.definitions import mappings
-from agent.definitions.unavailable_nodes import parse_unavailable_nodes
+from agent.guest_model import mappings
+from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.placement.new_guests import read_partners
 from agent.guests.placement.operations import GuestNeeds, NodeRoom, measure_room
 from agent.ha.placement.planner import Host, Layout, Tenant, select_node

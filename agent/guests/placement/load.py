@@ -16,12 +16,12 @@ from agent.core.errors import SlipwayError
 from agent.core.host import read_ram_bytes
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
-from agent.definitions.disk_locations import list_vm_disks
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import SUFFIXES, parse_guest_key
-from agent.definitions.query import read_active_guests
+from agent.guest_model.disk_locations import list_vm_disks
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import SUFFIXES, parse_guest_key
+from agent.ownership.query import read_active_guests
 from agent.features import RECENT_USAGE
 from agent.guests.vm.migration.query import find_live_ties
 from agent.ha.memory import parse_memory

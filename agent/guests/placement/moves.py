@@ -7,7 +7,7 @@ from agent.core.caller import current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import IS_DRY_RUN
 from agent.core.progress import report_note, warn
-from agent.definitions.keys import parse_guest_key
+from agent.ownership.keys import parse_guest_key
 from agent.guests.container.migration.departure import MigrateRequest, migrate_container
 from agent.guests.placement.new_guests import has_rules
 from agent.guests.vm.migration.executor import migrate_guest

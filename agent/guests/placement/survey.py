@@ -10,7 +10,7 @@ from agent.configuration import read_section
 from agent.core.caller import Role, acting_as, current_caller
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
-from agent.definitions import mappings
+from agent.guest_model import mappings
 from agent.guests.placement.load import GuestLoad, NodeLoad, read_node_load
 from agent.guests.vm.migration.cpu_model import can_provide_cpu
 from agent.ha.placement.planner import Host, Layout, Tenant

@@ -17,7 +17,7 @@ from agent.cluster.store.records import Record
 from agent.cluster.store.registry import KEPT_SETTINGS
 from agent.core.errors import CommandFailed, CommandTimeout
 from agent.core.model import LenientModel
-from agent.definitions.identity import GuestId
+from agent.ownership.identity import GuestId
 
 FOLDER = Path("/var/lib/slipway/kept-settings")
 # The oldest records are deleted beyond these limits.

@@ -11,10 +11,10 @@ from agent.cluster.pacemaker import crm_mon
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.core.progress import warn
-from agent.definitions.guest_model.capabilities import Capabilities, parse_capabilities
-from agent.definitions.guest_model.document import get_text, parse, serialize
-from agent.definitions.guest_model.hardware import HOST_CPU_MODES
-from agent.definitions.guest_model.hardware_change import PORTABLE_CPU, HardwareChange, make_cpu
+from agent.guest_model.capabilities import Capabilities, parse_capabilities
+from agent.guest_model.document import get_text, parse, serialize
+from agent.guest_model.hardware import HOST_CPU_MODES
+from agent.guest_model.hardware_change import PORTABLE_CPU, HardwareChange, make_cpu
 from agent.guests.vm.migration import cpu_model
 from agent.node.hypervisor import VIRSH
 

@@ -9,7 +9,7 @@ from typing import Any
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.gateways import can_reach_gateway, is_on_subnet
 from agent.core.process import run
-from agent.definitions.guest_model.cloud_init import (
+from agent.guest_model.cloud_init import (
     AUTOMATIC,
     OWN_FILES,
     CloudInit,
@@ -17,9 +17,9 @@ from agent.definitions.guest_model.cloud_init import (
     read_cloud_init,
     with_cloud_init,
 )
-from agent.definitions.guest_model.nics import list_nics
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.lxc.query import list_name_servers
+from agent.guest_model.nics import list_nics
+from agent.guest_model.vm import Vm
+from agent.guest_model.lxc.query import list_name_servers
 from agent.guests.images.snippets import read_snippet
 from agent.guests.vm.model import AddressChange, CloudInitChange
 from agent.guests.vm.user_data import check_user_data, check_yaml

@@ -9,14 +9,14 @@ from functools import cache, partial
 from agent.configuration import read_section
 from agent.core.errors import SlipwayError
 from agent.core.model import LenientModel
-from agent.definitions.guest_model.cloud_init import CloudInit
-from agent.definitions.guest_model.devices import Devices, read_devices, read_system_id
-from agent.definitions.guest_model.drives import Drive, list_drives, read_boot_order
-from agent.definitions.guest_model.hardware import Hardware, read_hardware
-from agent.definitions.guest_model.metadata import GuestMetadata, read_metadata
-from agent.definitions.guest_model.nics import Nic, list_nics
-from agent.definitions.guest_model.spellings import read_spellings
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.cloud_init import CloudInit
+from agent.guest_model.devices import Devices, read_devices, read_system_id
+from agent.guest_model.drives import Drive, list_drives, read_boot_order
+from agent.guest_model.hardware import Hardware, read_hardware
+from agent.guest_model.metadata import GuestMetadata, read_metadata
+from agent.guest_model.nics import Nic, list_nics
+from agent.guest_model.spellings import read_spellings
+from agent.guest_model.vm import Vm
 from agent.guests.vm.definition import VmState
 from agent.guests.vm.details import read_masked_cloud_init
 from agent.guests.vm.disks.query import list_detached

@@ -14,21 +14,21 @@ from agent.core.command_plan import Command
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import warn
-from agent.definitions.guest_model.device_change import with_devices
-from agent.definitions.guest_model.device_names import get_pci_device, is_mapping, split_share
-from agent.definitions.guest_model.disks import Bus, find_free_target
-from agent.definitions.guest_model.drives import choose_place, split_slot, with_io_thread
-from agent.definitions.guest_model.hardware import read_hardware
-from agent.definitions.guest_model.new_vm import (
+from agent.guest_model.device_change import with_devices
+from agent.guest_model.device_names import get_pci_device, is_mapping, split_share
+from agent.guest_model.disks import Bus, find_free_target
+from agent.guest_model.drives import choose_place, split_slot, with_io_thread
+from agent.guest_model.hardware import read_hardware
+from agent.guest_model.new_vm import (
     get_recommended_bus,
     make_bare_vm,
     make_diskless_vm,
     recommends_uefi,
 )
-from agent.definitions.guest_model.nics import with_ovs_ports
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import make_guest_key
-from agent.definitions.names import check_name_free
+from agent.guest_model.nics import with_ovs_ports
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import make_guest_key
+from agent.ownership.names import check_name_free
 from agent.guests.driver import load_driver
 from agent.guests.images import store
 from agent.guests.images.formats import DiskImage, needs_uefi

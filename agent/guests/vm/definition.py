@@ -2,7 +2,7 @@
 
 libvirt stores the definition of an ordinary VM. That of an HA-managed VM is its owner's copy, and
 libvirt knows the VM only while it runs. The copy always follows the disks of the running VM
-(agent.definitions.running), so a running HA-managed VM's disks can only change live.
+(agent.ownership.running), so a running HA-managed VM's disks can only change live.
 
 After `virsh define` or an interrupted `ha add`, libvirt stores an HA-managed VM too. The
 synchronization then replaces the copy with that definition, so a change must reach both.
@@ -26,15 +26,15 @@ from agent.core.lock import file_lock
 from agent.core.preconditions import Precondition, require_output
 from agent.core.process import run
 from agent.core.progress import warn
-from agent.definitions import owner, running
-from agent.definitions.archive import archive_definition
-from agent.definitions.copies import write_copy
-from agent.definitions.guest_model.live import copy_disks_from_running_vm
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import GuestKind, definition_copy_path, make_guest_key
-from agent.definitions.limits import MAX_DEFINITION_BYTES
-from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
-from agent.definitions.sync import sync_definitions
+from agent.ownership import owner, running
+from agent.ownership.archive import archive_definition
+from agent.ownership.copies import write_copy
+from agent.guest_model.live import copy_disks_from_running_vm
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import GuestKind, definition_copy_path, make_guest_key
+from agent.ownership.limits import MAX_DEFINITION_BYTES
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
+from agent.ownership.sync import sync_definitions
 from agent.guests.driver import check_runs_nowhere_else, lock_owned_guest
 from agent.guests.power import find_resource
 from agent.ha.query import require_quorate_cluster

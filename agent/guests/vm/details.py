@@ -9,13 +9,13 @@ from agent.cluster.names import local_node_name
 from agent.core.errors import CommandTimeout
 from agent.core.model import LenientModel
 from agent.core.process import run
-from agent.definitions.guest_model.cloud_init import OWN_FILES, CloudInit, read_cloud_init
-from agent.definitions.guest_model.devices import Devices, read_devices
-from agent.definitions.guest_model.disks import has_connected_agent
-from agent.definitions.guest_model.hardware import Hardware, read_display_port, read_hardware
-from agent.definitions.guest_model.metadata import GuestMetadata, read_metadata
-from agent.definitions.guest_model.nics import Nic, list_nics
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.cloud_init import OWN_FILES, CloudInit, read_cloud_init
+from agent.guest_model.devices import Devices, read_devices
+from agent.guest_model.disks import has_connected_agent
+from agent.guest_model.hardware import Hardware, read_display_port, read_hardware
+from agent.guest_model.metadata import GuestMetadata, read_metadata
+from agent.guest_model.nics import Nic, list_nics
+from agent.guest_model.vm import Vm
 from agent.guests.model import GuestPowerState
 from agent.guests.pending import PendingChange
 from agent.guests.vm.definition import VmState

@@ -9,7 +9,7 @@ from agent.core.command_plan import Command, command, plan_described_call
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.core.progress import report_note
-from agent.definitions.keys import make_guest_key
+from agent.ownership.keys import make_guest_key
 from agent.guests import shutdown
 from agent.guests.driver import Driver, Shutdown
 from agent.guests.model import GuestPowerState

@@ -7,17 +7,17 @@ from functools import partial
 
 from agent.access.node_access import check_own_disk
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.guest_model.cloud_init import with_cloud_init
-from agent.definitions.guest_model.disks import list_disks, without_disk
-from agent.definitions.guest_model.drives import (
+from agent.guest_model.cloud_init import with_cloud_init
+from agent.guest_model.disks import list_disks, without_disk
+from agent.guest_model.drives import (
     DriveOptions,
     list_drives,
     with_cd_drive,
     with_drive_options,
     with_slot,
 )
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.guest_model.volume_record import with_detached
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import with_detached
 from agent.guests.images.lookup import find_iso
 from agent.guests.vm import cloud_init
 from agent.guests.vm.definition import Edit

@@ -11,14 +11,14 @@ from agent.core.files import write_atomically
 from agent.core.operation import Request, operation
 from agent.core.process import run
 from agent.core.progress import warn
-from agent.definitions.guest_model import host_devices
-from agent.definitions.guest_model.device_names import get_pci_device, split_share
-from agent.definitions.guest_model.domain import HOST_DEVICES_RECORD
-from agent.definitions.guest_model.hardware import read_hardware
-from agent.definitions.guest_model.hardware_change import HardwareChange
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import definition_copy_path, make_guest_key
-from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.guest_model import host_devices
+from agent.guest_model.device_names import get_pci_device, split_share
+from agent.guest_model.domain import HOST_DEVICES_RECORD
+from agent.guest_model.hardware import read_hardware
+from agent.guest_model.hardware_change import HardwareChange
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import definition_copy_path, make_guest_key
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.guests.devices import directories, pci, usb
 from agent.guests.model import GuestName
 from agent.guests.operations import VmXmlRequest

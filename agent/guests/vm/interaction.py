@@ -14,7 +14,7 @@ from pydantic import JsonValue
 from agent.core.command_plan import Command
 from agent.core.errors import CommandTimeout, ErrorCode, SlipwayError
 from agent.core.process import ProcessResult, run
-from agent.definitions.guest_model.disks import has_connected_agent
+from agent.guest_model.disks import has_connected_agent
 from agent.guests.vm.definition import VmState
 from agent.guests.vm.model import ProgramState
 from agent.guests.vm.power import require_running

@@ -17,25 +17,25 @@ from agent.core.errors import CommandFailed
 from agent.core.files import write_atomically
 from agent.core.progress import warn
 from agent.core.wait import poll_until
-from agent.definitions.guest_model.cd_drives import list_iso_drives
-from agent.definitions.guest_model.document import (
+from agent.guest_model.cd_drives import list_iso_drives
+from agent.guest_model.document import (
     ensure_child,
     get_attribute,
     remove_children,
     serialize,
 )
-from agent.definitions.guest_model.domain import HOST_DEVICES_RECORD, parse_source
-from agent.definitions.guest_model.drives import list_drives
-from agent.definitions.guest_model.hardware import list_host_devices, read_hardware
-from agent.definitions.guest_model.host_devices import read_host_devices
-from agent.definitions.guest_model.metadata import (
+from agent.guest_model.domain import HOST_DEVICES_RECORD, parse_source
+from agent.guest_model.drives import list_drives
+from agent.guest_model.hardware import list_host_devices, read_hardware
+from agent.guest_model.host_devices import read_host_devices
+from agent.guest_model.metadata import (
     GUEST_RECORD,
     find_record_element,
     read_metadata,
     with_record,
 )
-from agent.definitions.guest_model.nics import list_interfaces, list_nics
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.nics import list_interfaces, list_nics
+from agent.guest_model.vm import Vm
 from agent.guests.vm import usb
 from agent.node import hypervisor
 

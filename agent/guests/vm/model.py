@@ -12,12 +12,12 @@ from agent.core.field_types import check_domain, parse_address
 from agent.core.model import LenientModel, Model
 from agent.core.operation import ChangeRequest, Request, Secret
 from agent.core.request_fields import NONE, OPEN, Open, Option, Restriction
-from agent.definitions.guest_model.cloud_init import SeedPart
-from agent.definitions.guest_model.device_change import DeviceChange
-from agent.definitions.guest_model.drives import DriveOptions, Slot
-from agent.definitions.guest_model.hardware_change import HardwareChange
-from agent.definitions.guest_model.nics import NicChange, NicName
-from agent.definitions.owner import locate_guest
+from agent.guest_model.cloud_init import SeedPart
+from agent.guest_model.device_change import DeviceChange
+from agent.guest_model.drives import DriveOptions, Slot
+from agent.guest_model.hardware_change import HardwareChange
+from agent.guest_model.nics import NicChange, NicName
+from agent.ownership.owner import locate_guest
 from agent.guests.images.store import FILE_NAME
 from agent.guests.metadata import MetadataRequest
 from agent.guests.model import GuestName
@@ -317,7 +317,7 @@ class SetRequest(VmRequest, MetadataRequest):
         nic: Settings for its first NIC.
         nics: NICs to change or add; None removes one.
         drives: Drives to change, by slot; None removes a CD drive, or the seed with its settings.
-        boot_order: Slots and NICs; see agent.definitions.guest_model.drives.with_boot_order.
+        boot_order: Slots and NICs; see agent.guest_model.drives.with_boot_order.
         revision: Refuse the change unless the definition still has this revision.
     """
 

@@ -13,8 +13,8 @@ from agent.core.errors import SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import Plan, apply_plan, operation
 from agent.core.progress import warn
-from agent.definitions.guest_model.document import parsing_definition
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.document import parsing_definition
+from agent.guest_model.vm import Vm
 from agent.guests import changes
 from agent.guests.driver import Shutdown
 from agent.guests.numbers.holding import reserving_number

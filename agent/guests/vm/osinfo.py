@@ -11,9 +11,9 @@ from uuid import uuid4
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
-from agent.definitions.guest_model.new_vm import with_identity
-from agent.definitions.guest_model.nics import generate_mac
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.new_vm import with_identity
+from agent.guest_model.nics import generate_mac
+from agent.guest_model.vm import Vm
 from agent.node.hypervisor import SYSTEM_URI
 
 # Any current Linux: it has drivers for all virtio devices.

@@ -8,15 +8,15 @@ from typing import Any
 from pydantic import ValidationError
 
 from agent.core.errors import SlipwayError
-from agent.definitions.guest_model.cloud_init import OWN_FILES, CloudInit, read_cloud_init
-from agent.definitions.guest_model.device_change import DeviceChange
-from agent.definitions.guest_model.devices import read_devices
-from agent.definitions.guest_model.drives import list_drives, read_boot_order
-from agent.definitions.guest_model.hardware import HOST_CPU_MODES, read_hardware
-from agent.definitions.guest_model.hardware_change import HardwareChange
-from agent.definitions.guest_model.nics import list_nics
-from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.cloud_init import OWN_FILES, CloudInit, read_cloud_init
+from agent.guest_model.device_change import DeviceChange
+from agent.guest_model.devices import read_devices
+from agent.guest_model.drives import list_drives, read_boot_order
+from agent.guest_model.hardware import HOST_CPU_MODES, read_hardware
+from agent.guest_model.hardware_change import HardwareChange
+from agent.guest_model.nics import list_nics
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.vm import Vm
 from agent.guests.pending import PendingChange, Undo, format_value
 from agent.guests.vm.definition import VmState
 

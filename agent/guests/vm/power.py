@@ -6,8 +6,8 @@ from functools import partial
 
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.guest_model.hardware import read_hardware
-from agent.definitions.guest_model.parts import DeviceKind
+from agent.guest_model.hardware import read_hardware
+from agent.guest_model.parts import DeviceKind
 from agent.guests import power
 from agent.guests.driver import Shutdown
 from agent.guests.vm.definition import VmState

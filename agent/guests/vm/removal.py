@@ -23,17 +23,17 @@ from agent.core.files import tolerate_full_disk
 from agent.core.operation import Operation, apply_plan
 from agent.core.preconditions import require_output
 from agent.core.progress import report_output, warn
-from agent.definitions.archive import archive_definition
-from agent.definitions.bundles import list_bundles
-from agent.definitions.disk_dependencies import check_unused_by_guests
-from agent.definitions.firmware_sharing import ANNOUNCED
-from agent.definitions.guest_model import firmware
-from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import make_guest_key
-from agent.definitions.lxc.model import SYNC_SNAPSHOT_PREFIX
-from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
-from agent.definitions.replication_records import parse_replicated_disks
+from agent.ownership.archive import archive_definition
+from agent.ownership.bundles import list_bundles
+from agent.ownership.disk_dependencies import check_unused_by_guests
+from agent.ownership.firmware_sharing import ANNOUNCED
+from agent.guest_model import firmware
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import make_guest_key
+from agent.guest_model.lxc.model import SYNC_SNAPSHOT_PREFIX
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
+from agent.ownership.replication_records import parse_replicated_disks
 from agent.guests.metadata import check_unprotected
 from agent.guests.registration import find_registration
 from agent.guests.vm.definition import VmState, plan_publish

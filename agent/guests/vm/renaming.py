@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from agent.core.command_plan import Command, command, plan_create_with_undo
-from agent.definitions.guest_model import firmware
+from agent.guest_model import firmware
 from agent.guests.vm.definition import (
     VmState,
     make_identity_check,

@@ -8,8 +8,8 @@ from tempfile import TemporaryDirectory
 from uuid import UUID
 
 from agent.core.process import run
-from agent.definitions.guest_model.cloud_init import read_cloud_init, render_seed
-from agent.definitions.guest_model.vm import SEED_FOLDER, Vm, get_seed_path
+from agent.guest_model.cloud_init import read_cloud_init, render_seed
+from agent.guest_model.vm import SEED_FOLDER, Vm, get_seed_path
 
 TIMEOUT_SECONDS = 60
 TIMESTAMP = 1_000_000_000

@@ -8,14 +8,14 @@ from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import report_note
-from agent.definitions.guest_model import firmware
-from agent.definitions.guest_model.cd_drives import with_isos
-from agent.definitions.guest_model.cloud_init import read_cloud_init
-from agent.definitions.guest_model.device_change import DeviceChange, with_devices
-from agent.definitions.guest_model.devices import read_devices
-from agent.definitions.guest_model.drives import with_boot_order
-from agent.definitions.guest_model.hardware_change import HardwareChange, with_hardware
-from agent.definitions.guest_model.nics import (
+from agent.guest_model import firmware
+from agent.guest_model.cd_drives import with_isos
+from agent.guest_model.cloud_init import read_cloud_init
+from agent.guest_model.device_change import DeviceChange, with_devices
+from agent.guest_model.devices import read_devices
+from agent.guest_model.drives import with_boot_order
+from agent.guest_model.hardware_change import HardwareChange, with_hardware
+from agent.guest_model.nics import (
     choose_nic_name,
     find_nic,
     is_on_bridge,
@@ -25,8 +25,8 @@ from agent.definitions.guest_model.nics import (
     with_nic,
     with_ovs_ports,
 )
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.lxc.query import list_bridges
+from agent.guest_model.vm import Vm
+from agent.guest_model.lxc.query import list_bridges
 from agent.guests.images.lookup import find_iso
 from agent.guests.networking import DEFAULT_BRIDGE, provide_vlan
 from agent.guests.vm import capabilities, cloud_init

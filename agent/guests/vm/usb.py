@@ -13,10 +13,10 @@ from xml.etree.ElementTree import Element
 from agent.core.command_plan import Command, run_plan
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.lock import file_lock
-from agent.definitions.guest_model.document import ensure_child, get_attribute, serialize
-from agent.definitions.guest_model.domain import GENERATED_ALIAS
-from agent.definitions.guest_model.host_devices import list_generated, read_host_devices
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.document import ensure_child, get_attribute, serialize
+from agent.guest_model.domain import GENERATED_ALIAS
+from agent.guest_model.host_devices import list_generated, read_host_devices
+from agent.guest_model.vm import Vm
 from agent.guests.devices import usb
 from agent.guests.devices.usb import UsbDevice
 from agent.node import hypervisor

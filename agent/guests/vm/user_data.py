@@ -7,7 +7,7 @@ import re
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.toml_errors import explain_syntax
-from agent.definitions.guest_model.vendor_data import MIME_HEADERS
+from agent.guest_model.vendor_data import MIME_HEADERS
 
 CLOUD_CONFIG = "#cloud-config"
 # cloud-init and Cloudbase-Init ignore user-data that begins otherwise.

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from agent.definitions.keys import parse_guest_key
+from agent.ownership.keys import parse_guest_key
 from agent.ha.placement.rules import Rule, link_guests
 
 # The rest of a node's RAM is left to the node itself.

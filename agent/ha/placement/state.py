@@ -9,8 +9,8 @@ from xml.etree.ElementTree import Element
 
 from agent.cluster.pacemaker import attrd, crm_mon
 from agent.cluster.pacemaker.cib import extract_records, parse_nvpairs
-from agent.definitions.keys import parse_claims
-from agent.definitions.unavailable_nodes import parse_unavailable_nodes
+from agent.ownership.keys import parse_claims
+from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.ha import memory, mirrors
 from agent.ha.model import HaGroup, parse_cluster_properties, parse_ha_groups, parse_ha_resources
 from agent.ha.placement.planner import Host, Layout, Tenant

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from agent.core.command_plan import Command, command, destructive_command, run_plan
 from agent.core.preconditions import require_output
-from agent.definitions.lxc.model import SYNC_SNAPSHOT_PREFIX
+from agent.guest_model.lxc.model import SYNC_SNAPSHOT_PREFIX
 from agent.ha.replication.diverged_disks import DatasetState, read_dataset
 from agent.ha.replication.plan import ATOMIC_SNAPSHOT_SUFFIX
 

@@ -21,26 +21,26 @@ from agent.core.lock import file_lock
 from agent.core.operation import Plan, apply_plan
 from agent.core.process import run
 from agent.core.progress import report_note
-from agent.definitions import query as definitions
-from agent.definitions.disk_locations import list_vm_disks
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import (
+from agent.ownership import query as definitions
+from agent.guest_model.disk_locations import list_vm_disks
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import (
     OwnershipClaim,
     definition_copy_path,
     format_guest_key,
     parse_claims,
     parse_guest_key,
 )
-from agent.definitions.lxc import query as containers
-from agent.definitions.lxc.model import METADATA_FILE, container_dir
-from agent.definitions.lxc.record import parse_metadata
-from agent.definitions.replication_outcomes import (
+from agent.guest_model.lxc import query as containers
+from agent.guest_model.lxc.model import METADATA_FILE, container_dir
+from agent.guest_model.lxc.record import parse_metadata
+from agent.ownership.replication_outcomes import (
     apply_all_latest_outcomes,
     read_latest_outcome,
     save_outcome,
 )
-from agent.definitions.replication_records import (
+from agent.ownership.replication_records import (
     REPLICATED_DISKS,
     REPLICATION_JOBS,
     ReplicatedDisks,
@@ -54,7 +54,7 @@ from agent.definitions.replication_records import (
     select_divergence_record,
     select_outcome_record,
 )
-from agent.definitions.unavailable_nodes import parse_unavailable_nodes
+from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.ha import query as ha
 from agent.ha.model import parse_ha_resources
 from agent.ha.plan import select_allowed_nodes

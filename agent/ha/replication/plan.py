@@ -10,12 +10,12 @@ from pathlib import Path
 from agent.core.command_plan import THIS_RUN, Command, command, plan_write_file
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.template import render
-from agent.definitions.disk_locations import VmDisk, is_shared
-from agent.definitions.guest_model.parts import DeviceKind, DeviceOrSetting
-from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.definitions.keys import OwnershipClaim, check_name, format_guest_key, parse_guest_key
-from agent.definitions.lxc.model import SYNC_SNAPSHOT_PREFIX
-from agent.definitions.replication_records import ReplicationJob
+from agent.guest_model.disk_locations import VmDisk, is_shared
+from agent.guest_model.parts import DeviceKind, DeviceOrSetting
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
+from agent.ownership.keys import OwnershipClaim, check_name, format_guest_key, parse_guest_key
+from agent.guest_model.lxc.model import SYNC_SNAPSHOT_PREFIX
+from agent.ownership.replication_records import ReplicationJob
 from agent.ha.model import HaPlacement
 from agent.ha.transfers.model import Route
 from agent.node.hypervisor import choose_vm_identifier

@@ -15,8 +15,8 @@ from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import REPLICATION_KEYS, TRANSFER_ADDRESSES
 from agent.core.command_plan import run_plan
 from agent.core.lock import file_lock
-from agent.definitions.keys import parse_claims
-from agent.definitions.replication_records import (
+from agent.ownership.keys import parse_claims
+from agent.ownership.replication_records import (
     parse_divergences,
     parse_replication_jobs,
     select_divergence_record,

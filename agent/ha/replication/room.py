@@ -7,7 +7,7 @@ from functools import partial
 
 from agent.core.errors import CommandFailed
 from agent.core.process import run
-from agent.definitions.lxc.model import SYNC_SNAPSHOT_PREFIX
+from agent.guest_model.lxc.model import SYNC_SNAPSHOT_PREFIX
 from agent.ha.replication.plan import make_ssh_command
 from agent.ha.replication.snapshots import list_replica_snapshots
 from agent.ha.transfers.room import Need, find_dataset_storage

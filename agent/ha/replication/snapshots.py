@@ -12,7 +12,7 @@ from collections.abc import Collection, Sequence
 from agent.core.command_plan import command, run_plan
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import run
-from agent.definitions.lxc.model import SYNC_SNAPSHOT_PREFIX
+from agent.guest_model.lxc.model import SYNC_SNAPSHOT_PREFIX
 from agent.ha.replication.diverged_disks import list_snapshots
 from agent.ha.replication.plan import make_ssh_command
 

@@ -13,9 +13,9 @@ from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request, operation
 from agent.core.process import run
-from agent.definitions.lxc.model import ContainerStorage
-from agent.definitions.lxc.query import find_storage_name
-from agent.definitions.lxc.volumes import make_destination
+from agent.guest_model.lxc.model import ContainerStorage
+from agent.guest_model.lxc.query import find_storage_name
+from agent.guest_model.lxc.volumes import make_destination
 from agent.node import config, hypervisor
 from agent.node.storage import LvmThin, Zfs
 from agent.runtime.dispatch import router

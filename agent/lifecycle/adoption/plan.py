@@ -17,7 +17,7 @@ from agent.core.command_plan import Command, command, plan_replace_file
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import NODE_NAME
 from agent.core.template import render
-from agent.definitions.lxc.model import FIRST_ID, ID_COUNT
+from agent.guest_model.lxc.model import FIRST_ID, ID_COUNT
 from agent.lifecycle.adoption.forwarding import format_accepting_rules
 from agent.lifecycle.adoption.host import (
     BRIDGE,

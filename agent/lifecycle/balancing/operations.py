@@ -13,8 +13,8 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.core.progress import report_note, report_output, warn
-from agent.definitions.keys import parse_guest_key
-from agent.definitions.owner import locate_guest
+from agent.ownership.keys import parse_guest_key
+from agent.ownership.owner import locate_guest
 from agent.guests.placement.survey import Survey, survey_cluster
 from agent.guests.vm.migration.operations import MigrateRequest, migrate_vm
 from agent.ha.placement.balance import MAX_MOVES, Move, plan_balance

@@ -15,7 +15,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.progress import report_output
 from agent.core.request_fields import Option
-from agent.definitions.disk_dependencies import check_unused_by_guests
+from agent.ownership.disk_dependencies import check_unused_by_guests
 from agent.lifecycle.disk_replacement.preparation import generate_esp_uuid, prepare_replacement_plan
 from agent.node import config
 from agent.node.disk import query as disk_query

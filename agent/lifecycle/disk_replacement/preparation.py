@@ -7,7 +7,7 @@ from dataclasses import replace
 from uuid import uuid4
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.disk_dependencies import check_unused_by_guests
+from agent.ownership.disk_dependencies import check_unused_by_guests
 from agent.node import config
 from agent.node.boot.esp import find_esp
 from agent.node.disk import query as disk_query

@@ -18,8 +18,8 @@ from agent.core.errors import SlipwayError, TransientError
 from agent.core.field_types import NODE_NAME
 from agent.core.files import write_atomically
 from agent.core.wait import wait_until
-from agent.definitions.claims import write_claim
-from agent.definitions.keys import (
+from agent.ownership.claims import write_claim
+from agent.ownership.keys import (
     OwnershipClaim,
     definition_copy_path,
     format_guest_key,
@@ -27,7 +27,7 @@ from agent.definitions.keys import (
     parse_claims,
     parse_guest_key,
 )
-from agent.definitions.lxc.model import CONFIG_FILE, METADATA_FILE, container_dir
+from agent.guest_model.lxc.model import CONFIG_FILE, METADATA_FILE, container_dir
 from agent.guests import shutdown
 from agent.ha.replication.jobs import has_replicated, replicate_guest, run_final_replication
 

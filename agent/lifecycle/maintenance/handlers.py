@@ -6,8 +6,8 @@ from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.records import RecordFamily
 from agent.cluster.store.registry import DRAIN_RULES, HOME_NODES
-from agent.definitions.handler import Handler
-from agent.definitions.identity import GuestId
+from agent.ownership.handler import Handler
+from agent.ownership.identity import GuestId
 
 
 def _make_handler(name: str, records: RecordFamily[str]) -> Handler:

@@ -15,7 +15,7 @@ from typing import Literal
 
 from agent.cluster.store import registry
 from agent.core.model import Model
-from agent.definitions.keys import JsonGuestKind
+from agent.ownership.keys import JsonGuestKind
 
 STOP_RULE = "stop"
 _STATE = re.compile(r"(emptying|empty):([0-9]+):(stay|return):(.*)", re.DOTALL)

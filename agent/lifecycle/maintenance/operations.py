@@ -18,7 +18,7 @@ from agent.core.operation import Request, operation
 from agent.core.progress import warn
 from agent.core.request_fields import Open
 from agent.core.wait import poll_until
-from agent.definitions.unavailable_nodes import parse_leaving_nodes
+from agent.ownership.unavailable_nodes import parse_leaving_nodes
 from agent.guests import shutdown
 from agent.ha.query import find_guest_claim
 from agent.lifecycle.disk_encryption import read_encryption_status

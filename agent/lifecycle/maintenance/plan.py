@@ -8,7 +8,7 @@ from functools import partial
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.obstacle import ProblemWithRemedy
-from agent.definitions.keys import JSON_GUEST_KINDS, parse_guest_key
+from agent.ownership.keys import JSON_GUEST_KINDS, parse_guest_key
 from agent.ha.placement.planner import (
     Host,
     Layout,

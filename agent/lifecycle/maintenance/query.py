@@ -8,13 +8,13 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import ProblemWithRemedy, describe_error_with_remedy
-from agent.definitions import query as definitions
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.policy import GuestOperation
-from agent.definitions.keys import parse_claims, parse_guest_key
-from agent.definitions.lxc.record import parse_metadata
-from agent.definitions.replication_records import parse_replica_nodes
-from agent.definitions.unavailable_nodes import parse_unavailable_nodes
+from agent.ownership import query as definitions
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.policy import GuestOperation
+from agent.ownership.keys import parse_claims, parse_guest_key
+from agent.guest_model.lxc.record import parse_metadata
+from agent.ownership.replication_records import parse_replica_nodes
+from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.placement.survey import survey_cluster
 from agent.guests.vm.migration import plan as migration
 from agent.guests.vm.migration.channel import check_target_room

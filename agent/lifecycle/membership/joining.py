@@ -12,7 +12,7 @@ from agent.cluster.trust.token import JoinToken
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.progress import report_output
 from agent.core.wait import Backoff, retry_with_backoff
-from agent.definitions import name_conflicts
+from agent.ownership import name_conflicts
 from agent.node import config
 from agent.node.systemd import Systemd
 

@@ -12,20 +12,20 @@ from agent.cluster.store.backend import RecordStore
 from agent.core.command_plan import run_plan
 from agent.core.errors import OperatorRequiredError
 from agent.core.obstacle import ProblemWithRemedy
-from agent.definitions import plan
-from agent.definitions import query as definitions_query
-from agent.definitions.archive import archive_definition
-from agent.definitions.bundles import list_bundles
-from agent.definitions.keys import definition_copy_path, format_guest_key, parse_guest_key
-from agent.definitions.lxc.model import CONFIG_FILE, container_dir
-from agent.definitions.plan import DefinitionsState
-from agent.definitions.replication_records import (
+from agent.ownership import plan
+from agent.ownership import query as definitions_query
+from agent.ownership.archive import archive_definition
+from agent.ownership.bundles import list_bundles
+from agent.ownership.keys import definition_copy_path, format_guest_key, parse_guest_key
+from agent.guest_model.lxc.model import CONFIG_FILE, container_dir
+from agent.ownership.plan import DefinitionsState
+from agent.ownership.replication_records import (
     REPLICATION_JOBS,
     ReplicationJob,
     parse_replication_jobs,
     select_outcome_record,
 )
-from agent.definitions.start_guard import REFUSED_START_DIR
+from agent.ownership.start_guard import REFUSED_START_DIR
 from agent.ha import plan as ha_plan
 from agent.ha import query as ha
 from agent.ha.handover import refresh_copy_before_ha_removal

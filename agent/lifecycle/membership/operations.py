@@ -20,9 +20,9 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import report_output
-from agent.definitions import query as definitions_query
-from agent.definitions import report
-from agent.definitions.keys import definition_copy_path
+from agent.ownership import query as definitions_query
+from agent.ownership import report
+from agent.ownership.keys import definition_copy_path
 from agent.guests.vm.migration import cpu_model
 from agent.lifecycle.membership import joining
 from agent.lifecycle.membership import leaving as guests

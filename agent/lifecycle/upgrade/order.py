@@ -9,7 +9,7 @@ from datetime import date
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.view import read_members
-from agent.definitions.keys import parse_claims
+from agent.ownership.keys import parse_claims
 
 
 def read_upgrade_order(own: str) -> tuple[str, ...]:

@@ -14,7 +14,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.view import read_members
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
-from agent.definitions.query import read_local_definitions
+from agent.ownership.query import read_local_definitions
 from agent.guests.vm.migration import cpu_model
 from agent.lifecycle.maintenance.model import DrainPlan, parse_maintenance_records
 from agent.lifecycle.maintenance.query import read_drain_plan

@@ -22,7 +22,7 @@ from agent.core.files import write_atomically
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run
 from agent.core.wait import poll_until
-from agent.definitions.replication_records import parse_replication_jobs
+from agent.ownership.replication_records import parse_replication_jobs
 from agent.lifecycle.first_boot import status
 from agent.lifecycle.maintenance import drain as maintenance
 from agent.lifecycle.maintenance.model import MaintenanceRecord, parse_maintenance_records

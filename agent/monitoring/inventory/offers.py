@@ -15,8 +15,8 @@ from agent.core.errors import SlipwayError
 from agent.core.host import read_ram_bytes
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
-from agent.definitions.lxc.query import describe_storage, list_bridges
-from agent.definitions.unavailable_nodes import parse_unavailable_nodes
+from agent.guest_model.lxc.query import describe_storage, list_bridges
+from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.images import store
 from agent.guests.placement.operations import GuestNeeds, measure_room
 from agent.guests.templates.store import TemplateStore

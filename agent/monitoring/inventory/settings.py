@@ -8,17 +8,17 @@ from contextlib import suppress
 from pydantic import TypeAdapter
 
 from agent.core.errors import SlipwayError
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.disks import list_disks
-from agent.definitions.guest_model.hardware import read_hardware
-from agent.definitions.guest_model.metadata import GuestMetadata, read_metadata
-from agent.definitions.guest_model.spellings import read_label
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import OwnershipClaim, hash_definition, parse_guest_key
-from agent.definitions.lxc import config as lxc
-from agent.definitions.lxc import nics
-from agent.definitions.query import read_known_definition
-from agent.definitions.sealing import DefinitionCipher
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.disks import list_disks
+from agent.guest_model.hardware import read_hardware
+from agent.guest_model.metadata import GuestMetadata, read_metadata
+from agent.guest_model.spellings import read_label
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import OwnershipClaim, hash_definition, parse_guest_key
+from agent.guest_model.lxc import config as lxc
+from agent.guest_model.lxc import nics
+from agent.ownership.query import read_known_definition
+from agent.ownership.sealing import DefinitionCipher
 from agent.monitoring.inventory.model import GuestSettings
 from agent.monitoring.inventory.runtime import Memo
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import hashlib
 from functools import lru_cache
 
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.identity import read_identity
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import make_guest_key, parse_guest_key
-from agent.definitions.lxc.nics import parse_nics
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.identity import read_identity
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import make_guest_key, parse_guest_key
+from agent.guest_model.lxc.nics import parse_nics
 
 
 @lru_cache(maxsize=1024)

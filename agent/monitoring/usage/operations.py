@@ -17,8 +17,8 @@ from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request, operation
 from agent.core.request_fields import Open
-from agent.definitions.keys import SUFFIXES, GuestKind, make_guest_key
-from agent.definitions.owner import list_members
+from agent.ownership.keys import SUFFIXES, GuestKind, make_guest_key
+from agent.ownership.owner import list_members
 from agent.guests.model import GuestName
 from agent.monitoring.inventory.background import Reading
 from agent.monitoring.inventory.collection import read_membership

@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
-from agent.definitions.keys import make_guest_key
+from agent.ownership.keys import make_guest_key
 from agent.monitoring.inventory.node import containers, host, vms
 from agent.monitoring.inventory.node.usage import read_owned_definitions
 from agent.monitoring.inventory.settings import summarize_local

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from agent.configuration import change_section, read_section
-from agent.definitions.handler import Handler
-from agent.definitions.identity import GuestId
+from agent.ownership.handler import Handler
+from agent.ownership.identity import GuestId
 from agent.network.firewall import plan
 from agent.network.firewall.model import FirewallConfig, GuestFirewall
 from agent.network.firewall.section import SECTION

@@ -29,7 +29,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Request, Secret, operation
 from agent.core.progress import report_note, warn
 from agent.core.request_fields import Option
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.vm import Vm
 from agent.network.firewall import enforcement, plan, query
 from agent.network.firewall.incoming_policy import list_closed_by_rule, list_newly_dropping
 from agent.network.firewall.model import (

@@ -12,11 +12,11 @@ from typing import Any
 
 from agent.core.errors import CommandFailed
 from agent.core.process import run
-from agent.definitions.guest_model.nics import list_host_interfaces, list_nics
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import SUFFIXES, definition_copy_path, make_guest_key
-from agent.definitions.lxc.nics import parse_nics
-from agent.definitions.query import read_container_config, read_local_definition
+from agent.guest_model.nics import list_host_interfaces, list_nics
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import SUFFIXES, definition_copy_path, make_guest_key
+from agent.guest_model.lxc.nics import parse_nics
+from agent.ownership.query import read_container_config, read_local_definition
 from agent.network.firewall.nftables import GuestPort
 from agent.node import hypervisor
 from agent.node.hypervisor import RUNNING_VMS as RUNNING_VMS

@@ -11,7 +11,7 @@ from agent.core.errors import CommandFailed
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 from agent.core.process import run
-from agent.definitions.guest_model.vlan_tags import split_tag
+from agent.guest_model.vlan_tags import split_tag
 from agent.network.guest_networks import plan
 from agent.network.guest_networks.links import Link, read_links
 from agent.network.guest_networks.model import GuestNetwork

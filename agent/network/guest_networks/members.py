@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
-from agent.definitions.keys import definition_copy_path
+from agent.ownership.keys import definition_copy_path
 from agent.network.guest_networks.needs import (
     NetworkNeed,
     NodeNetworks,

@@ -16,7 +16,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.core.request_fields import Option
-from agent.definitions.lxc.query import is_vlan_aware, list_bridges
+from agent.guest_model.lxc.query import is_vlan_aware, list_bridges
 from agent.network.guest_networks.apply import apply_networks
 from agent.network.guest_networks.links import read_links
 from agent.network.guest_networks.model import (

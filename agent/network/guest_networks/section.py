@@ -12,7 +12,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.configuration import Section, change_section, read_local_section
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.guest_model.vlan_tags import name_tag_network
+from agent.guest_model.vlan_tags import name_tag_network
 from agent.network.guest_networks.apply import apply_networks, hides_ceph_port
 from agent.network.guest_networks.links import read_links
 from agent.network.guest_networks.model import GuestNetwork, GuestNetworks, check_networks

@@ -17,8 +17,8 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.core.template import render
 from agent.core.text_encoding import decode_file
-from agent.definitions.guest_model.vlan_tags import split_tag
-from agent.definitions.keys import format_guest_key
+from agent.guest_model.vlan_tags import split_tag
+from agent.ownership.keys import format_guest_key
 from agent.network.guest_networks.links import read_links
 from agent.network.guest_networks.section import SECTION
 from agent.network.guest_networks.usage import read_connections

@@ -19,10 +19,10 @@ from agent.configuration.model import load_sections
 from agent.configuration.sync import synchronize
 from agent.core.operation import Request
 from agent.core.process import run
-from agent.definitions import mappings
-from agent.definitions import query as definitions
-from agent.definitions import unfinished
-from agent.definitions.lxc.model import LXC_DIR
+from agent.guest_model import mappings
+from agent.ownership import query as definitions
+from agent.ownership import unfinished
+from agent.guest_model.lxc.model import LXC_DIR
 from agent.guests.settings.reconcile import reconcile_identities
 from agent.guests.vm import usb
 from agent.guests.vm.host_devices import reconcile_addresses

@@ -8,7 +8,7 @@ from agent.backup import disaster_recovery
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import SlipwayError
-from agent.definitions.sync import sync_definitions
+from agent.ownership.sync import sync_definitions
 from agent.ha.memory import reconcile_memory
 from agent.ha.migration_history import reconcile_migrations
 from agent.ha.placement.enforcement import reconcile_constraints

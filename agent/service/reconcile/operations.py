@@ -17,7 +17,7 @@ from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
-from agent.definitions.sync import sync_definitions
+from agent.ownership.sync import sync_definitions
 from agent.node import config
 from agent.service.reconcile.catalogue import MEMBER, RECONCILERS
 from agent.service.reconcile.guests import apply_guest_records

@@ -7,11 +7,11 @@ from contextlib import suppress
 
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
-from agent.definitions.disk_dependencies import list_container_disks, resolve_disk_path
-from agent.definitions.guest_model.disks import list_disks
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.identity import read_all_definitions
-from agent.definitions.lxc.volumes import ContainerVolumes
+from agent.ownership.disk_dependencies import list_container_disks, resolve_disk_path
+from agent.guest_model.disks import list_disks
+from agent.guest_model.vm import Vm
+from agent.ownership.identity import read_all_definitions
+from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.node import config, hypervisor
 from agent.node.guest_lock import GuestBusy, lock_guest
 from agent.node.storage import LvmThin

@@ -10,7 +10,7 @@ from itertools import groupby
 from agent.cluster.pacemaker.fencing import choose_timeouts
 from agent.core.errors import CommandFailed
 from agent.core.process import run
-from agent.definitions import unfinished
+from agent.ownership import unfinished
 from image.tryout.wait import wait_until
 from tests.cluster.api import is_serving
 from tests.cluster.ceph_steps import sh

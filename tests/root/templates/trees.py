@@ -21,10 +21,10 @@ from agent.cluster.trust import authority, identity
 from agent.cluster.trust.authority import CertificateAuthority, RevokedCertificate
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.template import render, render_tree
-from agent.definitions.keys import OwnershipClaim
-from agent.definitions.lxc import config
-from agent.definitions.lxc.model import ContainerNetwork, ContainerSpec
-from agent.definitions.replication_records import ReplicationJob
+from agent.ownership.keys import OwnershipClaim
+from agent.guest_model.lxc import config
+from agent.guest_model.lxc.model import ContainerNetwork, ContainerSpec
+from agent.ownership.replication_records import ReplicationJob
 from agent.guests.container import rootfs
 from agent.ha.replication import plan as replication
 from agent.lifecycle.first_boot.steps.storage import LocalStorageStep as StorageStep

@@ -17,7 +17,7 @@ from agent.access.sign_in import query as sign_in_query
 from agent.configuration import paths
 from agent.core import event_log
 from agent.core.cli_progress import printing_messages
-from agent.definitions import unfinished
+from agent.ownership import unfinished
 from agent.guests.settings import kept, known
 from agent.runtime.tasks import files, runner
 from tests.unit.agent.configuration.members import Members

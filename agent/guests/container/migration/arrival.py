@@ -8,19 +8,19 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.command_plan import Command, command, plan_replace_file, run_plan
 from agent.core.errors import ContainerError, ErrorCode
-from agent.definitions.claims import write_claim
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.keys import OwnershipClaim, make_guest_key
-from agent.definitions.lxc import nics, query
-from agent.definitions.lxc.model import (
+from agent.ownership.claims import write_claim
+from agent.guest_model.container import ContainerConfig
+from agent.ownership.keys import OwnershipClaim, make_guest_key
+from agent.guest_model.lxc import nics, query
+from agent.guest_model.lxc.model import (
     CONFIG_FILE,
     METADATA_FILE,
     ContainerDisk,
     ContainerMetadata,
     container_dir,
 )
-from agent.definitions.lxc.record import with_disks
-from agent.definitions.lxc.state import DiskState
+from agent.guest_model.lxc.record import with_disks
+from agent.guest_model.lxc.state import DiskState
 from agent.guests import networking
 from agent.guests.container import plan
 from agent.guests.container.migration import leftovers

@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from functools import partial
 
 from agent.core.process import run
-from agent.definitions.lxc.model import ContainerMetadata
-from agent.definitions.lxc.state import DiskState
+from agent.guest_model.lxc.model import ContainerMetadata
+from agent.guest_model.lxc.state import DiskState
 from agent.ha.transfers.room import Need, measure_dataset_data
 from agent.node.storage import Directory, Zfs
 

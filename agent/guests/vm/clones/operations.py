@@ -12,11 +12,11 @@ from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import Plan, apply_plan, operation
 from agent.core.request_fields import OPEN, Open, Option
-from agent.definitions.guest_model.metadata import read_metadata, with_metadata
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.guest_model.volume_record import read_volume_record
-from agent.definitions.keys import make_guest_key
-from agent.definitions.names import check_name_free
+from agent.guest_model.metadata import read_metadata, with_metadata
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import read_volume_record
+from agent.ownership.keys import make_guest_key
+from agent.ownership.names import check_name_free
 from agent.guests.metadata import Description
 from agent.guests.numbers.holding import reserving_number
 from agent.guests.numbers.model import NEW_NUMBER, GuestNumber

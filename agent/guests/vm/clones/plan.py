@@ -9,14 +9,14 @@ from uuid import uuid4
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
-from agent.definitions.guest_model import firmware
-from agent.definitions.guest_model.cloud_init import as_new_instance
-from agent.definitions.guest_model.disks import list_disks, with_cache_mode
-from agent.definitions.guest_model.live import copy_disks_from_running_vm
-from agent.definitions.guest_model.metadata import read_metadata, with_metadata
-from agent.definitions.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.definitions.guest_model.restore import replace_drive_sources
-from agent.definitions.guest_model.volume_record import (
+from agent.guest_model import firmware
+from agent.guest_model.cloud_init import as_new_instance
+from agent.guest_model.disks import list_disks, with_cache_mode
+from agent.guest_model.live import copy_disks_from_running_vm
+from agent.guest_model.metadata import read_metadata, with_metadata
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
+from agent.guest_model.restore import replace_drive_sources
+from agent.guest_model.volume_record import (
     Link,
     update_volume_record,
     without_volume_record,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from agent.core.caller import Role
 from agent.core.command_plan import Command
 from agent.core.operation import Request, Secret, operation
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.vm import Vm
 from agent.storage import activation
 
 

@@ -7,17 +7,17 @@ from dataclasses import dataclass, replace
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import report_note
-from agent.definitions.guest_model import disks
-from agent.definitions.guest_model.disks import HOT_PLUG_BUSES, TARGET_PREFIXES, Bus, Disk
-from agent.definitions.guest_model.drives import (
+from agent.guest_model import disks
+from agent.guest_model.disks import HOT_PLUG_BUSES, TARGET_PREFIXES, Bus, Disk
+from agent.guest_model.drives import (
     DriveOptions,
     choose_place,
     list_drives,
     with_io_thread,
     with_slot,
 )
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.guest_model.volume_record import with_detached
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import with_detached
 from agent.guests.vm.definition import VmState, plan_definition_change
 from agent.guests.vm.disks import live
 from agent.guests.vm.disks.changes import plan_later_change

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.guest_model.disks import Disk
-from agent.definitions.guest_model.volume_record import read_volume_record
+from agent.guest_model.disks import Disk
+from agent.guest_model.volume_record import read_volume_record
 from agent.guests.vm.definition import VmState
 from agent.ha.model import build_ha_status, parse_ha_resources
 from agent.ha.query import read_cib, read_crm_mon

@@ -11,9 +11,9 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.core.progress import Meter
 from agent.core.wait import poll_until
-from agent.definitions.guest_model import disks
-from agent.definitions.guest_model.disks import Bus, Disk
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model import disks
+from agent.guest_model.disks import Bus, Disk
+from agent.guest_model.vm import Vm
 from agent.guests.vm.definition import VmState
 from agent.node import hypervisor
 from agent.node.hypervisor import make_vm_argv

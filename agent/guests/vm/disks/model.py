@@ -8,8 +8,8 @@ from pydantic import Field
 
 from agent.core.model import LenientModel
 from agent.core.request_fields import OPEN, Open, Option
-from agent.definitions.guest_model.disks import Bus
-from agent.definitions.guest_model.drives import DriveOptions, Slot
+from agent.guest_model.disks import Bus
+from agent.guest_model.drives import DriveOptions, Slot
 from agent.guests.model import GuestName
 from agent.guests.vm.model import DiskBytes, NewDisk, StorageName, VmRequest, VolumeNaming
 

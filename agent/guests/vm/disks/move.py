@@ -10,9 +10,9 @@ from agent.core.command_plan import Command, plan_described_call, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan
 from agent.core.progress import report_note
-from agent.definitions.guest_model.disks import Disk, list_disks, with_cache_mode, with_moved_disk
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.guest_model.volume_record import with_detached
+from agent.guest_model.disks import Disk, list_disks, with_cache_mode, with_moved_disk
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import with_detached
 from agent.guests.vm.definition import VmState, plan_definition_change, read_vm
 from agent.guests.vm.disks import checks, live
 from agent.guests.vm.disks.changes import apply_with_new_volumes, plan_later_change

@@ -11,9 +11,9 @@ from agent.core.caller import Role
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan, operation
-from agent.definitions.guest_model.excluded_disks import with_exclusion
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.guest_model.volume_record import (
+from agent.guest_model.excluded_disks import with_exclusion
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import (
     read_volume_record,
     update_volume_record,
     with_detached,

@@ -9,9 +9,9 @@ from dataclasses import replace
 
 from agent.core.command_plan import Command, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.disk_dependencies import DiskUsers
-from agent.definitions.keys import make_guest_key
-from agent.definitions.unfinished import Note
+from agent.ownership.disk_dependencies import DiskUsers
+from agent.ownership.keys import make_guest_key
+from agent.ownership.unfinished import Note
 from agent.storage.volumes.model import Volume
 from agent.storage.volumes.query import read_storages
 

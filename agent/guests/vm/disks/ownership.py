@@ -10,13 +10,13 @@ from pathlib import Path
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
-from agent.definitions.disk_dependencies import DiskUsers, list_vm_sources, resolve_disk_path
-from agent.definitions.guest_model.disks import Disk, list_disks, list_snapshot_files
-from agent.definitions.guest_model.images import read_backing_chain
-from agent.definitions.guest_model.metadata import read_metadata
-from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.guest_model.restore import MEDIUM_SUFFIX
-from agent.definitions.guest_model.volume_record import list_recorded_sources, read_volume_record
+from agent.ownership.disk_dependencies import DiskUsers, list_vm_sources, resolve_disk_path
+from agent.guest_model.disks import Disk, list_disks, list_snapshot_files
+from agent.guest_model.images import read_backing_chain
+from agent.guest_model.metadata import read_metadata
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.restore import MEDIUM_SUFFIX
+from agent.guest_model.volume_record import list_recorded_sources, read_volume_record
 from agent.guests.vm.definition import VmState
 from agent.guests.vm.model import VolumeNaming
 from agent.guests.vm.snapshots.files import get_work_directory, plan_delete_work_directory

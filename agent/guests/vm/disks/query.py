@@ -6,9 +6,9 @@ from contextlib import suppress
 from typing import Literal
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.guest_model.disks import Disk, list_disks
-from agent.definitions.guest_model.excluded_disks import list_excluded_disks
-from agent.definitions.guest_model.volume_record import read_volume_record
+from agent.guest_model.disks import Disk, list_disks
+from agent.guest_model.excluded_disks import list_excluded_disks
+from agent.guest_model.volume_record import read_volume_record
 from agent.guests.vm.definition import VmState
 from agent.guests.vm.disks.model import DiskRow
 from agent.guests.vm.disks.ownership import list_attached_disks

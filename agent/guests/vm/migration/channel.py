@@ -16,7 +16,7 @@ from agent.core.operation import Request
 from agent.core.ports import format_host
 from agent.core.progress import warn
 from agent.core.wait import Backoff, retry_with_backoff
-from agent.definitions.mixed_versions import find_old_members
+from agent.ownership.mixed_versions import find_old_members
 from agent.guests.vm.migration import certificates
 from agent.guests.vm.migration.target import (
     TrustReply,

@@ -10,9 +10,9 @@ from xml.etree import ElementTree
 
 from agent.cluster.network import libvirt
 from agent.core.process import run
-from agent.definitions.guest_model.hardware import HOST_CPU_MODES
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import parse_guest_key
+from agent.guest_model.hardware import HOST_CPU_MODES
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import parse_guest_key
 
 TIMEOUT_SECONDS = 60
 

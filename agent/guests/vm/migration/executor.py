@@ -16,8 +16,8 @@ from agent.core.operation import Plan, apply_plan
 from agent.core.process import Argument, ProcessResult, run
 from agent.core.progress import Meter, metering, report_note
 from agent.core.wait import poll_until
-from agent.definitions.disk_dependencies import check_unused_by_guests, resolve_disk_path
-from agent.definitions.keys import make_guest_key, parse_guest_key
+from agent.ownership.disk_dependencies import check_unused_by_guests, resolve_disk_path
+from agent.ownership.keys import make_guest_key, parse_guest_key
 from agent.guests.vm.migration.channel import Channel, check_target_room, prepare_channel
 from agent.guests.vm.migration.interrupted import noting_departure, settle_departures
 from agent.guests.vm.migration.plan import (

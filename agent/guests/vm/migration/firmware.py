@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from agent.cluster.network import libvirt
 from agent.core.errors import SlipwayError
-from agent.definitions.firmware_state import read_unshared_firmware_files
-from agent.definitions.guest_model.firmware import state_files
-from agent.definitions.guest_model.vm import Vm
+from agent.ownership.firmware_state import read_unshared_firmware_files
+from agent.guest_model.firmware import state_files
+from agent.guest_model.vm import Vm
 from agent.node import hypervisor
 from agent.node.upload import write_file_via_libvirt
 

@@ -18,7 +18,7 @@ from agent.core.command_plan import Command, command, plan_call, plan_described_
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.core.process import run
-from agent.definitions.keys import make_guest_key
+from agent.ownership.keys import make_guest_key
 from agent.guests.vm.migration.channel import acting_as_administrator
 from agent.guests.vm.migration.target import UploadRequest, offer_upload
 from agent.guests.vm.migration.uploads import RSYNC_MODULE

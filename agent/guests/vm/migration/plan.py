@@ -15,11 +15,11 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition
 from agent.core.process import run
 from agent.core.progress import warn
-from agent.definitions.disk_locations import VmDisk
-from agent.definitions.keys import OwnershipClaim, format_guest_key, parse_guest_key
-from agent.definitions.mappings import check_mapped_on
-from agent.definitions.start_guard import transfer_claim
-from agent.definitions.unfinished import Note
+from agent.guest_model.disk_locations import VmDisk
+from agent.ownership.keys import OwnershipClaim, format_guest_key, parse_guest_key
+from agent.guest_model.mappings import check_mapped_on
+from agent.ownership.start_guard import transfer_claim
+from agent.ownership.unfinished import Note
 from agent.guests.vm.migration.allocation import plan_allocation
 from agent.guests.vm.migration.channel import Channel, adapt_options
 from agent.guests.vm.migration.firmware import send_firmware

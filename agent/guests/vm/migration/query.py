@@ -13,19 +13,19 @@ from agent.cluster.network import libvirt
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.process import run
-from agent.definitions import query as definitions
-from agent.definitions.disk_dependencies import resolve_disk_path
-from agent.definitions.disk_locations import VmDisk, is_shared, list_vm_disks, make_vm_disk
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.firmware import has_uefi_or_tpm_state
-from agent.definitions.guest_model.images import read_backing_chain
-from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.guest_model.policy import GuestOperation
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.guest_model.volume_record import list_recorded_sources, read_volume_record
-from agent.definitions.keys import definition_copy_path, parse_guest_key
-from agent.definitions.mappings import list_used_mappings
-from agent.definitions.replication_records import list_diverged_nodes, parse_replication_jobs
+from agent.ownership import query as definitions
+from agent.ownership.disk_dependencies import resolve_disk_path
+from agent.guest_model.disk_locations import VmDisk, is_shared, list_vm_disks, make_vm_disk
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.firmware import has_uefi_or_tpm_state
+from agent.guest_model.images import read_backing_chain
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.policy import GuestOperation
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import list_recorded_sources, read_volume_record
+from agent.ownership.keys import definition_copy_path, parse_guest_key
+from agent.guest_model.mappings import list_used_mappings
+from agent.ownership.replication_records import list_diverged_nodes, parse_replication_jobs
 from agent.guests.vm.migration.offline import read_local_volume, require_not_started
 from agent.guests.vm.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.ha import query as ha

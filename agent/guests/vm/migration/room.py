@@ -7,8 +7,8 @@ from functools import partial
 from pathlib import Path
 
 from agent.core.process import run
-from agent.definitions.disk_locations import VmDisk, list_vm_disks
-from agent.definitions.keys import parse_guest_key
+from agent.guest_model.disk_locations import VmDisk, list_vm_disks
+from agent.ownership.keys import parse_guest_key
 from agent.guests.vm.migration.plan import MigratingGuest
 from agent.ha.query import read_storage_kinds
 from agent.ha.replication.room import list_replica_needs

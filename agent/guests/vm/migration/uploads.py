@@ -7,8 +7,8 @@ import re
 from pathlib import Path
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.disk_dependencies import check_unused_by_guests
-from agent.definitions.keys import make_guest_key
+from agent.ownership.disk_dependencies import check_unused_by_guests
+from agent.ownership.keys import make_guest_key
 from agent.runtime.dispatch.rsync_sessions import offer_rsync_session, render_receiver_config
 from agent.runtime.dispatch.ssh_sessions import SessionOffer
 from agent.storage.volumes.query import read_storages

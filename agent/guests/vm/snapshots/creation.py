@@ -18,17 +18,17 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import write_atomically
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import Meter, warn
-from agent.definitions.guest_model.disks import format_memory_snapshot
-from agent.definitions.guest_model.metadata import read_metadata
-from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.guest_model.volume_record import (
+from agent.guest_model.disks import format_memory_snapshot
+from agent.guest_model.metadata import read_metadata
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.volume_record import (
     SavedFile,
     Snapshot,
     read_volume_record,
     with_snapshot,
     without_volume_record,
 )
-from agent.definitions.unfinished import forget_own_volumes
+from agent.ownership.unfinished import forget_own_volumes
 from agent.guests.vm.definition import VmState, plan_definition_change, read_vm
 from agent.guests.vm.disks import checks, live
 from agent.guests.vm.disks.orphans import note_volume

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from agent.core.command_plan import Command
-from agent.definitions.guest_model.disks import Disk, list_disks
-from agent.definitions.guest_model.volume_record import Snapshot, with_snapshot, without_snapshot
+from agent.guest_model.disks import Disk, list_disks
+from agent.guest_model.volume_record import Snapshot, with_snapshot, without_snapshot
 from agent.guests.vm.definition import VmState, plan_definition_change
 from agent.guests.vm.disks.live import plan_internal_snapshot
 from agent.guests.vm.snapshots.files import plan_delete_work_directory

@@ -23,9 +23,9 @@ from agent.core.command_plan import (
 )
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import apply_plan
-from agent.definitions.guest_model import firmware
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.guest_model.volume_record import SavedFile
+from agent.guest_model import firmware
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import SavedFile
 from agent.storage.images import POOL_PATH
 from agent.storage.volumes.model import RAW, Image, Volume
 

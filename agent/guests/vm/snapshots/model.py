@@ -9,7 +9,7 @@ from pydantic import Field
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.request_fields import OPEN, Open, Option
-from agent.definitions.guest_model.volume_record import Snapshot, SnapshotName, read_volume_record
+from agent.guest_model.volume_record import Snapshot, SnapshotName, read_volume_record
 from agent.guests.metadata import Description
 from agent.guests.vm.definition import VmState
 from agent.guests.vm.model import StorageName, VmRequest

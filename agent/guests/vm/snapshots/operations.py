@@ -5,8 +5,8 @@ from __future__ import annotations
 from agent.access.scopes import VM
 from agent.core.caller import Role
 from agent.core.operation import Plan, apply_plan, operation
-from agent.definitions.guest_model.document import parsing_definition
-from agent.definitions.guest_model.volume_record import read_volume_record
+from agent.guest_model.document import parsing_definition
+from agent.guest_model.volume_record import read_volume_record
 from agent.guests.vm.definition import lock_vm, read_vm
 from agent.guests.vm.disks.checks import check_stays_stopped
 from agent.guests.vm.model import VmQuery, locate_vm

@@ -13,12 +13,12 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.preconditions import require_output
 from agent.core.progress import warn
-from agent.definitions.guest_model import firmware
-from agent.definitions.guest_model.disks import list_disks
-from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.guest_model.rollback import make_rolled_back_definition
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.guest_model.volume_record import SavedFile, Snapshot, update_volume_record
+from agent.guest_model import firmware
+from agent.guest_model.disks import list_disks
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.rollback import make_rolled_back_definition
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import SavedFile, Snapshot, update_volume_record
 from agent.guests.vm.definition import VmState, plan_definition_change
 from agent.guests.vm.disks import checks
 from agent.guests.vm.disks.changes import plan_later_change

@@ -20,7 +20,7 @@ from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.trust.token import JoinToken, TokenRecord
 from agent.core.errors import OperatorRequiredError, TransientError
 from agent.core.wait import wait_until
-from agent.definitions import name_conflicts
+from agent.ownership import name_conflicts
 from agent.lifecycle.first_boot.step import Step
 from agent.node.config import CLUSTER_KIT, FORMING_KIT, JOIN_TOKEN, NodeConfig
 from agent.node.systemd import Systemd

@@ -13,8 +13,8 @@ from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.definitions.lxc.model import LXC_DIR
-from agent.definitions.lxc.query import find_metadata
+from agent.guest_model.lxc.model import LXC_DIR
+from agent.guest_model.lxc.query import find_metadata
 from agent.monitoring.inventory.model import GuestUsage
 from agent.monitoring.inventory.node.host import PROC, measure_file_system, read_counters
 

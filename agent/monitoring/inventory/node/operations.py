@@ -8,7 +8,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.request_fields import Open
 from agent.core.scope import Scope
-from agent.definitions.keys import GuestKind, make_guest_key
+from agent.ownership.keys import GuestKind, make_guest_key
 from agent.guests.model import GuestName
 from agent.monitoring.inventory import runtime
 from agent.monitoring.inventory.model import GuestSettings, NetworkInterface, NodeUsage

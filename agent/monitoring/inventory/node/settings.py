@@ -10,7 +10,7 @@ from agent.core.caller import Role
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.process import run
-from agent.definitions.lxc.query import RESOLV_CONF
+from agent.guest_model.lxc.query import RESOLV_CONF
 from agent.monitoring.health.updates import APT_TIMEOUT, SIMULATE_UPGRADE_COMMAND
 
 LOCAL_TIME = Path("/etc/localtime")

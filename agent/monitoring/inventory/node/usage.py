@@ -7,8 +7,8 @@ from contextlib import suppress
 from functools import partial
 
 from agent.core.operation import Request
-from agent.definitions import query as definitions
-from agent.definitions.keys import definition_copy_path, make_guest_key, parse_guest_key
+from agent.ownership import query as definitions
+from agent.ownership.keys import definition_copy_path, make_guest_key, parse_guest_key
 from agent.monitoring.inventory import settings
 from agent.monitoring.inventory.background import Reading
 from agent.monitoring.inventory.model import (

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 from datetime import timedelta
 from typing import Any
 
-from agent.definitions.keys import make_guest_key
+from agent.ownership.keys import make_guest_key
 from agent.monitoring.overview.model import NodeReport, Overview, Problem
 from agent.monitoring.overview.problems.common import format_guest, get_section_value
 

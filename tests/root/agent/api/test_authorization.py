@@ -18,7 +18,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.caller import Role, current_caller
 from agent.core.errors import SlipwayError
-from agent.definitions.keys import make_guest_key
+from agent.ownership.keys import make_guest_key
 from agent.runtime.dispatch import router
 from tests.unit.agent.api.authentication.conftest import Accounts
 

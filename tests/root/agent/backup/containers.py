@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from agent.core.process import run
-from agent.definitions.lxc import config as lxc
-from agent.definitions.lxc import query
-from agent.definitions.lxc.model import (
+from agent.guest_model.lxc import config as lxc
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.model import (
     FIRST_ID,
     LXC_DIR,
     ContainerMetadata,

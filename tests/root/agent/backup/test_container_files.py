@@ -16,9 +16,9 @@ from agent.backup import executor, plan
 from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed
 from agent.core.process import run
-from agent.definitions.lxc import config as lxc
-from agent.definitions.lxc import query
-from agent.definitions.lxc.model import FIRST_ID, LXC_DIR, ContainerMetadata
+from agent.guest_model.lxc import config as lxc
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.model import FIRST_ID, LXC_DIR, ContainerMetadata
 from agent.guests.container import rootfs
 from agent.guests.container.plan import plan_create
 from agent.node import config, hypervisor

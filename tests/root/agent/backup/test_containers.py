@@ -14,9 +14,9 @@ from agent.backup.model import Retention
 from agent.backup.restore import executor as restoring
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.definitions.lxc import config as lxc
-from agent.definitions.lxc import query
-from agent.definitions.lxc.model import FIRST_ID, LXC_DIR, ContainerMetadata
+from agent.guest_model.lxc import config as lxc
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.model import FIRST_ID, LXC_DIR, ContainerMetadata
 from agent.node import config
 from agent.node.storage import Directory, LvmThin
 from tests.root.agent.backup.containers import disks, files, leftovers, mail, remove

@@ -15,8 +15,8 @@ from agent.cluster.pacemaker.corosync_conf import READER
 from agent.core import schema_version
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.definitions import ha_containers
-from agent.definitions.keys import definition_copy_path
+from agent.ownership import ha_containers
+from agent.ownership.keys import definition_copy_path
 from agent.node import config, hypervisor
 from agent.node.hypervisor import DomainDefinition
 from agent.node.storage import Zfs

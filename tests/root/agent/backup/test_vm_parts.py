@@ -17,10 +17,10 @@ from agent.backup.checksums import write_checksums
 from agent.cluster.pacemaker import corosync_conf
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.definitions.guest_model import firmware
-from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import OwnershipClaim, definition_copy_path
+from agent.guest_model import firmware
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import OwnershipClaim, definition_copy_path
 from agent.node import hypervisor
 from tests.root.agent.backup.vm_parts import (
     CONSOLE,

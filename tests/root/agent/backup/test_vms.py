@@ -15,7 +15,7 @@ from agent.backup import definition, executor, local_guests, plan, vms
 from agent.backup.model import list_all_backups
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.definitions.keys import OwnershipClaim
+from agent.ownership.keys import OwnershipClaim
 from agent.node import config
 from tests.unit.agent.backup.restores import restore_folder
 from tests.unit.agent.backup.vms import IMAGES, KEEP_ONE, LOADER, SETTINGS, images

@@ -8,7 +8,7 @@ import random
 import stat
 import struct
 
-from agent.definitions.lxc.model import FIRST_ID
+from agent.guest_model.lxc.model import FIRST_ID
 
 NAMES = (
     *(b"dev", b"dev", b"proc", b"tmp", b"sys", b"run", b"home", b".hidden", b"-rf", b"*", b"a b"),

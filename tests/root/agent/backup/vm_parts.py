@@ -9,8 +9,8 @@ from agent.backup import files as backup_files
 from agent.backup.checksums import CHECKSUM_FILE
 from agent.backup.model import Retention
 from agent.core.process import run
-from agent.definitions.guest_model import firmware
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model import firmware
+from agent.guest_model.vm import Vm
 from agent.node import config, hypervisor
 from tests.unit.agent.backup.vms import IMAGES, SETTINGS, images
 from tests.unit.agent.own_node import libvirt, own_folders

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import main
-from agent.definitions.lxc import query
-from agent.definitions.lxc.model import ContainerMetadata
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.model import ContainerMetadata
 from agent.node.storage import Directory
 
 RECORD = ContainerMetadata(

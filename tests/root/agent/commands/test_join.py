@@ -37,7 +37,7 @@ def test_a_failed_join_is_audited_without_its_token(events, monkeypatch, capsys)
         raise SlipwayError("the cluster refused the node")
 
     monkeypatch.setattr(join, "join", refuse)
-    monkeypatch.setattr("agent.definitions.name_conflicts.read_local_identities", dict)
+    monkeypatch.setattr("agent.ownership.name_conflicts.read_local_identities", dict)
     monkeypatch.setattr(links, "read_local_addresses", dict)
     monkeypatch.setattr(links, "resolve_link_addresses", lambda specs, *_: tuple(specs))
     assert main(("join", TOKEN, "--link", "192.0.2.2")) == 1

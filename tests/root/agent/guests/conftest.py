@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from agent.core import process
-from agent.definitions.lxc import query
+from agent.guest_model.lxc import query
 from agent.guests.templates.store import STORE_DIR as TEMPLATES
 from agent.node import config, hypervisor
 from tests.unit.agent.own_node import mount, own_folders

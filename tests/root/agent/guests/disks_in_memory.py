@@ -18,7 +18,7 @@ from typing import Any
 
 from agent.core import process
 from agent.core.process import sh
-from agent.definitions.lxc.model import LXC_DIR
+from agent.guest_model.lxc.model import LXC_DIR
 from agent.node import config
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from tests.accidents import BTRFS

@@ -12,7 +12,7 @@ import pytest
 
 from agent.__main__ import main
 from agent.backup.model import PARTIAL_SUFFIX
-from agent.definitions.lxc.model import LXC_DIR, ContainerMetadata
+from agent.guest_model.lxc.model import LXC_DIR, ContainerMetadata
 from tests.accidents.actions import Incident
 from tests.root.agent.guests.disks_in_memory import BTRFS, DATASET, POOL, STORAGES, new_node
 

@@ -6,9 +6,9 @@ import pytest
 
 from agent.core.files import write_atomically
 from agent.core.process import run
-from agent.definitions.lxc.query import describe_storage
-from agent.definitions.lxc.record import ContainerMetadata, with_disks
-from agent.definitions.query import HA_MARKER_DIR
+from agent.guest_model.lxc.query import describe_storage
+from agent.guest_model.lxc.record import ContainerMetadata, with_disks
+from agent.ownership.query import HA_MARKER_DIR
 from agent.guests.late_storages import start_guests_on_pool
 from agent.guests.shutdown import RESUME_DIR, UNIT
 from agent.lifecycle.first_boot.steps.storages import NetworkStorageStep

@@ -12,7 +12,7 @@ import pytest
 from agent.__main__ import main
 from agent.core import command_plan
 from agent.core.process import run
-from agent.definitions.lxc import query
+from agent.guest_model.lxc import query
 from agent.node import config, hypervisor
 from agent.node.storage import Directory
 from tests.accidents.chance import SEED, seconds

@@ -7,8 +7,8 @@ import pytest
 
 from agent.__main__ import dispatch
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
-from agent.definitions import owner
-from agent.definitions.lxc import query
+from agent.ownership import owner
+from agent.guest_model.lxc import query
 from agent.guests import operations, power
 from agent.guests.container import driver
 from agent.guests.container import operations as lifecycle

@@ -5,7 +5,7 @@ import pytest
 from agent.access.rights import pool_of, read_rights
 from agent.core.caller import Caller, Role
 from agent.core.errors import SlipwayError
-from agent.definitions.lxc.model import LXC_DIR
+from agent.guest_model.lxc.model import LXC_DIR
 from agent.guests.container import renaming
 from tests.root.agent.guests.disks_in_memory import STORAGES, new_node
 from tests.unit.agent.access.calls import call

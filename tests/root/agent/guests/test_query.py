@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.definitions.lxc.model import LXC_DIR, METADATA_FILE
+from agent.guest_model.lxc.model import LXC_DIR, METADATA_FILE
 from agent.guests import query
 from agent.guests.model import Guest
 from agent.node import hypervisor

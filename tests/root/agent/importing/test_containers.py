@@ -8,9 +8,9 @@ import pytest
 from agent.configuration import read_section
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.lxc import query
-from agent.definitions.lxc.model import FIRST_ID, LXC_DIR
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.model import FIRST_ID, LXC_DIR
 from agent.importing.operations import import_guest
 from agent.importing.request import ImportRequest
 from agent.network.firewall.section import SECTION as FIREWALL

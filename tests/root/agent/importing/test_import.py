@@ -13,10 +13,10 @@ from agent.__main__ import main
 from agent.configuration import read_section
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.definitions.guest_model import firmware
-from agent.definitions.guest_model.nics import list_nics
-from agent.definitions.guest_model.parts import DeviceKind
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model import firmware
+from agent.guest_model.nics import list_nics
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.vm import Vm
 from agent.importing.operations import import_guest
 from agent.importing.request import ImportRequest
 from agent.network.firewall.section import SECTION as FIREWALL

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from agent.core.errors import OperatorRequiredError
-from agent.definitions import archive, query
-from agent.definitions.keys import OwnershipClaim, definition_copy_path
-from agent.definitions.plan import DefinitionsState
-from agent.definitions.replication_records import ReplicationJob
+from agent.ownership import archive, query
+from agent.ownership.keys import OwnershipClaim, definition_copy_path
+from agent.ownership.plan import DefinitionsState
+from agent.ownership.replication_records import ReplicationJob
 from agent.ha.replication import ssh_keys
 from agent.lifecycle.membership import leaving
 from agent.lifecycle.membership.leaving import GuestStateBeforeLeave

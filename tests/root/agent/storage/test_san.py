@@ -18,10 +18,10 @@ from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.operation import Operation, Request
 from agent.core.process import run
 from agent.core.template import TEMPLATES
-from agent.definitions.disk_locations import is_shared
-from agent.definitions.guest_model.disks import list_disks, with_new_disk
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.guest_model.volume_record import SavedFile
+from agent.guest_model.disk_locations import is_shared
+from agent.guest_model.disks import list_disks, with_new_disk
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import SavedFile
 from agent.guests.vm.disks.activation import activate_for_vm
 from agent.guests.vm.snapshots.files import plan_fetch
 from agent.node import hypervisor

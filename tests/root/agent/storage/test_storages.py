@@ -16,7 +16,7 @@ from agent.core.command_plan import command
 from agent.core.errors import SlipwayError
 from agent.core.operation import apply_plan
 from agent.core.process import ProcessResult, run
-from agent.definitions.disk_locations import is_storage_used_by_vm, list_vm_disks
+from agent.guest_model.disk_locations import is_storage_used_by_vm, list_vm_disks
 from agent.node.storage import MOUNTS, Directory, Zfs, pool_xml
 from agent.storage import plan, reachability, registry, thin
 from agent.storage.images import UNITS, mount_unit_name

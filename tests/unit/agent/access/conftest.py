@@ -11,8 +11,8 @@ from agent.access import identity, operations, references
 from agent.access.identity import identify_account
 from agent.cluster import local_daemons
 from agent.core.operation import Request
-from agent.definitions import operations as definitions
-from agent.definitions import query
+from agent.ownership import operations as definitions
+from agent.ownership import query
 
 UNPRIVILEGED = "lxc.idmap = u 0 1000000 65536\nlxc.idmap = g 0 1000000 65536\n"
 # The groups of each account.

@@ -5,10 +5,10 @@ import pytest
 from agent.access import node_access
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
-from agent.definitions.guest_model.disks import list_disks
-from agent.definitions.guest_model.drives import DriveOptions
-from agent.definitions.guest_model.metadata import GuestMetadata, with_metadata
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.disks import list_disks
+from agent.guest_model.drives import DriveOptions
+from agent.guest_model.metadata import GuestMetadata, with_metadata
+from agent.guest_model.vm import Vm
 from agent.guests.vm.drives import with_owned_options
 
 DELEGATED = Caller("ann", Role.ADMINISTRATOR, is_delegated=True)

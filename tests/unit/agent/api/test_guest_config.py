@@ -7,9 +7,9 @@ import pytest
 from agent.api import guest_config, sizes
 from agent.api.errors import ApiError
 from agent.api.parameters import Numbered
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.metadata import read_metadata
-from agent.definitions.guest_model.spellings import read_spellings
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.metadata import read_metadata
+from agent.guest_model.spellings import read_spellings
 from agent.guests.metadata import MetadataRequest
 
 

@@ -9,8 +9,8 @@ import pytest
 
 from agent.backup import containers, plan
 from agent.backup.model import Backup
-from agent.definitions.lxc.model import ContainerMetadata
-from agent.definitions.lxc.volumes import make_volume_backend
+from agent.guest_model.lxc.model import ContainerMetadata
+from agent.guest_model.lxc.volumes import make_volume_backend
 from agent.guests.container.plan import ContainerState
 from agent.node.storage import LvmThin, Zfs
 

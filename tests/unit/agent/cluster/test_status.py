@@ -19,7 +19,7 @@ from agent.cluster.pacemaker.sbd import SbdState
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
 from agent.core.process import ProcessResult
-from agent.definitions import report
+from agent.ownership import report
 from agent.lifecycle.membership.operations import read_cluster_status
 from tests.places import DATA
 from tests.unit.agent.cluster.status_samples import HARDWARE, ON, RECORDED

@@ -12,9 +12,9 @@ from agent.commands.request_options import add_request_options, read_request
 from agent.core.errors import SlipwayError
 from agent.core.operation import Plan
 from agent.core.request_fields import Option, Restriction, find_declaration
-from agent.definitions.guest_model.device_change import DeviceChange
-from agent.definitions.guest_model.drives import Drive, DriveOptions
-from agent.definitions.guest_model.hardware_change import HardwareChange
+from agent.guest_model.device_change import DeviceChange
+from agent.guest_model.drives import Drive, DriveOptions
+from agent.guest_model.hardware_change import HardwareChange
 from agent.guests.container import model as container
 from agent.guests.vm import model
 from agent.runtime.dispatch import router

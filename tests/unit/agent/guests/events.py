@@ -6,9 +6,9 @@ from agent.backup import executor as backup
 from agent.backup.model import Retention
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
-from agent.definitions.disk_locations import list_vm_disks
-from agent.definitions.keys import parse_claims
-from agent.definitions.replication_records import (
+from agent.guest_model.disk_locations import list_vm_disks
+from agent.ownership.keys import parse_claims
+from agent.ownership.replication_records import (
     REPLICATION_JOBS,
     parse_replica_nodes,
     parse_replication_jobs,
@@ -16,7 +16,7 @@ from agent.definitions.replication_records import (
 from agent.ha import plan as ha
 from agent.ha.model import HaPlacement, HaResource
 from agent.ha.replication import plan
-from tests.unit.agent.definitions.world import digest
+from tests.unit.agent.ownership.world import digest
 from tests.unit.agent.guests.cluster_histories import KEEP, MACHINE, Years, disk
 from tests.unit.agent.guests.volumes import Volume
 

@@ -10,10 +10,10 @@ import pytest
 
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
-from agent.definitions import owner
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.keys import OwnershipClaim
-from agent.definitions.start_guard import write_claim
+from agent.ownership import owner
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import OwnershipClaim
+from agent.ownership.start_guard import write_claim
 from agent.guests import driver
 from agent.guests.container import operations
 from agent.guests.container.definition import plan_announce

@@ -9,7 +9,7 @@ import pytest
 from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import ProcessResult
-from agent.definitions.keys import OwnershipClaim
+from agent.ownership.keys import OwnershipClaim
 from agent.ha.model import HaResource
 from agent.ha.plan import (
     STOP_ORPHANS_PROPERTY,

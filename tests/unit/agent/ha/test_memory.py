@@ -7,7 +7,7 @@ import pytest
 
 from agent.cluster.pacemaker.guard import NO_MATCH
 from agent.core.process import run
-from agent.definitions.keys import definition_copy_path
+from agent.ownership.keys import definition_copy_path
 from agent.ha.memory import AUTOSET_OPTIONS, STRATEGY, plan_memory_update
 
 GIB = 1 << 30

@@ -11,7 +11,7 @@ from agent.cluster.pacemaker.guard import plan_target_role
 from agent.core.command_plan import format_plan
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import run
-from agent.definitions.keys import OwnershipClaim
+from agent.ownership.keys import OwnershipClaim
 from agent.ha.model import HaGroup, HaResource, parse_ha_resources
 from agent.ha.plan import (
     HaCandidate,

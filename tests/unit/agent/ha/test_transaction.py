@@ -5,7 +5,7 @@ import pytest
 from agent.core.command_plan import run_plan
 from agent.core.preconditions import PreconditionError
 from agent.core.process import ProcessResult
-from agent.definitions.keys import OwnershipClaim
+from agent.ownership.keys import OwnershipClaim
 from agent.ha.model import HaGroup
 from agent.ha.plan import HaCandidate, HaClusterState, plan_ha_add, plan_set_group
 

@@ -3,7 +3,7 @@
 import pytest
 
 from agent.core.process import run
-from agent.definitions.lxc import query
+from agent.guest_model.lxc import query
 from agent.node import config, hypervisor
 from agent.node.storage import Directory
 from tests.unit.agent.own_node import libvirt, own_folders, own_network

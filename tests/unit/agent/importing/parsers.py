@@ -4,7 +4,7 @@ import io
 from contextlib import suppress
 
 from agent.core.errors import SlipwayError
-from agent.definitions.guest_model.parts import DeviceKind
+from agent.guest_model.parts import DeviceKind
 from agent.importing import domain, firmware, ovf, proxmox_container, proxmox_vm, vmdk, vmx
 from agent.importing.streams import read_members
 from agent.importing.vma import VmaReader

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given, seed
 from hypothesis import strategies as st
 
-from agent.definitions.guest_model.cloud_init import read_cloud_init
-from agent.definitions.guest_model.metadata import read_metadata
+from agent.guest_model.cloud_init import read_cloud_init
+from agent.guest_model.metadata import read_metadata
 from agent.importing import ovf, proxmox_container, proxmox_vm, vmdk, vmx
 from agent.importing.model import SourceError
 from tests.foreign_guests import PROXMOX_CONTAINER, PROXMOX_VM, VMX, make_ovf, make_ovf_item

@@ -13,8 +13,8 @@ from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.operation import Request
 from agent.core.process import run
 from agent.core.wait import wait_until
-from agent.definitions.guest_model.nics import NicChange, with_nic, with_ovs_ports
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.nics import NicChange, with_nic, with_ovs_ports
+from agent.guest_model.vm import Vm
 from agent.guests import networking
 from agent.guests.vm.model import NicSettings
 from agent.guests.vm.settings import prepare_nic_edit

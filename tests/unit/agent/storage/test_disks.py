@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from agent.definitions.disk_locations import VmDisk, list_vm_disks
+from agent.guest_model.disk_locations import VmDisk, list_vm_disks
 from agent.node.storage import Zfs
 from agent.storage.model import Nfs, Storage
 from tests.unit.agent.domain_xml import machine

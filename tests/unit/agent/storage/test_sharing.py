@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from agent.core.errors import SlipwayError
-from agent.definitions.disk_dependencies import USERS
+from agent.ownership.disk_dependencies import USERS
 from agent.lifecycle.membership import operations
 from agent.storage import registry
 from agent.storage.entries import make_entry

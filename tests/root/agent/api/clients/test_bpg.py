@@ -11,8 +11,8 @@ import pytest
 from agent.api import volume_ids
 from agent.backup import local_guests
 from agent.core.process import run
-from agent.definitions.guest_model.cloud_init import read_cloud_init
-from agent.definitions.guest_model.vm import get_seed_path
+from agent.guest_model.cloud_init import read_cloud_init
+from agent.guest_model.vm import get_seed_path
 from agent.guests.operations import VmXmlRequest
 from agent.guests.vm.definition import read_vm
 from agent.guests.vm.host_devices import claim_devices

@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 import pytest
 
-from agent.definitions.guest_model.vm import get_seed_path
+from agent.guest_model.vm import get_seed_path
 from agent.guests.vm.definition import read_vm
 from agent.guests.vm.seed import write_seed
 from tests.root.agent.api.qemu.real_node import KEY, QEMU, VM

@@ -15,7 +15,7 @@ from agent.backup.job_model import BackupJob
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.core.caller import Caller, Role
 from agent.core.errors import CommandFailed, TransientError
-from agent.definitions.keys import definition_copy_path
+from agent.ownership.keys import definition_copy_path
 from agent.guests.numbers import table
 from agent.ha.replication import jobs
 from agent.monitoring.inventory import collection, settings

@@ -19,8 +19,8 @@ from agent.core import wait
 from agent.core.caller import Caller, Role
 from agent.core.command_plan import plan_call
 from agent.core.process import run
-from agent.definitions.lxc import query
-from agent.definitions.lxc.model import container_dir
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.model import container_dir
 from agent.guests import power
 from agent.guests.container import definition
 from agent.guests.numbers.holding import reserving_number

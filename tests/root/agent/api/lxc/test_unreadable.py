@@ -2,7 +2,7 @@
 
 import pytest
 
-from agent.definitions.lxc.model import LXC_DIR
+from agent.guest_model.lxc.model import LXC_DIR
 from tests.root.agent.api.storages.conftest import node  # noqa: F401
 
 pytestmark = pytest.mark.usefixtures("node")

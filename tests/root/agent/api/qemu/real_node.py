@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from agent.core.process import run
-from agent.definitions.lxc import query as containers
+from agent.guest_model.lxc import query as containers
 from agent.node import hypervisor
 from agent.storage.images import POOL_PATH
 from tests.places import TOP

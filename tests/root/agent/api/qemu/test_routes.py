@@ -9,8 +9,8 @@ from agent.api.firewall import nics
 from agent.configuration import read_section
 from agent.core.caller import Caller, Role
 from agent.core.process import run
-from agent.definitions.guest_model.cloud_init import read_cloud_init
-from agent.definitions.keys import definition_copy_path
+from agent.guest_model.cloud_init import read_cloud_init
+from agent.ownership.keys import definition_copy_path
 from agent.guests.images.store import list_images
 from agent.guests.vm import definition, interaction, live, operations
 from agent.guests.vm.model import SetRequest

@@ -11,16 +11,16 @@ from agent.access import operations as access
 from agent.access.identity import identify_account
 from agent.core.caller import Role
 from agent.core.process import run
-from agent.definitions.lxc import config as lxc
-from agent.definitions.lxc import query
-from agent.definitions.lxc.model import (
+from agent.guest_model.lxc import config as lxc
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.model import (
     FIRST_ID,
     LXC_DIR,
     ContainerMetadata,
     ContainerNetwork,
     ContainerSpec,
 )
-from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.guests.templates import free_space
 from agent.node import config, hypervisor
 from agent.node.hypervisor import Pool

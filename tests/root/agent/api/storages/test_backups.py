@@ -20,9 +20,9 @@ from agent.backup.section import read_jobs
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.lxc.model import LXC_DIR
-from agent.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.lxc.model import LXC_DIR
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.monitoring.inventory.offers import read_offer
 from agent.runtime.dispatch.router import call
 from tests.root.agent.api.storages.backups import DUMP, restore

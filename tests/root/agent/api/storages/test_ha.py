@@ -10,8 +10,8 @@ import pytest
 from agent.api.ha import state
 from agent.core.files import write_atomically
 from agent.core.operation import Plan
-from agent.definitions.keys import OwnershipClaim
-from agent.definitions.query import HA_MARKER_DIR, list_ha_markers
+from agent.ownership.keys import OwnershipClaim
+from agent.ownership.query import HA_MARKER_DIR, list_ha_markers
 from agent.ha import failed_starts, operations, plan, query
 from agent.ha.model import HaOverview, HaResource, _shown
 from agent.ha.placement import operations as placement

@@ -16,11 +16,11 @@ from agent.backup.repository.query import list_repositories
 from agent.backup.transfer import running
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.definitions.guest_model import disks
-from agent.definitions.guest_model.drives import list_drives
-from agent.definitions.guest_model.excluded_disks import list_excluded_disks, with_exclusion
-from agent.definitions.guest_model.isolation import isolate
-from agent.definitions.guest_model.volume_record import read_volume_record
+from agent.guest_model import disks
+from agent.guest_model.drives import list_drives
+from agent.guest_model.excluded_disks import list_excluded_disks, with_exclusion
+from agent.guest_model.isolation import isolate
+from agent.guest_model.volume_record import read_volume_record
 from agent.guests.vm.disks.model import SetDiskRequest
 from agent.guests.vm.disks.operations import change_disk
 from agent.node import hypervisor

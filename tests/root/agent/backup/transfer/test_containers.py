@@ -10,7 +10,7 @@ import pytest
 from agent.backup import boot_test as restore_test
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.definitions.lxc.model import LXC_DIR
+from agent.guest_model.lxc.model import LXC_DIR
 from agent.node import config
 from tests.root.agent.backup import containers as folders
 from tests.unit.agent.backup.transfer.guests import (

@@ -19,7 +19,7 @@ from agent.backup.settings import save_settings
 from agent.configuration import paths, read_section
 from agent.core.files import write_atomically
 from agent.core.process import run
-from agent.definitions.guest_model.container import ContainerConfig
+from agent.guest_model.container import ContainerConfig
 from agent.guests.metadata import MetadataRequest
 from agent.monitoring.overview.model import NodeReport, Overview
 from agent.monitoring.overview.problems import find_problems

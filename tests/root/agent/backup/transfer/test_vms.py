@@ -12,7 +12,7 @@ from agent.backup.transfer import mounts, running, saving
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.wait import wait_until
-from agent.definitions.guest_model import firmware
+from agent.guest_model import firmware
 from agent.node import hypervisor
 from tests.restic_files import write_lock
 from tests.root.agent.backup.vm_parts import CONSOLE, DRIVE, STATE, TPM, read_vm

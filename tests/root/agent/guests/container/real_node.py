@@ -14,7 +14,7 @@ from pathlib import Path
 
 from agent.__main__ import main
 from agent.core.process import run
-from agent.definitions.lxc import config as lxc
+from agent.guest_model.lxc import config as lxc
 from agent.guests.templates.store import STORE_DIR
 from agent.node import config
 from agent.node.storage import MOUNTS, Directory

@@ -16,7 +16,7 @@ from agent.core.caller import Caller, Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.core.wait import wait_until
-from agent.definitions.lxc.model import FIRST_ID, container_dir
+from agent.guest_model.lxc.model import FIRST_ID, container_dir
 from agent.guests.container.grants import GRANTED
 from agent.node import hypervisor
 from agent.storage.mounts import read_mount_sources

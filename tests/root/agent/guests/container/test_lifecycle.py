@@ -12,10 +12,10 @@ from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed
 from agent.core.files import write_atomically
 from agent.core.process import run
-from agent.definitions import owner
-from agent.definitions.keys import definition_copy_path
-from agent.definitions.lxc import query
-from agent.definitions.lxc.model import FIRST_ID, container_dir
+from agent.ownership import owner
+from agent.ownership.keys import definition_copy_path
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.model import FIRST_ID, container_dir
 from agent.guests.container import attachment
 from agent.guests.container.copying import plan_file_copy
 from agent.monitoring.inventory.contents.query import list_items

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from agent.definitions.lxc import query
+from agent.guest_model.lxc import query
 from agent.node import hypervisor
 from tests.root.agent.guests.container.real_node import (
     DISKS,

@@ -7,7 +7,7 @@ import pytest
 from agent.__main__ import main
 from agent.backup import schedule
 from agent.core.process import run
-from agent.definitions.lxc import query
+from agent.guest_model.lxc import query
 from agent.guests.numbers import local
 from agent.node import hypervisor
 from agent.node.storage import Directory

@@ -10,7 +10,7 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.wait import Backoff
-from agent.definitions.lxc.model import container_dir
+from agent.guest_model.lxc.model import container_dir
 from agent.guests import shutdown
 from agent.guests.driver import load_driver
 from agent.guests.settings import events, kept

@@ -7,8 +7,8 @@ import pytest
 
 from agent.core.files import write_atomically
 from agent.core.process import run
-from agent.definitions.identity import identify
-from agent.definitions.names import is_on_this_node
+from agent.ownership.identity import identify
+from agent.ownership.names import is_on_this_node
 from agent.guests.settings import kept
 from agent.guests.settings.events import keeping_settings
 from agent.storage.images import POOL_PATH

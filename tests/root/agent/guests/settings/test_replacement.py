@@ -11,11 +11,11 @@ from agent.backup.replacement import containers, vms
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.progress import listening
-from agent.definitions.guest_model.disks import list_disks
-from agent.definitions.guest_model.nics import list_nics
-from agent.definitions.guest_model.volume_record import read_volume_record
-from agent.definitions.lxc.nics import parse_nics
-from agent.definitions.unfinished import list_notes
+from agent.guest_model.disks import list_disks
+from agent.guest_model.nics import list_nics
+from agent.guest_model.volume_record import read_volume_record
+from agent.guest_model.lxc.nics import parse_nics
+from agent.ownership.unfinished import list_notes
 from agent.guests.container.definition import read_container
 from agent.guests.vm.definition import read_vm
 from agent.guests.vm.disks.orphans import delete_orphan

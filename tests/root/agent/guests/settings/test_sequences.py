@@ -7,7 +7,7 @@ from itertools import count
 import pytest
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.definitions.keys import parse_guest_key
+from agent.ownership.keys import parse_guest_key
 from agent.guests import changes, registration
 from agent.ha.model import HaResource
 from tests.root.agent.guests.settings import guests

@@ -9,7 +9,7 @@ import pytest
 
 from agent.__main__ import main
 from agent.core.process import run
-from agent.definitions.lxc import query as containers
+from agent.guest_model.lxc import query as containers
 from agent.node import config, hypervisor
 from agent.node.storage import Directory
 from tests.places import TOP

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from agent.core.process import run
-from agent.definitions.guest_model.cloud_init import CloudInit, render_seed
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.cloud_init import CloudInit, render_seed
+from agent.guest_model.vm import Vm
 from tests.unit.agent.own_node import mount, own_folders, own_network
 
 ONE, TWO = (f"11111111-2222-4333-8444-55555555555{n}" for n in (1, 2))

@@ -11,8 +11,8 @@ from agent.__main__ import main
 from agent.backup.definition import list_saved_disks
 from agent.core.operation import load_operations
 from agent.core.process import run
-from agent.definitions.guest_model.host_devices import SHARES_FOLDER
-from agent.definitions.guest_model.vm import Vm, get_seed_path
+from agent.guest_model.host_devices import SHARES_FOLDER
+from agent.guest_model.vm import Vm, get_seed_path
 from agent.guests.vm.host_devices import reconcile_addresses
 from agent.guests.vm.operations import VmQuery
 from agent.storage.mounts import read_mount_sources

@@ -5,8 +5,8 @@ from itertools import count
 import pytest
 
 from agent.core.process import run
-from agent.definitions import unfinished
-from agent.definitions.unfinished import list_notes
+from agent.ownership import unfinished
+from agent.ownership.unfinished import list_notes
 from agent.node import hypervisor
 from agent.service.reconcile.unfinished import reconcile_unfinished
 from tests.accidents.tools import Accident, slipway

@@ -13,9 +13,9 @@ from agent.__main__ import dispatch
 from agent.core.errors import SlipwayError
 from agent.core.process import ENVIRONMENT, run
 from agent.core.template import TEMPLATES
-from agent.definitions import start_guard
-from agent.definitions.lxc import query as containers
-from agent.definitions.replication_records import parse_replica_nodes
+from agent.ownership import start_guard
+from agent.guest_model.lxc import query as containers
+from agent.ownership.replication_records import parse_replica_nodes
 from agent.guests.containers.zfs import ZfsVolumes
 from agent.ha import plan as ha_plan
 from agent.ha import query as ha

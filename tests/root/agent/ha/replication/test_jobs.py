@@ -18,10 +18,10 @@ from agent.core import process
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
-from agent.definitions.keys import definition_copy_path
-from agent.definitions.lxc.model import ContainerDisk, ContainerMetadata
-from agent.definitions.lxc.record import with_disks
-from agent.definitions.replication_records import (
+from agent.ownership.keys import definition_copy_path
+from agent.guest_model.lxc.model import ContainerDisk, ContainerMetadata
+from agent.guest_model.lxc.record import with_disks
+from agent.ownership.replication_records import (
     Divergence,
     parse_replication_outcomes,
     plan_divergence_record,

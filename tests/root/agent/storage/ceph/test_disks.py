@@ -9,7 +9,7 @@ import pytest
 
 from agent.core.errors import OperatorRequiredError, SlipwayError
 from agent.core.process import run
-from agent.definitions import disk_dependencies
+from agent.ownership import disk_dependencies
 from agent.node import ceph as node_ceph
 from agent.node.disk import execute
 from agent.node.disk import query as disk_query

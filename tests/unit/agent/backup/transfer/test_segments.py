@@ -11,7 +11,7 @@ from agent.backup.transfer.disks import SavedDisk
 from agent.backup.transfer.layout import SEGMENT_BYTES, DiskLayout
 from agent.backup.transfer.segments import HOLE, stamp_changed
 from agent.backup.transfer.tracking import DAY_NANOSECONDS, DiskState, Tracking
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.vm import Vm
 
 SIZE = 4 * SEGMENT_BYTES
 

@@ -12,8 +12,8 @@ import pytest
 from agent.core.command_plan import Command, command, format_plan, run_plan
 from agent.core.errors import CommandFailed, ContainerError
 from agent.core.sizes import parse_size
-from agent.definitions.lxc import config
-from agent.definitions.lxc.model import (
+from agent.guest_model.lxc import config
+from agent.guest_model.lxc.model import (
     ContainerMetadata,
     ContainerNetwork,
     ContainerSpec,
@@ -23,7 +23,7 @@ from agent.definitions.lxc.model import (
     parse_cores,
     parse_gateways,
 )
-from agent.definitions.lxc.volumes import VolumeBackend, make_volume_backend
+from agent.guest_model.lxc.volumes import VolumeBackend, make_volume_backend
 from agent.guests.container import plan, rootfs
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 

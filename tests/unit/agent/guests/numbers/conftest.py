@@ -12,8 +12,8 @@ from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.core.operation import Request
-from agent.definitions import owner
-from agent.definitions.keys import CLAIMS, OwnershipClaim
+from agent.ownership import owner
+from agent.ownership.keys import CLAIMS, OwnershipClaim
 from agent.guests.numbers import holding, local, table
 from agent.guests.numbers.operations import list_guest_numbers
 from agent.runtime.dispatch import router

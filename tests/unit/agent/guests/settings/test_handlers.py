@@ -7,8 +7,8 @@ from pathlib import Path
 from agent.cluster import local_daemons
 from agent.cluster.store import registry
 from agent.configuration.model import load_sections
-from agent.definitions.handler import load_handlers
-from agent.definitions.identity import GuestId
+from agent.ownership.handler import load_handlers
+from agent.ownership.identity import GuestId
 from agent.guests.settings import kept
 
 COVERED = {name for each in load_handlers() for name in each.covers}

@@ -7,18 +7,18 @@ import json
 import pytest
 
 from agent.core.errors import SlipwayError
-from agent.definitions.guest_model.cloud_init import (
+from agent.guest_model.cloud_init import (
     CloudInit,
     read_cloud_init,
     render_seed,
     with_cloud_init,
 )
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.hardware import read_hardware
-from agent.definitions.guest_model.hardware_change import HardwareChange, with_hardware
-from agent.definitions.guest_model.metadata import GuestMetadata, read_metadata, with_metadata
-from agent.definitions.guest_model.spellings import read_spellings
-from agent.definitions.guest_model.vm import Vm, get_seed_path
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.hardware import read_hardware
+from agent.guest_model.hardware_change import HardwareChange, with_hardware
+from agent.guest_model.metadata import GuestMetadata, read_metadata, with_metadata
+from agent.guest_model.spellings import read_spellings
+from agent.guest_model.vm import Vm, get_seed_path
 from agent.guests import start_order
 from agent.guests.metadata import MetadataRequest
 from agent.guests.vm import cloud_init

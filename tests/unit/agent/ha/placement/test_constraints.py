@@ -10,7 +10,7 @@ from agent.core import process
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.definitions.keys import OwnershipClaim
+from agent.ownership.keys import OwnershipClaim
 from agent.ha import resource_xml
 from agent.ha.model import HaGroup
 from agent.ha.placement import constraints, enforcement, state

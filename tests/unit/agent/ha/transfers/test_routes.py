@@ -6,7 +6,7 @@ import pytest
 from pydantic import ValidationError
 
 from agent.cluster.network import firewall
-from agent.definitions.keys import OwnershipClaim
+from agent.ownership.keys import OwnershipClaim
 from agent.ha.replication.plan import GuestDisks, plan_send
 from agent.ha.transfers import query
 from agent.ha.transfers.model import Route, TransfersConfig

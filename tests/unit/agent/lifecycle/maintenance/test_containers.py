@@ -10,8 +10,8 @@ import pytest
 from agent.cluster.network.csync2 import COPIES
 from agent.core.errors import SlipwayError
 from agent.core.wait import wait_until
-from agent.definitions.keys import hash_definition, parse_claims
-from agent.definitions.replication_records import ReplicationOutcome, select_outcome_record
+from agent.ownership.keys import hash_definition, parse_claims
+from agent.ownership.replication_records import ReplicationOutcome, select_outcome_record
 from agent.lifecycle.maintenance import containers
 from tests.unit.agent.cluster.shared import Memory
 

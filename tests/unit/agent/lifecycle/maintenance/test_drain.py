@@ -17,9 +17,9 @@ from agent.core.errors import SlipwayError
 from agent.core.obstacle import ProblemWithRemedy
 from agent.core.process import ProcessResult
 from agent.core.wait import Backoff
-from agent.definitions.keys import OwnershipClaim
-from agent.definitions.replication_records import ReplicationOutcome, select_outcome_record
-from agent.definitions.unavailable_nodes import parse_unavailable_nodes
+from agent.ownership.keys import OwnershipClaim
+from agent.ownership.replication_records import ReplicationOutcome, select_outcome_record
+from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.guests import shutdown
 from agent.guests.vm.migration.plan import (
     MIGRATION_TIMEOUT_SECONDS,

@@ -12,7 +12,7 @@ import pytest
 
 from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.core.errors import SlipwayError
-from agent.definitions.replication_records import REPLICATION_JOBS, ReplicationJob
+from agent.ownership.replication_records import REPLICATION_JOBS, ReplicationJob
 from agent.lifecycle.first_boot import status
 from agent.lifecycle.maintenance.model import MaintenanceRecord
 from agent.lifecycle.upgrade import steps

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from agent.core.errors import SlipwayError
-from agent.definitions.guest_model.container import ContainerConfig
-from agent.definitions.guest_model.vm import Vm
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.vm import Vm
 from agent.guests.container import nics
 from agent.guests.container.migration.arrival import choose_disks
 from agent.guests.vm.model import NicSettings

@@ -4,8 +4,8 @@ import pytest
 
 from agent.core.command_plan import command, run_plan
 from agent.core.process import run
-from agent.definitions.copies import write_copy
-from agent.definitions.keys import definition_copy_path
+from agent.ownership.copies import write_copy
+from agent.ownership.keys import definition_copy_path
 from agent.guests.vm.definition import read_vm
 from agent.guests.vm.disks import live, move
 from agent.guests.vm.disks.ownership import plan_delete_volumes

@@ -12,7 +12,7 @@ from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.command_plan import run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
-from agent.definitions.keys import OwnershipClaim
+from agent.ownership.keys import OwnershipClaim
 from agent.guests.vm.migration import allocation, executor, offline, plan, query
 from agent.node import hypervisor
 from agent.storage.images import POOL_PATH

@@ -10,10 +10,10 @@ from agent.core.command_plan import plan_call, run_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.template import TEMPLATES
-from agent.definitions.copies import write_copy
-from agent.definitions.guest_model import firmware
-from agent.definitions.guest_model.volume_record import read_volume_record
-from agent.definitions.keys import definition_copy_path
+from agent.ownership.copies import write_copy
+from agent.guest_model import firmware
+from agent.guest_model.volume_record import read_volume_record
+from agent.ownership.keys import definition_copy_path
 from agent.guests.vm import definition
 from agent.guests.vm.definition import read_vm
 from agent.guests.vm.disks import checks

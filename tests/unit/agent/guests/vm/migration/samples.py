@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from agent.cluster.pacemaker.crm_mon import NodeState
-from agent.definitions.disk_locations import VmDisk
-from agent.definitions.keys import OwnershipClaim
+from agent.guest_model.disk_locations import VmDisk
+from agent.ownership.keys import OwnershipClaim
 from agent.guests.vm.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.node.hypervisor import Volume
 

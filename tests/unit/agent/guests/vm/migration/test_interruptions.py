@@ -16,8 +16,8 @@ from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.cancellation import Cancelled
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import ProcessResult
-from agent.definitions.disk_locations import VmDisk
-from agent.definitions.keys import OwnershipClaim
+from agent.guest_model.disk_locations import VmDisk
+from agent.ownership.keys import OwnershipClaim
 from agent.guests.vm.migration import allocation, executor, interrupted, plan
 from agent.guests.vm.migration.channel import Channel
 from agent.guests.vm.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget

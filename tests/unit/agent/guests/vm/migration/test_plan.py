@@ -9,9 +9,9 @@ import pytest
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.guest_model.volume_record import SavedFile, Snapshot, with_snapshot
-from agent.definitions.keys import OwnershipClaim
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import SavedFile, Snapshot, with_snapshot
+from agent.ownership.keys import OwnershipClaim
 from agent.guests.vm.migration import offline
 from agent.guests.vm.migration.plan import (
     MigratingGuest,

@@ -7,8 +7,8 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.core.operation import Plan
-from agent.definitions.guest_model.vm import Vm
-from agent.definitions.replication_records import ReplicationJob
+from agent.guest_model.vm import Vm
+from agent.ownership.replication_records import ReplicationJob
 from agent.guests import registration
 from agent.guests.vm.definition import VmState
 from agent.guests.vm.disks import ha

@@ -10,7 +10,7 @@ import pytest
 
 from agent.core.process import run
 from agent.core.template import TEMPLATES
-from agent.definitions.guest_model.disks import list_disks
+from agent.guest_model.disks import list_disks
 from agent.guests.vm.definition import read_vm
 from agent.node import config, hypervisor
 from agent.node.storage import MOUNTS, Directory

@@ -1,0 +1,203 @@
+"""Finds the guests that depend on a disk, volume or file, before it is erased or deleted.
+
+The whole storage stack counts. A guest depends on its disk image and the backing files, on the file
+system and volume that store them, and on every underlying disk.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import cache, cached_property
+from pathlib import Path
+
+from agent.cluster.network.csync2 import COPIES
+from agent.core.errors import SlipwayError
+from agent.ownership import query as definitions
+from agent.guest_model.disk_locations import is_storage_used_by_vm
+from agent.guest_model.images import read_backing_chain
+from agent.guest_model.vm import DRIVES, Vm
+from agent.guest_model.volume_record import (
+    RECORD,
+    list_recorded_sources,
+    read_volume_record,
+    without_volume_record,
+)
+from agent.ownership.keys import SUFFIXES, definition_copy_path, format_guest_key, parse_guest_key
+from agent.guest_model.lxc import query as containers_query
+from agent.guest_model.lxc.model import ContainerDisk
+from agent.guest_model.lxc.record import parse_metadata
+from agent.guest_model.lxc.volumes import ContainerVolumes
+from agent.node import hypervisor
+from agent.node.disk.block_stack import BlockStack, canonical_name
+from agent.storage.model import Storage
+from agent.storage.mounts import get_mount_name
+from agent.storage.reachability import is_dead_share, make_no_server_error
+from agent.storage.sources import DeviceSource, is_stored_on
+from agent.storage.users import StorageUsers
+
+
+def check_unused_by_guests(place: str | Path, *, but: str = "") -> None:
+    """Raise SlipwayError, naming the guests, if any guest except `but` depends on the path.
+
+    `but` is a guest key. Raises TransientError if libvirt cannot be queried.
+    """
+    needed = list_dependent_guests(place, but=but)
+    if needed:
+        raise SlipwayError(
+            f"it is in use by these guests: {', '.join(needed)}",
+            where=str(place),
+            hint="move their disks, or remove the guests, first",
+        )
+
+
+def list_dependent_guests(place: str | Path, *, but: str = "") -> tuple[str, ...]:
+    """Return the display names of all guests, running or not, with a disk stored on the path."""
+    return DiskUsers().list_users(DeviceSource(str(place)), but=but)
+
+
+class DiskUsers:
+    """What each guest depends on. It is read once, so one instance is a snapshot in time."""
+
+    def __init__(self) -> None:
+        self._is_dead = cache(is_dead_share)
+
+    def list_users(self, source: DeviceSource, *, but: str = "") -> tuple[str, ...]:
+        """Return the display names of the guests that depend on a path or a disk on a server."""
+        if source.protocol:
+            users = self._on_servers.get((source.protocol, source.name), set())
+        elif self._is_dead(share := get_mount_name(source.path)):
+            raise make_no_server_error(share)
+        else:
+            users = self._on_node.get(canonical_name(source.path), set())
+        return tuple(sorted(map(format_guest_key, users - {but})))
+
+    @cached_property
+    def _on_node(self) -> dict[str, set[str]]:
+        stack, users = BlockStack(), defaultdict(set)
+        for key, disk, is_raw in _disks():
+            if self._is_dead(share := get_mount_name(disk)):
+                if is_raw:
+                    continue
+                hint = f"An image of {format_guest_key(key)} there may be based on other disks."
+                raise make_no_server_error(share, hint)
+            for place in (below for each in _with_bases(disk) for below in stack.below(each)):
+                users[place].add(key)
+        return users
+
+    @cached_property
+    def _on_servers(self) -> dict[tuple[str, str], set[str]]:
+        users = defaultdict(set)
+        for key, vm in read_vms():
+            for source in _list_sources(vm):
+                users[source.protocol, source.name].add(key)
+        return users
+
+
+def list_vm_sources(mentioning: str = "") -> list[DeviceSource]:
+    """Return the sources that the VMs of all members name, whether this node has them or not."""
+    return [source for _, vm in read_vms(mentioning) for source in _list_sources(vm)]
+
+
+def list_vms_on_storage(name: str, storage: Storage) -> list[str]:
+    """Return the VMs of all members that have a disk on a configured storage."""
+    return sorted(
+        {
+            parse_guest_key(key)[1]
+            for key, vm in read_vms()
+            if any(is_stored_on(name, storage, source) for source in _list_sources(vm))
+        }
+    )
+
+
+def _list_sources(vm: Vm) -> list[DeviceSource]:
+    sources = [part.source for part in vm.parts_of(*DRIVES) if part.source]
+    # One VM's damaged record must not block the changes of all others.
+    with suppress(SlipwayError):
+        sources += list_recorded_sources(vm)
+        record = read_volume_record(vm)
+        sources += [link.base for link in record.links if link.disk in sources]
+        sources += [medium for snapshot in record.snapshots for medium in snapshot.media]
+    return sources
+
+
+def read_vms(mentioning: str = "") -> Iterator[tuple[str, Vm]]:
+    """Yield the key and the definitions of every VM known to this node whose XML has a text."""
+    return ((key, Vm(xml)) for key, xml in _read_vm_texts() if mentioning in xml)
+
+
+def _read_vm_texts() -> Iterator[tuple[str, str]]:
+    known, copies = hypervisor.list_domain_definitions(), definitions.read_copy_digests()
+    for one in known:
+        key, xml = f"vm-{one.name}", one.xml
+        # A running VM may get other disks at its next start.
+        stored = hypervisor.read_definition(one.name, stored=True) if one.active else None
+        if one.active and (stored or key in copies) and f"urn:slipway:{RECORD}" in xml:
+            # Its live definition has the record from its start.
+            xml = without_volume_record(Vm(xml)).xml
+        yield from ((key, text) for text in (xml, stored) if text)
+    # Pacemaker starts VMs from copies, so libvirt knows them only while they run.
+    stopped = {f"vm-{one.name}" for one in known if not one.active}
+    for key in copies:
+        if parse_guest_key(key)[0] == "vm" and key not in stopped:
+            yield key, definition_copy_path(key).read_text()
+
+
+def _disks() -> Iterator[tuple[str, str, bool]]:
+    """Yield the guest key and path of every disk known to this node, and whether it is raw."""
+    for key, source in {(key, x) for key, vm in read_vms() for x in _list_sources(vm)}:
+        if path := resolve_disk_path(str(source)):
+            yield key, path, source.format == "raw"
+    for name, each in list_container_disks():
+        volume = ContainerVolumes(each.storage)[each.name_for(name)]
+        yield f"container-{name}", volume.location, True
+
+
+def list_container_disks() -> Iterator[tuple[str, ContainerDisk]]:
+    """Yield the disks of this node's containers. An HA-managed one's copy may name more."""
+    for name in containers_query.list_containers():
+        own = containers_query.find_metadata(name, containers_query.read_configuration(name))
+        yield from ((name, disk) for disk in own.disks)
+    for key in definitions.list_ha_markers():
+        (kind, name), copy = parse_guest_key(key), definition_copy_path(key)
+        if kind == "container" and copy.exists() and (record := parse_metadata(copy.read_text())):
+            yield from ((name, disk) for disk in record.disks)
+
+
+def list_foreign_container_disks() -> Iterator[tuple[str, ContainerDisk]]:
+    """Yield the shared disks of other members' containers. Their copies may be outdated."""
+    own = set(containers_query.list_containers())
+    for copy in sorted(COPIES.glob(f"container-*{SUFFIXES['container']}")):
+        name = parse_guest_key(copy.stem)[1]
+        # One container's damaged or deleted copy must not hide the disks of all others.
+        with suppress(SlipwayError, FileNotFoundError):
+            if name not in own and (record := parse_metadata(copy.read_text())):
+                yield from ((name, disk) for disk in record.disks if disk.is_shared)
+
+
+def list_containers_on_storage(name: str, storage: Storage) -> list[str]:
+    """Return this node's containers with a disk on a configured storage, even an inactive one."""
+    wanted = containers_query.describe_storage(name, storage)
+    return sorted({owner for owner, disk in list_container_disks() if disk.storage == wanted})
+
+
+def resolve_disk_path(place: str) -> str:
+    """Resolve a path or POOL/VOLUME to a path; empty if libvirt does not find the volume."""
+    if place.startswith("/"):
+        return place
+    # A network disk may have any name, or none.
+    pool, _, volume = place.partition("/")
+    return volume and hypervisor.find_volume_path(pool, volume)
+
+
+def _with_bases(disk: str) -> Iterator[str]:
+    """Yield a disk and its backing files."""
+    yield disk
+    if Path(disk).is_file():
+        yield from (source.path for source in read_backing_chain(disk) if source.path)
+
+
+USERS = StorageUsers(
+    check_unused_by_guests, list_vms_on_storage, list_containers_on_storage, is_storage_used_by_vm
+)

@@ -1,0 +1,292 @@
+"""Reads a member's guest definitions, copies and active guests."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from agent.cluster.names import local_node_name
+from agent.cluster.network.csync2 import COPIES
+from agent.cluster.pacemaker import corosync_conf, crm_mon
+from agent.cluster.pacemaker.cib import Cib, read_section
+from agent.core.errors import TransientError
+from agent.core.process import run
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.document import InvalidDefinitionError
+from agent.guest_model.vm import Vm
+from agent.ownership.keys import (
+    SUFFIXES,
+    OwnershipClaim,
+    definition_copy_path,
+    hash_definition,
+    make_guest_key,
+    parse_claims,
+    parse_guest_key,
+    read_claim_records,
+)
+from agent.ownership.limits import select_fitting
+from agent.guest_model.lxc.model import LXC_DIR as LXC
+from agent.ownership.mixed_versions import find_old_members, parse_copy_requests, read_receipts
+from agent.ownership.plan import DefinitionsState
+from agent.ownership.sealing import DefinitionCipher
+from agent.ownership.unfinished import list_notes
+from agent.node import hypervisor
+
+# libvirt stores persistent definitions here.
+LIBVIRT_DEFINITIONS_DIR = Path("/etc/libvirt/qemu")
+# Holds a marker file for each HA-managed guest that this node owns.
+HA_MARKER_DIR = Path("/var/lib/slipway/under-ha")
+# Pacemaker replaces this file at every change of the cluster configuration.
+TIMEOUT_SECONDS = 120
+
+
+def read_inodes_and_mtimes(paths: Iterable[Path]) -> tuple[tuple[int, int] | None, ...]:
+    """Return the inode and modification time of each path, in order to detect changes."""
+    return tuple(_stamp(path) for path in paths)
+
+
+def _stamp(path: Path) -> tuple[int, int] | None:
+    try:
+        found = path.stat()
+    except FileNotFoundError:
+        return None
+    return found.st_ino, found.st_mtime_ns
+
+
+def read_local_definitions(
+    libvirt: Path = LIBVIRT_DEFINITIONS_DIR, lxc: Path = LXC
+) -> dict[str, str]:
+    """Return the text of every local definition, in the form that members share, by guest key."""
+    vms: dict[str, Path] = {make_guest_key("vm", path.stem): path for path in libvirt.glob("*.xml")}
+    containers = {
+        make_guest_key("container", path.parent.name): path for path in lxc.glob("*/config")
+    }
+    found = {name: _keeping_tpm(path.read_text()) for name, path in vms.items()}
+    return found | {name: path.read_text() for name, path in containers.items()}
+
+
+def list_lxc_names() -> list[str]:
+    """Return the names of all containers that LXC has a configuration for."""
+    return sorted(path.parent.name for path in LXC.glob("*/config"))
+
+
+def read_local_definition(key: str) -> str | None:
+    """Return the text of one local definition, in the form that members share."""
+    kind, name = parse_guest_key(key)
+    try:
+        if kind == "vm":
+            return _keeping_tpm((LIBVIRT_DEFINITIONS_DIR / f"{name}.xml").read_text())
+        return (LXC / name / "config").read_text()
+    except FileNotFoundError:
+        return None
+
+
+def read_known_definition(
+    key: str, claim: OwnershipClaim | None, cipher: DefinitionCipher
+) -> str | None:
+    """Return the definition of any member's guest: from its claim, or else this node's copy.
+
+    A guest without a claim is one of this node.
+    """
+    if claim is None:
+        return read_local_definition(key)
+    with suppress(FileNotFoundError):
+        return cipher.open(key, claim) or definition_copy_path(key).read_text()
+    return None
+
+
+def _keeping_tpm(xml: str) -> str:
+    """Pacemaker starts a copy as a transient domain, whose TPM state libvirt would delete."""
+    with suppress(InvalidDefinitionError):
+        return Vm(xml).with_persistent_tpm().xml if "<tpm" in xml else xml
+    return xml
+
+
+def read_copy_digests(folder: Path = COPIES) -> dict[str, str]:
+    """Return the digest of every copy, by guest key."""
+    paths = [path for suffix in SUFFIXES.values() for path in folder.glob(f"*{suffix}")]
+    return {path.stem: hash_definition(path.read_text()) for path in paths if path.name[0] != "."}
+
+
+def read_copy_digest(key: str) -> str | None:
+    """Return the digest of one copy, if this node has it."""
+    try:
+        return hash_definition(definition_copy_path(key).read_text())
+    except FileNotFoundError:
+        return None
+
+
+def read_copy_uuid(key: str) -> str:
+    """Return the UUID in a VM's copy; empty for a container, or without a readable copy."""
+    with suppress(FileNotFoundError, InvalidDefinitionError):
+        if parse_guest_key(key)[0] == "vm":
+            return Vm(definition_copy_path(key).read_text()).uuid
+    return ""
+
+
+def select_stored(claims: Mapping[str, OwnershipClaim]) -> frozenset[str]:
+    """Return the guests whose claim holds a definition that this node can open."""
+    cipher = DefinitionCipher()
+    return frozenset(key for key, claim in claims.items() if cipher.can_open(key, claim))
+
+
+def select_oversized(own: str, claims: Mapping[str, OwnershipClaim]) -> frozenset[str]:
+    """Return this node's guests whose claim has no definition, and has no room for the copy."""
+    cipher = DefinitionCipher()
+    sealed = {
+        key: cipher.seal(key, definition_copy_path(key).read_text())
+        for key, claim in claims.items()
+        if claim.node == own and not claim.sealed and definition_copy_path(key).exists()
+    }
+    return frozenset(sealed.keys() - select_fitting(sealed, claims))
+
+
+def list_ha_guests(folder: Path = COPIES) -> frozenset[str]:
+    """Return the keys of the guests that Pacemaker starts from their copies."""
+    pairs = read_section("resources").iter("nvpair")
+    paths = [Path(pair.get("value", "")) for pair in pairs if pair.get("name") == "config"]
+    return frozenset(path.stem for path in paths if path.parent == folder)
+
+
+def exclude_ha_container_configs(
+    definitions: Mapping[str, str], managed: Collection[str]
+) -> dict[str, str]:
+    """Return the definitions without the LXC configurations of HA-managed containers.
+
+    Such a configuration stays behind when the container moves to another node.
+    """
+    return {
+        name: text
+        for name, text in definitions.items()
+        if parse_guest_key(name)[0] == "vm" or name not in managed
+    }
+
+
+def list_ha_markers(folder: Path = HA_MARKER_DIR) -> frozenset[str]:
+    """Return the keys of this node's guests that were HA-managed at the last synchronization."""
+    return frozenset(path.name for path in folder.glob("*"))
+
+
+def list_leftover_definitions(defined: Iterable[str], managed: Collection[str]) -> frozenset[str]:
+    """Return the HA-managed VMs that have a definition file although libvirt has no definition.
+
+    libvirt writes such a file after it has migrated a VM together with its disks. Raises
+    TransientError.
+    """
+    vms = frozenset(defined).intersection(managed)
+    known = hypervisor.list_persistent_vms() if vms else frozenset()
+    return vms - {make_guest_key("vm", name) for name in known}
+
+
+def is_same_vm(definition: str, copy: str) -> bool:
+    """Return whether two definitions describe the same VM, judging by the UUID."""
+    if definition == copy:
+        return True
+    try:
+        one, other = (Vm(text).uuid for text in (definition, copy))
+    except InvalidDefinitionError:
+        return False
+    return bool(one) and one == other
+
+
+def read_active_guests(guests: Iterable[str]) -> dict[str, bool]:
+    """Return the active guests by key: True if running, False if paused. Raises TransientError.
+
+    Args:
+        guests: The keys of interest. libvirt or LXC is queried only if there is one of its kind.
+    """
+    kinds = {parse_guest_key(name)[0] for name in guests}
+    vms = hypervisor.list_active_vms() if "vm" in kinds else {}
+    argv = ["lxc-ls", "--active", "-1"]
+    containers = run(argv, timeout=TIMEOUT_SECONDS).stdout.split() if "container" in kinds else []
+    found = {make_guest_key("vm", name): runs for name, runs in vms.items()}
+    return found | {make_guest_key("container", name): True for name in containers}
+
+
+def read_definitions_state(refused: Path, folder: Path = COPIES) -> DefinitionsState | None:
+    """Read the complete state; None if this node is not in a cluster with quorum.
+
+    The files are read before the CIB, because a copy is never older than the claim that it came
+    with. Raises CommandFailed, TransientError.
+    """
+    made, view = corosync_conf.read_corosync_conf(), crm_mon.read_pacemaker()
+    if made is None or view is None or not view.quorate:
+        return None
+    found, copied = read_local_definitions(), read_copy_digests(folder)
+    texts = Cib().texts()
+    claimed = parse_claims(texts)
+    by_pacemaker = list_ha_guests() if claimed else frozenset()
+    defined = exclude_ha_container_configs(found, by_pacemaker)
+    left = list_leftover_definitions(defined, by_pacemaker)
+    # These were deleted on the node to which they migrated while this one failed.
+    departed = {note.key for note in list_notes() if note.kind == "departure"} - claimed.keys()
+    defined = {name: defined[name] for name in defined.keys() - left - departed}
+    active = read_active_guests([*defined, *claimed])
+    running = frozenset(name for name, runs in active.items() if runs)
+    own, members = local_node_name(), frozenset(node.name for node in made.nodes)
+    waiting = frozenset(path.name for path in refused.glob("*"))
+    return DefinitionsState(
+        own=own,
+        members=members,
+        online=frozenset(view.online),
+        definitions={name: hash_definition(text) for name, text in defined.items()},
+        copies=copied,
+        claims=claimed,
+        same=_same(defined, (running | by_pacemaker) & copied.keys(), folder),
+        active=frozenset(active),
+        running=running,
+        managed=by_pacemaker,
+        wanting=parse_copy_requests(texts),
+        left=left,
+        noted=list_ha_markers(),
+        refused=waiting and waiting & list_autostart_guests(),
+        stored=select_stored(claimed),
+        oversized=select_oversized(own, claimed),
+        old_members=find_old_members(texts, members),
+        receipts=read_receipts(),
+        void=frozenset(read_claim_records(texts).keys() - claimed.keys()),
+        records=texts,
+    )
+
+
+def require_definitions_state(refused: Path) -> DefinitionsState:
+    """Read the complete state. Raises CommandFailed, and TransientError without quorum."""
+    state = read_definitions_state(refused)
+    if state is None:
+        raise TransientError(
+            "this node is in no cluster with quorum, or its Pacemaker does not answer",
+            hint="slipway cluster status",
+        )
+    return state
+
+
+def list_autostart_guests(
+    libvirt: Path = LIBVIRT_DEFINITIONS_DIR, lxc: Path = LXC
+) -> frozenset[str]:
+    """Return the keys of the guests that are configured to start at boot."""
+    vms = [make_guest_key("vm", path.stem) for path in (libvirt / "autostart").glob("*.xml")]
+    containers = [
+        make_guest_key("container", path.parent.name)
+        for path in lxc.glob("*/config")
+        if ContainerConfig(path.read_text()).starts_at_boot
+    ]
+    return frozenset([*vms, *containers])
+
+
+def _same(defined: Mapping[str, str], copied: Iterable[str], folder: Path) -> frozenset[str]:
+    both = defined.keys() & copied
+    return frozenset(
+        name
+        for name in both
+        if is_same_vm(defined[name], definition_copy_path(name, folder).read_text())
+    )
+
+
+def read_container_config(name: str) -> ContainerConfig:
+    """Read a container's configuration. An HA-managed one may have only its copy on this node."""
+    key = make_guest_key("container", name)
+    copy = definition_copy_path(key)
+    return ContainerConfig(
+        read_local_definition(key) or (copy.read_text() if copy.exists() else "")
+    )

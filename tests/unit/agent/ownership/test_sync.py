@@ -1,0 +1,143 @@
+"""The executor's actions on files and on the CIB; csync2 and libvirt are in the laboratory."""
+
+from __future__ import annotations
+
+import os
+import time
+from contextlib import nullcontext
+from pathlib import Path
+
+import pytest
+
+from agent.cluster.pacemaker import guard
+from agent.core.errors import TransientError
+from agent.ownership import archive, query, sync
+from agent.ownership.keys import OwnershipClaim, hash_definition, parse_claims
+from agent.ownership.mixed_versions import RequestCopies
+from agent.ownership.plan import (
+    CopyDefinition,
+    DefinitionsState,
+    DeleteClaim,
+    DeleteCopy,
+    WriteClaim,
+)
+from agent.ownership.sync import SyncExecutor
+from tests.unit.agent.cluster.shared import Memory
+from tests.unit.agent.ownership.world import WEB
+
+TEXT = "<domain/>"
+
+
+@pytest.fixture
+def executor(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SyncExecutor:
+    monkeypatch.setattr(query, "read_local_definition", {WEB: TEXT}.get)
+    folders = [tmp_path / name for name in ("guests", "refused", "noted", "earlier")]
+    return SyncExecutor("node1", Memory(), *folders)
+
+
+def test_a_copy_is_for_root_alone_and_goes(executor: SyncExecutor) -> None:
+    executor.do(CopyDefinition(WEB, hash_definition(TEXT)))
+    path = executor.folder / "vm-web.xml"
+    assert path.read_text() == TEXT and path.stat().st_mode & 0o777 == 0o600
+    path.write_text("an earlier text")
+    executor.do(CopyDefinition(WEB, hash_definition(TEXT)))
+    executor.do(DeleteCopy(WEB))
+    assert not path.exists()
+    # Nobody can know that nobody wants it any more.
+    earlier = sorted(executor.earlier.glob("vm-web.*.xml"))
+    assert {each.read_text() for each in earlier} == {TEXT, "an earlier text"}
+    assert all(each.stat().st_mode & 0o777 == 0o600 for each in earlier)
+
+
+@pytest.mark.parametrize(
+    ("days", "right", "stays"), [(40, True, False), (40, False, True), (20, True, True)]
+)
+def test_earlier_definitions_go_by_a_clock_that_is_right(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, days: int, right: bool, stays: bool
+) -> None:
+    monkeypatch.setattr(archive, "is_clock_trusted", lambda: right)
+    old = tmp_path / "vm-web.20260101T000000Z.xml"
+    old.write_text(TEXT)
+    before = time.time() - days * 86400
+    os.utime(old, (before, before))
+    archive.delete_expired_definitions(tmp_path)
+    assert old.exists() is stays
+
+
+def test_what_changed_since_it_was_planned_is_not_copied(executor: SyncExecutor) -> None:
+    with pytest.raises(TransientError, match="vm web has changed"):
+        executor.do(CopyDefinition(WEB, hash_definition("another")))
+    assert not executor.folder.exists()
+
+
+def test_a_claim_replaces_the_one_before_and_is_withdrawn(executor: SyncExecutor) -> None:
+    for generation in (1, 2):
+        executor.do(WriteClaim(WEB, OwnershipClaim("node1", (hash_definition(TEXT),), generation)))
+    assert parse_claims(executor.shared.texts())[WEB].generation == 2
+    assert set(executor.shared.texts()) == {"guest-vm-web"}
+    executor.do(DeleteClaim(WEB))
+    assert executor.shared.texts() == {}
+
+
+@pytest.mark.parametrize("truth", ["no quorum", "claimed", "unclaimed"])
+def test_an_unclaimed_copy_is_deleted_only_if_the_majority_agrees(executor, monkeypatch, truth):
+    if truth == "claimed":
+        executor.do(WriteClaim(WEB, OwnershipClaim("node1", (hash_definition(TEXT),), 1)))
+    executor.do(CopyDefinition(WEB, hash_definition(TEXT)))
+    membership = guard.Membership(5, quorate=truth != "no quorum")
+    monkeypatch.setattr(guard, "read_membership", lambda: membership)
+    monkeypatch.setattr(guard, "_read_cib_state", lambda: (True, 5))
+    with nullcontext() if truth == "unclaimed" else pytest.raises(TransientError):
+        executor.run([DeleteCopy(WEB)], {})
+    assert (executor.folder / "vm-web.xml").exists() is (truth != "unclaimed")
+
+
+def test_asking_for_copies(executor: SyncExecutor) -> None:
+    executor.do(RequestCopies(True))
+    assert executor.shared.texts() == {"copies-node1": "yes"}
+    executor.do(RequestCopies(False))
+    assert executor.shared.texts() == {}
+
+
+def test_it_looks_again_until_nothing_is_left_to_do(
+    executor: SyncExecutor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A member asks for copies while this one is at work, and again."""
+    everyone = frozenset({"node1", "node2"})
+    asked = [frozenset({"node1"})] * 3 + [frozenset()]
+    monkeypatch.setattr(
+        query,
+        "read_definitions_state",
+        lambda _: DefinitionsState("node1", everyone, everyone, wanting=asked.pop(0)),
+    )
+    monkeypatch.setattr(sync, "Cib", lambda: executor.shared)
+    sync.sync_definitions()
+    assert asked == []
+
+
+def test_it_ends_when_definitions_change_all_the_time(
+    executor: SyncExecutor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    always = DefinitionsState("node1", frozenset(), frozenset(), wanting=frozenset({"node1"}))
+    monkeypatch.setattr(query, "read_definitions_state", lambda _: always)
+    monkeypatch.setattr(sync, "Cib", lambda: executor.shared)
+    with pytest.raises(TransientError, match="keep changing"):
+        sync.sync_definitions()
+
+
+def test_it_ends_while_a_vm_that_must_be_undefined_is_locked(executor, monkeypatch):
+    everyone, web = frozenset({"node1", "node2"}), frozenset({WEB})
+    claims, tried = {WEB: OwnershipClaim("node2", ("1",))}, []
+    state = DefinitionsState("node1", everyone, everyone, claims=claims, same=web, managed=web)
+    monkeypatch.setattr(query, "read_definitions_state", lambda _: state)
+    monkeypatch.setattr(sync, "Cib", lambda: executor.shared)
+    monkeypatch.setattr(sync, "_update_copies", lambda state, _shared: state)
+    monkeypatch.setattr(SyncExecutor, "_undefine", lambda _self, key: tried.append(key))
+    sync.sync_definitions()
+    assert tried == [WEB]
+
+
+def test_without_quorum_it_waits(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(query, "read_definitions_state", lambda _: None)
+    with pytest.raises(TransientError, match="no cluster with quorum"):
+        sync.sync_definitions()

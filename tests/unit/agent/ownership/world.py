@@ -1,0 +1,167 @@
+"""A cluster in memory, in which the real planner's actions are done."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+
+from agent.cluster.store.registry import COPY_REQUESTS, DEFINITION_READERS
+from agent.ownership.claims import commit_claims
+from agent.ownership.keys import parse_claims, read_claim_records
+from agent.ownership.mixed_versions import (
+    RequestCopies,
+    SendCopies,
+    find_old_members,
+    parse_copy_requests,
+)
+from agent.ownership.plan import (
+    CopyDefinition,
+    DefineFromCopy,
+    DefinitionsState,
+    DeleteClaim,
+    DeleteCopy,
+    DeleteLeftoverDefinition,
+    SetHaMarker,
+    StartGuest,
+    SyncAction,
+    UndefineVm,
+    WriteClaim,
+    find_stale_copies,
+    is_final,
+    plan_sync,
+    select_copies_to_refresh,
+)
+from tests.unit.agent.cluster.shared import Memory
+
+WEB = "vm-web"
+
+
+def digest(text: str) -> str:
+    """A digest that a claim can hold."""
+    return f"{text:0>64}"
+
+
+@dataclass
+class Node:
+    """What one member has, as digests."""
+
+    definitions: dict[str, str] = field(default_factory=dict)
+    copies: dict[str, str] = field(default_factory=dict)
+    active: set[str] = field(default_factory=set)
+    managed: set[str] = field(default_factory=set)
+    refused: set[str] = field(default_factory=set)
+    left: set[str] = field(default_factory=set)
+    noted: set[str] = field(default_factory=set)
+    online: bool = True
+    receipts: set[str] = field(default_factory=set)
+
+
+@dataclass
+class World:
+    """The members, and their CIB. A sealed definition is the cluster's key at that time."""
+
+    nodes: dict[str, Node] = field(
+        default_factory=lambda: {name: Node() for name in ("node1", "node2", "node3")}
+    )
+    cib: Memory = field(default_factory=Memory)
+    key: str = "first"
+    old: frozenset[str] = frozenset()
+
+    def __post_init__(self) -> None:
+        for name in self.nodes.keys() - self.old:
+            DEFINITION_READERS[name].write(self.cib, True)
+
+    def guest_records(self) -> set[str]:
+        return {name for name in self.cib.texts() if name.startswith(("guest-", "copies-"))}
+
+    def state(self, name: str) -> DefinitionsState:
+        """What a member sees."""
+        node, texts = self.nodes[name], self.cib.texts()
+        claims = parse_claims(texts)
+        return DefinitionsState(
+            own=name,
+            members=frozenset(self.nodes),
+            online=frozenset(other for other, each in self.nodes.items() if each.online),
+            definitions=dict(node.definitions),
+            copies=dict(node.copies),
+            claims=claims,
+            same=frozenset(node.definitions.keys() & node.copies.keys()),
+            active=frozenset(node.active),
+            running=frozenset(node.active),
+            managed=frozenset(node.managed),
+            wanting=parse_copy_requests(self.cib.texts()),
+            refused=frozenset(node.refused),
+            left=frozenset(node.left),
+            noted=frozenset(node.noted),
+            stored=frozenset(guest for guest, claim in claims.items() if claim.sealed == self.key),
+            old_members=find_old_members(texts, self.nodes),
+            receipts=frozenset(node.receipts),
+            void=frozenset(read_claim_records(texts).keys() - claims.keys()),
+        )
+
+    def run(self, name: str, at_most: int = 1000) -> int:
+        """Do what is planned for a member, or only the first actions; gives how many."""
+        state = self.state(name)
+        outdated = select_copies_to_refresh(state)
+        self.nodes[name].copies |= {guest: state.claims[guest].digests[0] for guest in outdated}
+        state = self.state(name)
+        actions = (planned := plan_sync(state))[:at_most]
+        for action in actions:
+            self.do(name, action)
+        if actions == planned and is_final(state, planned):
+            assert plan_sync(self.state(name)) == ()
+        return len(outdated) + len(actions)
+
+    def do(self, name: str, action: SyncAction) -> None:
+        """One action of a member."""
+        node = self.nodes[name]
+        match action:
+            case WriteClaim(guest=guest, claim=claim):
+                commit_claims(self.cib, self.cib.texts(), {guest: replace(claim, sealed=self.key)})
+            case CopyDefinition(guest=guest):
+                node.copies[guest] = node.definitions[guest]
+            case SendCopies(guests=guests, nodes=receivers, receipts=receipts):
+                node.receipts.update(receipts)
+                for receiver in receivers:
+                    assert self.nodes[receiver].online
+                    self.nodes[receiver].copies |= {each: node.copies[each] for each in guests}
+            case DeleteClaim(guest=guest):
+                commit_claims(self.cib, self.cib.texts(), {guest: None})
+            case DeleteCopy(guest=guest):
+                del node.copies[guest]
+            case RequestCopies(wanted=True):
+                COPY_REQUESTS[name].write(self.cib, True)
+            case RequestCopies():
+                COPY_REQUESTS[name].delete(self.cib)
+            case StartGuest(guest=guest):
+                node.active.add(guest)
+                node.refused.discard(guest)
+            case SetHaMarker(guest=guest, managed=managed):
+                (node.noted.add if managed else node.noted.discard)(guest)
+            case DefineFromCopy(guest=guest):
+                node.definitions[guest] = node.copies[guest]
+            case DeleteLeftoverDefinition(guest=guest):
+                node.left.discard(guest)
+            case UndefineVm(guest=guest):
+                del node.definitions[guest]
+
+    def settle(self) -> None:
+        """Run every member that is online until nobody has anything to do."""
+        for _ in range(20):
+            if not sum(self.run(name) for name, node in self.nodes.items() if node.online):
+                return
+        raise AssertionError("the members never come to an end")
+
+    def startable(self) -> set[tuple[str, str]]:
+        """Members that have a current copy of a guest, or can write one from the store."""
+        return {
+            (name, guest)
+            for name, node in self.nodes.items()
+            for guest, claim in parse_claims(self.cib.texts()).items()
+            if node.copies.get(guest) in claim.digests or claim.sealed == self.key
+        }
+
+    def stale(self) -> dict[str, tuple[str, ...]]:
+        """Outdated copies by member, even if the store has the definition."""
+        states = {name: replace(self.state(name), stored=frozenset()) for name in self.nodes}
+        found = {name: find_stale_copies(state) for name, state in states.items()}
+        return {name: guests for name, guests in found.items() if guests}
