@@ -1,3 +1,3 @@
 """The node's agent and the `slipway` command. docs/architecture.md lists its packages."""
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"

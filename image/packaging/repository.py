@@ -44,7 +44,7 @@ BUILD_NUMBER_PATTERN = re.compile(
 
 
 def derive_release_name(debs: Sequence[Path]) -> str:
-    """Return the name of the release that consists of these packages, such as 0.4.0-3f9a1c04."""
+    """Return the name of the release that consists of these packages, such as 0.5.0-3f9a1c04."""
     return f"{__version__}-{hash_inputs({deb.name: hash_file(deb) for deb in debs})[:8]}"
 
 
