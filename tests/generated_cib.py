@@ -3,9 +3,9 @@
 from xml.etree.ElementTree import Element, SubElement, fromstring
 
 from agent.cluster.pacemaker.guard import add_property
-from agent.ownership.keys import OwnershipClaim
 from agent.ha import memory
 from agent.ha.plan import HaCandidate, HaClusterState, plan_ha_add
+from agent.ownership.keys import OwnershipClaim
 
 CLAIM = OwnershipClaim("node1", ("1" * 64,))
 OPTIONS = {"have-watchdog": "true", "stonith-watchdog-timeout": "30", memory.STRATEGY: "balanced"}

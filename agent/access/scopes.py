@@ -17,8 +17,8 @@ from agent.core.caller import Caller, Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.scope import Scope
 from agent.guest_model.container import ContainerConfig
-from agent.ownership.keys import SUFFIXES, GuestKind, make_guest_key, parse_guest_key
 from agent.node.hypervisor import AMBIGUOUS_VM_NAME
+from agent.ownership.keys import SUFFIXES, GuestKind, make_guest_key, parse_guest_key
 
 ResultT = TypeVar("ResultT")
 

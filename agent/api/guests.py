@@ -14,8 +14,8 @@ from agent.api.errors import ApiError
 from agent.api.inventory import call_as_reader
 from agent.core.caller import Role, current_caller
 from agent.core.operation import Request
-from agent.ownership.keys import GuestKind
 from agent.guests.numbers.operations import list_guest_numbers, list_used_numbers
+from agent.ownership.keys import GuestKind
 
 # A guest's kind, as paths and answers name it.
 GuestType = Literal["qemu", "lxc"]

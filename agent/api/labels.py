@@ -10,11 +10,11 @@ from collections.abc import Callable
 from agent.api.steps import Step
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.spellings import spell_label
-from agent.ownership.keys import GuestKind
 from agent.guests.container import model as container
 from agent.guests.container.operations import change_settings, rename_container
 from agent.guests.vm import model as vm
 from agent.guests.vm.operations import change_vm_settings, rename_stopped_vm
+from agent.ownership.keys import GuestKind
 from agent.runtime.dispatch.router import call
 
 # This leaves room for a VMID in a container's name.

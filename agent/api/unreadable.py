@@ -13,8 +13,8 @@ from agent.api.guest_config import Config, compute_digest, format_metadata
 from agent.api.guests import GuestRef
 from agent.api.inventory import call_as_reader
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.guest_model.metadata import GuestMetadata
 from agent.guest_model.lxc.query import FOREIGN
+from agent.guest_model.metadata import GuestMetadata
 from agent.guests.numbers.model import NumberedGuest
 from agent.monitoring.inventory.operations import GuestStateRequest, read_guest_state
 

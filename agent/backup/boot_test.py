@@ -35,12 +35,12 @@ from agent.core.wait import poll_until
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.disks import has_connected_agent
 from agent.guest_model.isolation import DESCRIPTION, isolate, isolate_container
-from agent.guest_model.metadata import read_metadata
-from agent.guest_model.vm import Vm
 from agent.guest_model.lxc import config
 from agent.guest_model.lxc import query as containers
 from agent.guest_model.lxc.model import CONFIG_FILE
 from agent.guest_model.lxc.state import RUNNING
+from agent.guest_model.metadata import read_metadata
+from agent.guest_model.vm import Vm
 from agent.guests.container.model import ContainerRequest
 from agent.guests.container.operations import boot_container, remove_container
 from agent.guests.vm.model import VmRequest

@@ -21,9 +21,6 @@ from agent.core.errors import SlipwayError
 from agent.core.preconditions import Precondition, require_output
 from agent.core.progress import warn
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.metadata import read_metadata, with_metadata
-from agent.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.ownership.ha_containers import read_owned_container
 from agent.guest_model.lxc import config as lxc
 from agent.guest_model.lxc import nics, query
 from agent.guest_model.lxc.grants import is_grant_line
@@ -39,6 +36,8 @@ from agent.guest_model.lxc.model import (
 from agent.guest_model.lxc.record import is_disk_line, with_disks
 from agent.guest_model.lxc.state import RUNNING, ContainerState, DiskState
 from agent.guest_model.lxc.volumes import ContainerVolumes, guard_transfers
+from agent.guest_model.metadata import read_metadata, with_metadata
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guests.container.attachment import plan_release
 from agent.guests.container.copying import DiskCopy, plan_copies
 from agent.guests.container.dns import read_dns, with_dns
@@ -51,6 +50,7 @@ from agent.guests.container.plan import (
 )
 from agent.guests.container.rootfs import plan_extract_backup, plan_write_files
 from agent.node import config as node_config
+from agent.ownership.ha_containers import read_owned_container
 from agent.storage.volumes.ext4_images import Ext4Image
 from agent.storage.volumes.meters import meter_reading
 

@@ -50,6 +50,13 @@ from agent.core.progress import report_output
 from agent.guest_model.disks import list_disks
 from agent.guest_model.excluded_disks import list_excluded_disks
 from agent.guest_model.vm import Vm
+from agent.guests.numbers import local as numbers
+from agent.guests.numbers.model import TABLE, NumberTable
+from agent.ha.model import parse_cluster_properties, parse_ha_groups, parse_ha_resources
+from agent.network.firewall.incoming_policy import list_dropping_without_rule
+from agent.network.firewall.section import SECTION as FIREWALL
+from agent.node import config, template_logins
+from agent.node.storage import GuestStorage
 from agent.ownership.keys import (
     SUFFIXES,
     definition_copy_path,
@@ -58,13 +65,6 @@ from agent.ownership.keys import (
     parse_guest_key,
 )
 from agent.ownership.replication_records import parse_replication_jobs
-from agent.guests.numbers import local as numbers
-from agent.guests.numbers.model import TABLE, NumberTable
-from agent.ha.model import parse_cluster_properties, parse_ha_groups, parse_ha_resources
-from agent.network.firewall.incoming_policy import list_dropping_without_rule
-from agent.network.firewall.section import SECTION as FIREWALL
-from agent.node import config, template_logins
-from agent.node.storage import GuestStorage
 from agent.storage import probe, registry
 from agent.storage.model import Drbd, Iscsi
 from agent.storage.sources import DeviceSource, is_stored_on

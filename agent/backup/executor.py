@@ -26,8 +26,8 @@ from agent.core.errors import SlipwayError
 from agent.core.lock import file_lock
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import report_note
-from agent.ownership.keys import check_name, make_guest_key
 from agent.node.guest_lock import lock_guest
+from agent.ownership.keys import check_name, make_guest_key
 
 UNKNOWN_GUEST = "there is no guest"
 LOCK = Path("/run/slipway-backup.lock")

@@ -16,11 +16,11 @@ from agent.core.bounded import read_bounded
 from agent.core.command_plan import Command, plan_write_file
 from agent.core.errors import SlipwayError
 from agent.guest_model.excluded_disks import DISK_KINDS, list_excluded_disks
-from agent.guest_model.vm import Vm
-from agent.ownership.keys import parse_guest_key
 from agent.guest_model.lxc.record import parse_metadata
+from agent.guest_model.vm import Vm
 from agent.guests.numbers.model import GuestNumber
 from agent.guests.numbers.table import read_number
+from agent.ownership.keys import parse_guest_key
 
 LABEL_FILE = "label.json"
 MAX_LABEL_BYTES = 1 << 16

@@ -18,7 +18,9 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.query import run_query
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError
 from agent.core.process import run
+from agent.guest_model.lxc import query as containers_query
 from agent.guest_model.vm import Vm
+from agent.node import hypervisor
 from agent.ownership.keys import (
     SUFFIXES,
     GuestKind,
@@ -28,9 +30,7 @@ from agent.ownership.keys import (
     parse_claims,
     parse_guest_key,
 )
-from agent.guest_model.lxc import query as containers_query
 from agent.ownership.owner import read_active_nodes
-from agent.node import hypervisor
 
 
 def list_used_names() -> dict[str, GuestKind]:

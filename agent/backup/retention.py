@@ -12,9 +12,9 @@ from agent.backup.model import Backup, BackupKind, Retention, is_backup_of, list
 from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import Command, run_plan
 from agent.core.progress import report_output
+from agent.node.guest_lock import GuestBusy
 from agent.ownership.identity import identify
 from agent.ownership.keys import make_guest_key
-from agent.node.guest_lock import GuestBusy
 
 
 def delete_expired(name: str, kind: BackupKind, place: Path, retention: Retention) -> None:

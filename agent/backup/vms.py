@@ -18,13 +18,13 @@ from agent.backup.model import Backup
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
-from agent.ownership.disk_dependencies import resolve_disk_path
 from agent.guest_model import firmware, restore
 from agent.guest_model.excluded_disks import list_excluded_disks
 from agent.guest_model.parts import DeviceKind
 from agent.guest_model.vm import Vm
 from agent.guests.vm.disks.activation import plan_activate_disks
 from agent.node import hypervisor
+from agent.ownership.disk_dependencies import resolve_disk_path
 from agent.storage.mounts import get_mount_name
 from agent.storage.reachability import is_dead_share
 from agent.storage.sources import DeviceSource

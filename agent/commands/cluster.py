@@ -23,8 +23,8 @@ from agent.commands.placement import add_balance_commands
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import ChangeRequest, Request
-from agent.ownership.report import format_definitions_report
 from agent.lifecycle.membership import operations as membership
+from agent.ownership.report import format_definitions_report
 
 # Exit statuses of `cluster status`.
 QUORATE, NOT_QUORATE = 0, 3

@@ -28,7 +28,6 @@ from agent.core.caller import acting_as, current_caller
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.ownership.keys import GuestKind
 from agent.guests import operations
 from agent.guests.numbers.operations import list_guest_numbers
 from agent.guests.vm import host_devices
@@ -37,6 +36,7 @@ from agent.guests.vm.disks.activation import (
     activate_vm_volumes,
     deactivate_vm_volumes,
 )
+from agent.ownership.keys import GuestKind
 from agent.service.reconcile.operations import reconcile_node
 
 _KINDS: dict[str, GuestKind] = {"vm": "vm", "machine": "vm", "container": "container"}

@@ -17,7 +17,6 @@ from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
-from agent.ownership.keys import format_guest_key
 from agent.lifecycle.maintenance import operations
 from agent.lifecycle.maintenance.model import STOP_RULE, DrainPlan, format_drain_plan
 from agent.lifecycle.maintenance.operations import (
@@ -27,6 +26,7 @@ from agent.lifecycle.maintenance.operations import (
     RuleRequest,
 )
 from agent.monitoring.overview.client import fetch
+from agent.ownership.keys import format_guest_key
 
 DEFAULT_TIMEOUT = datetime.timedelta(hours=2)
 

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from agent.core.operation import Plan, apply_plan
-from agent.ownership.identity import identify
-from agent.ownership.keys import GuestKind, make_guest_key
-from agent.ownership.names import check_name_free
 from agent.guests.driver import load_driver
 from agent.guests.numbers.holding import carrying_number
 from agent.guests.registration import find_registration
 from agent.guests.settings import events
 from agent.node.guest_lock import lock_guests
+from agent.ownership.identity import identify
+from agent.ownership.keys import GuestKind, make_guest_key
+from agent.ownership.names import check_name_free
 
 
 def rename_guest(kind: GuestKind, name: str, new: str, *, dry_run: bool) -> Plan:

@@ -15,12 +15,12 @@ from typing import Protocol, TypeVar
 from agent.cluster.names import local_node_name
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.ownership import owner
-from agent.ownership.keys import GuestKind, make_guest_key
-from agent.ownership.sync import sync_definitions
 from agent.features import GUEST_DRIVERS
 from agent.guests.model import GuestPowerState
 from agent.node.guest_lock import lock_guest
+from agent.ownership import owner
+from agent.ownership.keys import GuestKind, make_guest_key
+from agent.ownership.sync import sync_definitions
 
 
 @dataclass(frozen=True)

@@ -7,15 +7,15 @@ from contextlib import suppress
 
 from agent.core.errors import SlipwayError
 from agent.core.progress import warn
-from agent.ownership import query as definitions
-from agent.guest_model.disk_locations import is_storage_used_by_vm
 from agent.guest_model.container import ContainerConfig
-from agent.ownership.keys import make_guest_key
+from agent.guest_model.disk_locations import is_storage_used_by_vm
 from agent.guest_model.lxc import query as containers
 from agent.guest_model.lxc.model import ContainerStorage
 from agent.guests.shutdown import schedule_guest_start
 from agent.node import hypervisor
 from agent.node.storage import GuestStorage
+from agent.ownership import query as definitions
+from agent.ownership.keys import make_guest_key
 from agent.storage.model import Storage
 
 

@@ -13,14 +13,14 @@ from agent.core.request_fields import Option
 from agent.core.ssh_keys import check_public_key
 from agent.guest_model import isolation
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.lxc import query
+from agent.guest_model.lxc.nics import parse_nics
 from agent.guest_model.nics import list_nics
 from agent.guest_model.vlan_tags import split_tag
 from agent.guest_model.vm import Vm
-from agent.guest_model.lxc import query
-from agent.guest_model.lxc.nics import parse_nics
-from agent.ownership.query import read_local_definition
 from agent.network.guest_networks.needs import list_network_needs
 from agent.network.guest_networks.section import ensure_tag_network
+from agent.ownership.query import read_local_definition
 
 DEFAULT_BRIDGE = "vmbr0"
 MAX_SSH_KEYS = 32

@@ -15,13 +15,13 @@ from agent.core.command_plan import command, plan_described_call
 from agent.core.errors import SlipwayError
 from agent.core.operation import ChangeRequest, Plan, apply_plan, operation
 from agent.core.request_fields import Option
-from agent.ownership import query as definitions
-from agent.ownership.keys import JSON_GUEST_KINDS, format_guest_key, parse_guest_key
 from agent.guests import power, shutdown
 from agent.guests.start_order import StartSequence, read_start_metadata
 from agent.guests.vm.model import VmRequest
 from agent.guests.vm.operations import hibernate_vm
 from agent.node.hypervisor import is_hibernated
+from agent.ownership import query as definitions
+from agent.ownership.keys import JSON_GUEST_KINDS, format_guest_key, parse_guest_key
 from agent.runtime.dispatch.router import call
 
 

@@ -11,10 +11,6 @@ from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
 from agent.core.request_fields import Open
 from agent.guest_model.vm import Vm
-from agent.ownership.keys import GuestKind, make_guest_key
-from agent.ownership.query import read_active_guests
-from agent.ownership.running import save_stopped_vm_state
-from agent.ownership.start_guard import authorize_start, transfer_claim
 from agent.guests import power, query, shutdown
 from agent.guests.driver import Shutdown
 from agent.guests.model import Guest, GuestName, GuestOwner, PowerName
@@ -24,6 +20,10 @@ from agent.guests.vm.migration.firmware import send_firmware
 from agent.ha import handover
 from agent.ha.replication.jobs import keep_diverged_disks
 from agent.node.guest_lock import lock_guest
+from agent.ownership.keys import GuestKind, make_guest_key
+from agent.ownership.query import read_active_guests
+from agent.ownership.running import save_stopped_vm_state
+from agent.ownership.start_guard import authorize_start, transfer_claim
 
 
 class GuestList(LenientModel):

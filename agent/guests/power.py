@@ -14,16 +14,16 @@ from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import warn
 from agent.core.wait import poll_until
-from agent.ownership import owner
-from agent.ownership.keys import JSON_GUEST_KINDS, GuestKind, JsonGuestKind, make_guest_key
-from agent.ownership.names import is_name_on_this_node, is_on_this_node
-from agent.ownership.query import list_ha_markers
 from agent.guests.driver import Shutdown, load_driver
 from agent.guests.start_order import read_start_metadata
 from agent.ha.failed_starts import plan_retry
 from agent.ha.model import parse_ha_resources
 from agent.ha.query import read_cib, read_placement
 from agent.node.guest_lock import lock_guest
+from agent.ownership import owner
+from agent.ownership.keys import JSON_GUEST_KINDS, GuestKind, JsonGuestKind, make_guest_key
+from agent.ownership.names import is_name_on_this_node, is_on_this_node
+from agent.ownership.query import list_ha_markers
 
 HA_POLL_SECONDS = 1.0
 # The resource agent gives a guest a third of its stop's timeout. A failed stop fences the node.

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from agent.cluster.pacemaker.cib import Cib
-from agent.ownership import ha_containers
-from agent.ownership import keys as definitions
 from agent.guest_model.lxc import config
 from agent.guests.model import Guest, GuestOwner, GuestPowerState
 from agent.node import hypervisor
 from agent.node.hypervisor import VmStatus
+from agent.ownership import ha_containers
+from agent.ownership import keys as definitions
 
 # Maps LXC's state names to Slipway's.
 CONTAINER_STATES: dict[str, GuestPowerState] = {

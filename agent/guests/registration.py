@@ -14,14 +14,14 @@ from agent.cluster.store import registry
 from agent.core.command_plan import Command, plan_call, run_plan
 from agent.core.errors import SlipwayError
 from agent.core.progress import warn
-from agent.ownership.handler import Handler
-from agent.ownership.identity import GuestId
-from agent.ownership.replication_records import ReplicationJob, parse_replication_jobs
-from agent.ownership.sync import sync_definitions
 from agent.ha import operations as ha
 from agent.ha.model import HaResource, parse_ha_resources
 from agent.ha.query import read_cib
 from agent.ha.replication import jobs
+from agent.ownership.handler import Handler
+from agent.ownership.identity import GuestId
+from agent.ownership.replication_records import ReplicationJob, parse_replication_jobs
+from agent.ownership.sync import sync_definitions
 
 
 @dataclass(frozen=True)

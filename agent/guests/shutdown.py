@@ -15,13 +15,13 @@ from agent.core.errors import CommandFailed, SlipwayError, TransientError
 from agent.core.files import list_written_files, write_atomically
 from agent.core.process import run
 from agent.core.wait import Backoff, poll_until, retry_with_backoff
-from agent.ownership import query as definitions
-from agent.ownership.keys import GuestKind, format_guest_key, make_guest_key, parse_guest_key
 from agent.guests import power
 from agent.guests.driver import load_driver
 from agent.guests.start_order import StartSequence, read_start_metadata
 from agent.node import config, hypervisor
 from agent.node.guest_lock import lock_guest
+from agent.ownership import query as definitions
+from agent.ownership.keys import GuestKind, format_guest_key, make_guest_key, parse_guest_key
 
 # Holds a marker file for each guest that was running when the node was shut down.
 RESUME_DIR = Path("/var/lib/slipway/ran")

@@ -15,9 +15,9 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
 from agent.core.process import run
-from agent.ownership.disk_dependencies import DiskUsers
 from agent.guests.vm.model import DiskBytes, StorageName
 from agent.node import hypervisor
+from agent.ownership.disk_dependencies import DiskUsers
 from agent.storage import zvols
 from agent.storage.reachability import check_share_answers
 from agent.storage.sources import INDEPENDENT_NAME, is_independent

@@ -6,12 +6,12 @@ import logging
 
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import SlipwayError
+from agent.guest_model import firmware
+from agent.guest_model.vm import Vm
 from agent.ownership import firmware_sharing
 from agent.ownership import query as definitions_query
 from agent.ownership import running
 from agent.ownership.firmware_state import FirmwareState
-from agent.guest_model import firmware
-from agent.guest_model.vm import Vm
 from agent.ownership.keys import definition_copy_path, hash_definition, parse_guest_key
 from agent.ownership.plan import DefinitionsState
 from agent.ownership.start_guard import REFUSED_START_DIR

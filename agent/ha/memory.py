@@ -24,12 +24,12 @@ from agent.core.errors import SlipwayError
 from agent.core.host import read_ram_bytes
 from agent.core.operation import Request
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.vm import Vm
-from agent.ownership.keys import definition_copy_path, parse_guest_key
 from agent.guest_model.lxc.config import parse_settings
+from agent.guest_model.vm import Vm
+from agent.ha.model import parse_cluster_properties, parse_ha_groups, parse_ha_resources
+from agent.ownership.keys import definition_copy_path, parse_guest_key
 from agent.ownership.operations import list_local_keys
 from agent.ownership.query import list_ha_markers, read_active_guests
-from agent.ha.model import parse_cluster_properties, parse_ha_groups, parse_ha_resources
 
 # In MiB. Pacemaker counts with 32 bits.
 ATTRIBUTE = "slipway-memory"

@@ -14,9 +14,6 @@ from agent.cluster.status import ClusterState
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
 from agent.core.request_fields import OPEN, Open, Option
-from agent.ownership import query as definitions
-from agent.ownership.owner import locate_guest
-from agent.ownership.sync import sync_definitions
 from agent.ha import handover, plan, query
 from agent.ha.failed_starts import plan_retry
 from agent.ha.lock import lock_ha_configuration
@@ -24,6 +21,9 @@ from agent.ha.model import HaGroup, HaOverview, HaResource
 from agent.ha.placement.enforcement import plan_admission, prepare_groups
 from agent.network.guest_networks.members import check_networks_on_members, read_ha_network_needs
 from agent.network.guest_networks.needs import list_network_needs
+from agent.ownership import query as definitions
+from agent.ownership.owner import locate_guest
+from agent.ownership.sync import sync_definitions
 
 Restarts = Annotated[int, Field(ge=0, le=1000)]
 

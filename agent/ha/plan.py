@@ -14,14 +14,7 @@ from agent.cluster.pacemaker.guard import plan_cib_write
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import require_absent
-from agent.ownership.keys import (
-    OwnershipClaim,
-    definition_copy_path,
-    format_guest_key,
-    parse_guest_key,
-)
 from agent.guest_model.lxc.model import CONFIG_FILE, METADATA_FILE, container_dir
-from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.ha import resource_xml
 from agent.ha.model import (
     COPY_STORAGE,
@@ -35,6 +28,13 @@ from agent.ha.model import (
 from agent.ha.node_dependencies import HINT as TIES_HINT
 from agent.ha.transaction import make_resource_exists_check, plan_cib_transaction
 from agent.node.hypervisor import KEEP_FIRMWARE, choose_vm_identifier
+from agent.ownership.keys import (
+    OwnershipClaim,
+    definition_copy_path,
+    format_guest_key,
+    parse_guest_key,
+)
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 
 GROUP_NAME_PATTERN = re.compile(r"[a-z][a-z0-9-]{0,40}")
 MAX_PRIORITY = 999

@@ -13,23 +13,14 @@ from agent.cluster.pacemaker.cib import Cib, read_configuration
 from agent.cluster.pacemaker.crm_mon import PacemakerView
 from agent.cluster.status import ClusterState
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.ownership import query as definitions
-from agent.guest_model.disk_locations import list_vm_disks
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.disk_locations import list_vm_disks
+from agent.guest_model.lxc.volumes import ContainerVolumes
+from agent.guest_model.mappings import list_used_mappings
 from agent.guest_model.metadata import read_metadata
 from agent.guest_model.parts import DeviceOrSetting
 from agent.guest_model.policy import GuestOperation
 from agent.guest_model.vm import Vm
-from agent.ownership.ha_containers import read_owned_container
-from agent.ownership.keys import OwnershipClaim, make_guest_key, parse_claims, parse_guest_key
-from agent.guest_model.lxc.volumes import ContainerVolumes
-from agent.guest_model.mappings import list_used_mappings
-from agent.ownership.owner import is_member_responding, locate_guest
-from agent.ownership.replication_records import (
-    parse_replica_nodes,
-    parse_replicated_disks,
-    parse_replication_outcomes,
-)
 from agent.ha.model import (
     HaOverview,
     HaPlacement,
@@ -42,6 +33,15 @@ from agent.ha.node_dependencies import describe_node_dependencies, read_vm_devic
 from agent.ha.plan import HaCandidate, HaClusterState
 from agent.node import config, hypervisor
 from agent.node.storage import StorageKind
+from agent.ownership import query as definitions
+from agent.ownership.ha_containers import read_owned_container
+from agent.ownership.keys import OwnershipClaim, make_guest_key, parse_claims, parse_guest_key
+from agent.ownership.owner import is_member_responding, locate_guest
+from agent.ownership.replication_records import (
+    parse_replica_nodes,
+    parse_replicated_disks,
+    parse_replication_outcomes,
+)
 from agent.storage import registry
 
 

@@ -10,9 +10,7 @@ from uuid import uuid4
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.core.process import run
-from agent.ownership import query as definitions
 from agent.guest_model.capabilities import parse_machine_types
-from agent.ownership.keys import definition_copy_path, format_guest_key
 from agent.guest_model.lxc import query as containers
 from agent.guests.networking import DEFAULT_BRIDGE, provide_vlan
 from agent.guests.numbers.operations import list_used_numbers
@@ -21,6 +19,8 @@ from agent.importing.model import ForeignGuest, ForeignVm
 from agent.importing.request import ImportRequest
 from agent.node import config
 from agent.node.hypervisor import VIRSH
+from agent.ownership import query as definitions
+from agent.ownership.keys import definition_copy_path, format_guest_key
 
 
 def assign_identity(guest: ForeignGuest, *, is_copy: bool) -> None:

@@ -11,7 +11,6 @@ from agent.guest_model.lxc.model import (
     ContainerNetwork,
     ContainerSpec,
 )
-from agent.ownership.names import check_name_free
 from agent.guests.container import plan, rootfs
 from agent.guests.container.creation import recheck_name
 from agent.guests.images.compression import find_decompressor
@@ -25,6 +24,7 @@ from agent.importing.firewall import prepare_firewall
 from agent.importing.model import ForeignContainer
 from agent.node import config
 from agent.node.guest_lock import lock_guest
+from agent.ownership.names import check_name_free
 
 
 def create_container(source: ContainerSource, storage: str | None, *, dry_run: bool) -> Plan:

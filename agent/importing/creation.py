@@ -10,7 +10,6 @@ from agent.guest_model.disks import list_disks
 from agent.guest_model.firmware import has_uefi_or_tpm_state
 from agent.guest_model.nics import with_ovs_ports
 from agent.guest_model.volume_record import update_volume_record
-from agent.ownership.names import check_name_free
 from agent.guests.images.store import read_storage_folders
 from agent.guests.networking import disconnect_vm_copy
 from agent.guests.numbers.holding import reserving_number
@@ -30,6 +29,7 @@ from agent.importing.sources import VmSource, derive_name, open_source
 from agent.node.guest_lock import lock_guests
 from agent.node.hypervisor import VIRSH
 from agent.node.ovs import query as ovs
+from agent.ownership.names import check_name_free
 from agent.storage.volumes.model import Volume
 from agent.storage.volumes.query import DEFAULT_STORAGE, read_storages
 

@@ -22,11 +22,11 @@ from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.progress import report_output
 from agent.core.scope import Scope
-from agent.ownership.keys import make_guest_key
 from agent.guest_model.lxc.model import LXC_DIR
-from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.node import guest_lock
 from agent.node.hypervisor import RUNNING_VMS
+from agent.ownership.keys import make_guest_key
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.runtime.dispatch import router
 from agent.runtime.tasks.files import TaskFiles, list_folders
 from agent.runtime.tasks.model import Task

@@ -6,8 +6,8 @@ import time
 from pathlib import Path
 
 from agent.core.files import write_atomically
-from agent.ownership.keys import hash_definition
 from agent.node.clock import is_clock_trusted
+from agent.ownership.keys import hash_definition
 
 ARCHIVE_DIR = Path("/var/lib/slipway/earlier-definitions")
 RETENTION_SECONDS = 30 * 24 * 3600

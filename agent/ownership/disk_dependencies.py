@@ -14,9 +14,12 @@ from pathlib import Path
 
 from agent.cluster.network.csync2 import COPIES
 from agent.core.errors import SlipwayError
-from agent.ownership import query as definitions
 from agent.guest_model.disk_locations import is_storage_used_by_vm
 from agent.guest_model.images import read_backing_chain
+from agent.guest_model.lxc import query as containers_query
+from agent.guest_model.lxc.model import ContainerDisk
+from agent.guest_model.lxc.record import parse_metadata
+from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.guest_model.vm import DRIVES, Vm
 from agent.guest_model.volume_record import (
     RECORD,
@@ -24,13 +27,10 @@ from agent.guest_model.volume_record import (
     read_volume_record,
     without_volume_record,
 )
-from agent.ownership.keys import SUFFIXES, definition_copy_path, format_guest_key, parse_guest_key
-from agent.guest_model.lxc import query as containers_query
-from agent.guest_model.lxc.model import ContainerDisk
-from agent.guest_model.lxc.record import parse_metadata
-from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.node import hypervisor
 from agent.node.disk.block_stack import BlockStack, canonical_name
+from agent.ownership import query as definitions
+from agent.ownership.keys import SUFFIXES, definition_copy_path, format_guest_key, parse_guest_key
 from agent.storage.model import Storage
 from agent.storage.mounts import get_mount_name
 from agent.storage.reachability import is_dead_share, make_no_server_error

@@ -14,6 +14,9 @@ from pathlib import Path
 
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
+from agent.guest_model import firmware
+from agent.guest_model.disk_locations import is_shared
+from agent.guest_model.vm import Vm
 from agent.ownership import archive, query
 from agent.ownership.bundles import (
     SUFFIX,
@@ -22,9 +25,6 @@ from agent.ownership.bundles import (
     list_bundles,
     write_bundle,
 )
-from agent.guest_model.disk_locations import is_shared
-from agent.guest_model import firmware
-from agent.guest_model.vm import Vm
 from agent.ownership.keys import make_guest_key
 from agent.storage import registry
 from agent.storage.sources import DeviceSource

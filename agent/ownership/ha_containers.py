@@ -5,7 +5,6 @@ from __future__ import annotations
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import ContainerError, ErrorCode
 from agent.core.process import run
-from agent.ownership.keys import definition_copy_path, make_guest_key, parse_guest_key
 from agent.guest_model.lxc import query as containers
 from agent.guest_model.lxc.model import (
     CONFIG_FILE,
@@ -16,10 +15,11 @@ from agent.guest_model.lxc.model import (
 )
 from agent.guest_model.lxc.state import INCOMPLETE, STOPPED, ContainerState
 from agent.guest_model.lxc.volumes import ContainerVolumes
-from agent.ownership.query import list_ha_markers
-from agent.ownership.replication_records import parse_replicated_disks
 from agent.node import config
 from agent.node.storage import Zfs
+from agent.ownership.keys import definition_copy_path, make_guest_key, parse_guest_key
+from agent.ownership.query import list_ha_markers
+from agent.ownership.replication_records import parse_replicated_disks
 from agent.storage import registry
 
 

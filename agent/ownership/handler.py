@@ -7,8 +7,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from agent.ownership.identity import GuestId
 from agent.features import GUEST_HANDLERS
+from agent.ownership.identity import GuestId
 
 
 @dataclass(frozen=True)

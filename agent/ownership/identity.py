@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import CommandFailed, CommandTimeout
-from agent.ownership import query
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.document import InvalidDefinitionError
 from agent.guest_model.identity import read_identity
 from agent.guest_model.vm import Vm
+from agent.ownership import query
 from agent.ownership.keys import GuestKind, definition_copy_path, parse_claims, parse_guest_key
 from agent.ownership.owner import list_members
 from agent.ownership.sealing import DefinitionCipher

@@ -9,10 +9,10 @@ from collections.abc import Mapping
 
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
-from agent.ownership import query
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.document import InvalidDefinitionError
 from agent.guest_model.vm import Vm
+from agent.ownership import query
 from agent.ownership.keys import (
     OwnershipClaim,
     definition_copy_path,

@@ -6,12 +6,12 @@ from contextlib import suppress
 
 from agent.cluster import local_daemons
 from agent.core.errors import CommandFailed, CommandTimeout, ErrorCode, SlipwayError
-from agent.ownership import owner, query
-from agent.ownership.keys import SUFFIXES, GuestKind, make_guest_key
-from agent.ownership.limits import check_guest_limit
 from agent.guest_model.lxc import query as containers
 from agent.guest_model.lxc.model import CONFIG_FILE, METADATA_FILE, container_dir
 from agent.node import hypervisor
+from agent.ownership import owner, query
+from agent.ownership.keys import SUFFIXES, GuestKind, make_guest_key
+from agent.ownership.limits import check_guest_limit
 
 
 def is_on_this_node(kind: GuestKind, name: str) -> bool:

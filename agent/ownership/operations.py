@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from agent.core.caller import Role
 from agent.core.operation import Request, operation
+from agent.guest_model.lxc.query import list_containers
 from agent.ownership import query
 from agent.ownership.keys import make_guest_key
-from agent.guest_model.lxc.query import list_containers
 
 
 @operation("guest.list-keys", role=Role.ANYONE, changes=False)

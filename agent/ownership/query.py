@@ -14,7 +14,9 @@ from agent.core.errors import TransientError
 from agent.core.process import run
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.document import InvalidDefinitionError
+from agent.guest_model.lxc.model import LXC_DIR as LXC
 from agent.guest_model.vm import Vm
+from agent.node import hypervisor
 from agent.ownership.keys import (
     SUFFIXES,
     OwnershipClaim,
@@ -26,12 +28,10 @@ from agent.ownership.keys import (
     read_claim_records,
 )
 from agent.ownership.limits import select_fitting
-from agent.guest_model.lxc.model import LXC_DIR as LXC
 from agent.ownership.mixed_versions import find_old_members, parse_copy_requests, read_receipts
 from agent.ownership.plan import DefinitionsState
 from agent.ownership.sealing import DefinitionCipher
 from agent.ownership.unfinished import list_notes
-from agent.node import hypervisor
 
 # libvirt stores persistent definitions here.
 LIBVIRT_DEFINITIONS_DIR = Path("/etc/libvirt/qemu")

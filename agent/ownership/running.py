@@ -14,13 +14,15 @@ from agent.cluster.store.backend import RecordStore
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
+from agent.guest_model import firmware
+from agent.guest_model.live import copy_disks_from_running_vm
+from agent.guest_model.vm import Vm
+from agent.node import hypervisor
+from agent.node.hypervisor import RUNNING_VMS
 from agent.ownership import firmware_sharing, query
 from agent.ownership.bundles import list_bundles
 from agent.ownership.copies import write_copy
 from agent.ownership.firmware_state import FirmwareState
-from agent.guest_model import firmware
-from agent.guest_model.live import copy_disks_from_running_vm
-from agent.guest_model.vm import Vm
 from agent.ownership.keys import (
     definition_copy_path,
     format_guest_key,
@@ -28,8 +30,6 @@ from agent.ownership.keys import (
     parse_guest_key,
 )
 from agent.ownership.plan import DefinitionsState
-from agent.node import hypervisor
-from agent.node.hypervisor import RUNNING_VMS
 
 # For each running VM, a list of files. usr/lib/slipway/guest-agent starts slipway-guests.service
 # when one of them is newer than the list.

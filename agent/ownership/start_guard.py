@@ -22,10 +22,10 @@ from agent.cluster.view import has_quorum
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError, TransientError
 from agent.core.files import write_atomically
 from agent.core.wait import Backoff, poll_until, retry_with_backoff
+from agent.guest_model.vm import Vm
 from agent.ownership import query
 from agent.ownership.claims import write_claim
 from agent.ownership.copies import refresh_copy
-from agent.guest_model.vm import Vm
 from agent.ownership.keys import (
     GuestKind,
     OwnershipClaim,

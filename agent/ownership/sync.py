@@ -19,13 +19,16 @@ from agent.cluster.store.registry import COPY_REQUESTS
 from agent.core.errors import TransientError
 from agent.core.files import write_atomically
 from agent.core.process import run
+from agent.guest_model.firmware import has_uefi_or_tpm_state
+from agent.guest_model.lxc.model import CONFIG_FILE, container_dir
+from agent.guest_model.vm import Vm
+from agent.node import hypervisor
+from agent.node.guest_lock import GuestBusy, lock_guest
 from agent.ownership import archive, query, running
 from agent.ownership.archive import archive_definition
 from agent.ownership.claims import ClaimConflictError, commit_claims
 from agent.ownership.copies import refresh_copy, write_copy
 from agent.ownership.firmware_state import FirmwareState
-from agent.guest_model.firmware import has_uefi_or_tpm_state
-from agent.guest_model.vm import Vm
 from agent.ownership.keys import (
     OwnershipClaim,
     definition_copy_path,
@@ -35,7 +38,6 @@ from agent.ownership.keys import (
     parse_guest_key,
 )
 from agent.ownership.limits import LIMITS, select_fitting
-from agent.guest_model.lxc.model import CONFIG_FILE, container_dir
 from agent.ownership.mixed_versions import (
     RequestCopies,
     SendCopies,
@@ -60,8 +62,6 @@ from agent.ownership.plan import (
 )
 from agent.ownership.sealing import DefinitionCipher
 from agent.ownership.start_guard import REFUSED_START_DIR
-from agent.node import hypervisor
-from agent.node.guest_lock import GuestBusy, lock_guest
 
 START_SECONDS = 300
 # The definition of an HA-managed guest takes two rounds, and others may change meanwhile.

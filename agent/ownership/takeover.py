@@ -7,13 +7,13 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
-from agent.ownership.firmware_sharing import check_firmware_up_to_date
-from agent.ownership.firmware_state import FirmwareState
 from agent.guest_model import firmware
 from agent.guest_model.images import read_backing_chain
 from agent.guest_model.parts import DeviceKind
 from agent.guest_model.vm import Vm
 from agent.node.hypervisor import choose_vm_identifier
+from agent.ownership.firmware_sharing import check_firmware_up_to_date
+from agent.ownership.firmware_state import FirmwareState
 
 
 def prepare_firmware_for_start(vm: Vm, own: str, owner: str, texts: Mapping[str, str]) -> None:

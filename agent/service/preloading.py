@@ -12,9 +12,9 @@ from pydantic import BaseModel
 from agent.configuration.model import load_sections
 from agent.core import recent_queries
 from agent.core.operation import load_operations
+from agent.guests.driver import load_driver
 from agent.ownership.handler import load_handlers
 from agent.ownership.keys import SUFFIXES
-from agent.guests.driver import load_driver
 
 # Commands import these only when they need them. A node without a hypervisor has no libvirt.
 LIBRARIES = ("argcomplete", "encodings.ascii", "libvirt", "pydbus")

@@ -10,10 +10,10 @@ from datetime import UTC, datetime
 
 import pytest
 
-from agent.ownership.keys import OwnershipClaim
 from agent.ha import plan
 from agent.ha.model import HaGroup
 from agent.ha.plan import HaCandidate
+from agent.ownership.keys import OwnershipClaim
 from tests.cluster.offline_cib import NODES, Offline, offline
 
 __all__ = ["offline"]

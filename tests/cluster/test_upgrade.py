@@ -10,8 +10,8 @@ import pytest
 
 from agent.cluster.pacemaker.cib import extract_records, parse_nvpairs
 from agent.core.process import run
-from agent.ownership.keys import parse_claims
 from agent.lifecycle.upgrade.releases import REPOSITORY, read_medium_releases
+from agent.ownership.keys import parse_claims
 from image.packaging import agent_deb
 from image.tryout.wait import wait_until
 from tests.cluster import replicas, stored_formats

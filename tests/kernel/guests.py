@@ -1,8 +1,8 @@
 """Small guests with known data."""
 
 from agent.guest_model.disks import list_disks
-from agent.guest_model.vm import Vm
 from agent.guest_model.lxc import query
+from agent.guest_model.vm import Vm
 from agent.node import config
 from agent.storage.volumes.query import read_storages
 from tests.kernel.contents import Blocks, Files

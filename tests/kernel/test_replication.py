@@ -11,11 +11,11 @@ from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.progress import listening
 from agent.core.wait import wait_until
-from agent.ownership.keys import OwnershipClaim
 from agent.ha.replication import plan, snapshots, ssh_keys
 from agent.ha.replication.align import roll_back_to_common_snapshot
 from agent.ha.replication.diverged_disks import list_snapshots
 from agent.ha.replication.transfer import update_replica
+from agent.ownership.keys import OwnershipClaim
 from agent.storage.volumes.zfs import ZfsVolume
 from tests.kernel import KERNEL
 from tests.kernel.inside import on_node2

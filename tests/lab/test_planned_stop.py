@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from agent.ownership.keys import definition_copy_path
 from agent.node.storage import MOUNTS
+from agent.ownership.keys import definition_copy_path
 from image.tryout.cluster import SETTLE_TIMEOUT, make_cluster_ready_predicate
 from image.tryout.fleet import FAILURE_PATTERN, JOIN_TIMEOUT, EmulatedMember
 from image.tryout.install import AGENT_MILESTONES, LOGIN_TIMEOUT, wait_for_milestones

@@ -15,13 +15,13 @@ from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker.cib import Cib
 from agent.core import event_log, process
 from agent.core.process import run
-from agent.ownership import replication_records, unavailable_nodes
 from agent.lifecycle.maintenance import model as maintenance
 from agent.lifecycle.upgrade import model as upgrade
 from agent.monitoring.alerts import settings
 from agent.monitoring.alerts import state as alerts_state
 from agent.monitoring.alerts.outbox import Outbox
 from agent.node import nics
+from agent.ownership import replication_records, unavailable_nodes
 from agent.storage.images import POOL_PATH
 from tests.places import DATA
 from tests.unit.agent.backup.restores import restore_folder

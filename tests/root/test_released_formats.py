@@ -34,21 +34,11 @@ from agent.core import process
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.model import Model
 from agent.core.process import run
-from agent.ownership import query as definitions
-from agent.ownership.keys import parse_claims
 from agent.guest_model.lxc import config as lxc
 from agent.guest_model.lxc import query as containers
 from agent.guest_model.lxc.model import FIRST_ID
 from agent.guest_model.lxc.model import LXC_DIR as CONTAINERS
 from agent.guest_model.lxc.volumes import make_volume_backend
-from agent.ownership.mixed_versions import parse_copy_requests
-from agent.ownership.replication_records import (
-    ReplicationJob,
-    ReplicationOutcome,
-    parse_replica_nodes,
-    parse_replication_jobs,
-    parse_replication_outcomes,
-)
 from agent.guests.templates.store import TemplateStore
 from agent.ha import model as ha
 from agent.ha.replication import ssh_keys
@@ -57,6 +47,16 @@ from agent.lifecycle.first_boot.steps.cluster import ClusterStep
 from agent.node import config, hypervisor, second_factor
 from agent.node.storage import GuestStorage
 from agent.node.systemd import Systemd
+from agent.ownership import query as definitions
+from agent.ownership.keys import parse_claims
+from agent.ownership.mixed_versions import parse_copy_requests
+from agent.ownership.replication_records import (
+    ReplicationJob,
+    ReplicationOutcome,
+    parse_replica_nodes,
+    parse_replication_jobs,
+    parse_replication_outcomes,
+)
 from agent.storage import registry
 from agent.storage.images import POOL_PATH
 from agent.storage.model import needs_secret

@@ -16,8 +16,8 @@ from agent.api.volume_ids import parse_volume_id, resolve_disk_storage
 from agent.backup.replacement.operations import ReplaceRequest, replace_guest
 from agent.backup.restore.operations import RestoreRequest, restore_backup
 from agent.core.operation import Request
-from agent.ownership.keys import GuestKind, parse_guest_key
 from agent.guests.numbers.operations import list_guest_numbers
+from agent.ownership.keys import GuestKind, parse_guest_key
 
 
 def restore_steps(

@@ -6,9 +6,9 @@ from agent.api.guests import GuestRef, list_guests
 from agent.api.properties import OptionTexts
 from agent.cluster import local_daemons
 from agent.core.operation import Request
-from agent.ownership.keys import JSON_GUEST_KINDS
 from agent.ha.model import HaGuest, HaOverview
 from agent.ha.operations import list_ha
+from agent.ownership.keys import JSON_GUEST_KINDS
 from agent.runtime.dispatch.router import call
 
 RESOURCE_TYPES = {"vm": "vm", "container": "ct"}

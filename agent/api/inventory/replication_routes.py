@@ -16,9 +16,9 @@ from agent.api.parameters import NodeParameters, Vmid
 from agent.api.routing import route
 from agent.cluster.names import local_node_name
 from agent.core.operation import Request
-from agent.ownership.owner import list_members
 from agent.ha.replication.jobs import ReplicaStatus
 from agent.ha.replication.operations import list_replicas
+from agent.ownership.owner import list_members
 
 
 class JobListParameters(NodeParameters):

@@ -15,9 +15,9 @@ from agent.api.parameters import Flag, NodeParameters, Parameters, Vmid
 from agent.api.steps import Step
 from agent.api.tasks import start_task
 from agent.core.operation import Request
-from agent.ownership.owner import list_members
 from agent.guests.operations import ActivityQuery, GuestActivity, read_guest_activity
 from agent.ha.replication.operations import list_replicas
+from agent.ownership.owner import list_members
 
 
 def _check_off(value: bool) -> bool:

@@ -15,8 +15,8 @@ from agent.api.routing import route
 from agent.api.steps import Step
 from agent.api.unreadable import read_or_substitute
 from agent.core.caller import Role
-from agent.guest_model.volume_record import SnapshotName
 from agent.guest_model.lxc.model import SNAPSHOT_NAME_PATTERN
+from agent.guest_model.volume_record import SnapshotName
 from agent.guests.container import model as container
 from agent.guests.container import operations as containers
 from agent.guests.metadata import Description

@@ -24,9 +24,9 @@ from agent.api.parameters import Flag, Numbered, split_words
 from agent.api.properties import OptionTexts, parse_flag_property, parse_properties
 from agent.core.errors import ContainerError
 from agent.core.sizes import parse_size
-from agent.guest_model.spellings import get_label
 from agent.guest_model.lxc.config import DEFAULT_WEIGHT
 from agent.guest_model.lxc.model import MAX_NICS, MIN_MEMORY_BYTES, check_name, parse_cores
+from agent.guest_model.spellings import get_label
 from agent.guests.container.model import ContainerDetails, DnsRequest, RunningSettings
 
 DEFAULT_MEMORY_MIB = 512

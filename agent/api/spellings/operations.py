@@ -15,8 +15,8 @@ from agent.cluster.store.registry import API_SPELLINGS
 from agent.core.caller import Role
 from agent.core.operation import Request, operation
 from agent.core.request_fields import Open
-from agent.ownership.keys import GuestKind, make_guest_key
 from agent.guests.model import GuestName
+from agent.ownership.keys import GuestKind, make_guest_key
 
 STORE = LocalRecordStore(Path("/var/lib/slipway/api-spellings"))
 MAX_TEXT_CHARACTERS = 1024

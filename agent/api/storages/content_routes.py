@@ -21,13 +21,13 @@ from agent.api.volume_ids import format_disk_id, parse_volume_id, to_template_na
 from agent.backup import operations as backups
 from agent.backup.repository.operations import ChangeBackupRequest, change_backup
 from agent.core.caller import Role
-from agent.ownership.keys import parse_guest_key
 from agent.guests import volumes
 from agent.guests.container import disks as container_disks
 from agent.guests.images import operations as images
 from agent.guests.templates import operations as templates
 from agent.guests.vm.disks import operations as vm_disks
 from agent.guests.vm.disks.model import VolumeRequest
+from agent.ownership.keys import parse_guest_key
 from agent.runtime.dispatch.router import call
 
 CONTENT = "/nodes/{node}/storage/{storage}/content"

@@ -13,9 +13,9 @@ from agent.api.guests import GUEST_TYPES, list_guests
 from agent.api.storages.catalogue import ListedStorage
 from agent.api.volume_ids import IMG, VolumeId, format_disk_id, hide_format
 from agent.backup.model import TIME_FORMAT
-from agent.ownership.keys import parse_guest_key
 from agent.monitoring.inventory.contents.model import ItemKind, StoredItem
 from agent.monitoring.inventory.contents.operations import ContentsRequest, list_contents
+from agent.ownership.keys import parse_guest_key
 from agent.runtime.dispatch.router import call
 from agent.storage.sources import INDEPENDENT_NAME
 

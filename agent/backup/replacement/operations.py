@@ -28,11 +28,7 @@ from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.core.request_fields import OPEN, Open, Option
-from agent.ownership.identity import GuestId, find_guests, identify
-from agent.ownership.keys import check_name, make_guest_key
 from agent.guest_model.lxc.model import check_name as check_container_name
-from agent.ownership.names import is_on_this_node
-from agent.ownership.owner import locate_guest
 from agent.guests.changes import rename_guest
 from agent.guests.networking import provide_tag_networks
 from agent.guests.numbers.model import NumberedGuest
@@ -40,6 +36,10 @@ from agent.guests.numbers.operations import list_guest_numbers
 from agent.guests.settings import attachment
 from agent.guests.vm.model import NewName
 from agent.node.guest_lock import lock_guests
+from agent.ownership.identity import GuestId, find_guests, identify
+from agent.ownership.keys import check_name, make_guest_key
+from agent.ownership.names import is_on_this_node
+from agent.ownership.owner import locate_guest
 from agent.runtime.dispatch import router
 
 

@@ -17,7 +17,6 @@ from agent.core.command_plan import Command, plan_described_call
 from agent.core.errors import SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import listening
-from agent.ownership.disk_dependencies import DiskUsers
 from agent.guest_model.disks import list_disks
 from agent.guest_model.excluded_disks import list_excluded_disks
 from agent.guest_model.images import read_backing_chain
@@ -25,8 +24,6 @@ from agent.guest_model.metadata import read_metadata
 from agent.guest_model.nics import NicChange, generate_mac, list_nics, with_nic
 from agent.guest_model.vm import Vm
 from agent.guest_model.volume_record import read_volume_record, update_volume_record
-from agent.ownership.identity import GuestId
-from agent.ownership.unfinished import forget_own_volumes
 from agent.guests.metadata import check_unprotected
 from agent.guests.settings import events
 from agent.guests.vm import removal
@@ -40,6 +37,9 @@ from agent.guests.vm.migration.interrupted import settle_departures
 from agent.guests.vm.operations import delete_vm_leftovers
 from agent.guests.vm.power import require_stopped
 from agent.guests.vm.settings import plan_autostart
+from agent.ownership.disk_dependencies import DiskUsers
+from agent.ownership.identity import GuestId
+from agent.ownership.unfinished import forget_own_volumes
 from agent.storage.sources import DeviceSource
 from agent.storage.volumes.model import QCOW2, Volume
 from agent.storage.volumes.query import read_storages

@@ -20,18 +20,18 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import warn
 from agent.guest_model.container import ContainerConfig
-from agent.ownership.identity import GuestId, find_guests
-from agent.ownership.keys import check_name, format_guest_key, make_guest_key
 from agent.guest_model.lxc import query as containers_query
 from agent.guest_model.lxc.model import ContainerMetadata
 from agent.guest_model.lxc.model import check_name as check_container_name
 from agent.guest_model.lxc.record import with_disks
-from agent.ownership.names import check_name_free
 from agent.guests.networking import provide_tag_networks
 from agent.guests.numbers.holding import reserving_number
 from agent.guests.settings.events import creating
 from agent.guests.settings.kept import read_kept
 from agent.node.guest_lock import lock_guest
+from agent.ownership.identity import GuestId, find_guests
+from agent.ownership.keys import check_name, format_guest_key, make_guest_key
+from agent.ownership.names import check_name_free
 
 
 def restore_guest(

@@ -17,12 +17,12 @@ from agent.backup.restore.source import open_backup
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, operation
 from agent.core.request_fields import OPEN, Open, Option
-from agent.ownership.identity import identify
-from agent.ownership.keys import make_guest_key
 from agent.guest_model.lxc.model import MIN_DISK_BYTES
 from agent.guests.networking import CONNECT_COPY
 from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
 from agent.guests.vm.model import NewName
+from agent.ownership.identity import identify
+from agent.ownership.keys import make_guest_key
 
 
 class RestoreRequest(ChangeRequest):

@@ -15,14 +15,14 @@ from agent.backup.restore.storages import find_vm_storage
 from agent.core.command_plan import Command
 from agent.guest_model.disks import list_disks, with_cache_mode
 from agent.guest_model.vm import Vm
-from agent.ownership.identity import read_all_definitions
-from agent.ownership.keys import make_guest_key
 from agent.guests.networking import disconnect_vm_copy
 from agent.guests.vm.disks.ownership import name_disk
 from agent.guests.vm.model import VolumeNaming
 from agent.node import config
 from agent.node.hypervisor import Pool
 from agent.node.storage import Directory
+from agent.ownership.identity import read_all_definitions
+from agent.ownership.keys import make_guest_key
 from agent.storage.images import POOL_PATH
 from agent.storage.sources import DeviceSource
 from agent.storage.volumes.model import Volume

@@ -12,8 +12,8 @@ from agent.backup.transfer.mounts import requiring_fuse
 from agent.core.command_plan import Command, run_plan
 from agent.core.lock import file_lock
 from agent.core.operation import Plan, apply_plan
-from agent.ownership.keys import make_guest_key
 from agent.node.guest_lock import lock_guest
+from agent.ownership.keys import make_guest_key
 
 
 def back_up_guests(

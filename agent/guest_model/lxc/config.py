@@ -11,8 +11,8 @@ from agent.core.command_plan import Command, command
 from agent.core.sizes import SIZE_UNITS
 from agent.core.template import render
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guest_model.lxc.model import FIRST_ID, ID_COUNT, ContainerNetwork, ContainerSpec
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
 
 LOG_DIR = Path("/var/log/lxc")
 # The keys that are accepted from a backup: limits, autostart and NICs.

@@ -13,10 +13,10 @@ from pydantic import ValidationError
 from agent.core.errors import ContainerError, ErrorCode
 from agent.core.model import LenientModel
 from agent.guest_model.container import VOLUME_TYPE, ConfigLine, ContainerConfig
-from agent.guest_model.metadata import read_record, with_record
 from agent.guest_model.lxc.grants import list_grants, with_grants
 from agent.guest_model.lxc.model import ContainerMetadata
 from agent.guest_model.lxc.volumes import ContainerVolumes
+from agent.guest_model.metadata import read_record, with_record
 
 RECORD = "disks"
 RECORD_COMMENT = f"# slipway-{RECORD}:"

@@ -7,8 +7,8 @@ from typing import Literal
 from agent.core.model import LenientModel
 from agent.core.operation import Request
 from agent.core.request_fields import Open
-from agent.ownership.keys import GuestKind
 from agent.guests.model import GuestName
+from agent.ownership.keys import GuestKind
 
 ConsoleType = Literal["vnc", "serial", "shell"]
 

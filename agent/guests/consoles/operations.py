@@ -9,10 +9,10 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import operation
 from agent.guest_model.hardware import has_serial_console, list_display_types
 from agent.guest_model.lxc.state import RUNNING
-from agent.ownership.owner import locate_guest
 from agent.guests.consoles.model import ConsoleRequest, ConsolesQuery, ConsoleType, GuestConsoles
 from agent.guests.container.definition import read_container
 from agent.guests.vm.definition import read_vm
+from agent.ownership.owner import locate_guest
 
 GUEST = GuestScope(None)
 

@@ -13,12 +13,7 @@ from agent.core.operation import Plan, apply_plan
 from agent.core.process import run
 from agent.core.progress import warn
 from agent.core.sizes import parse_size
-from agent.ownership import owner
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.parts import DeviceKind
-from agent.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.guest_model.spellings import SYSTEM, UNMANAGED, with_network_files
-from agent.ownership.keys import make_guest_key
 from agent.guest_model.lxc import model, nics, query
 from agent.guest_model.lxc.model import (
     METADATA_FILE,
@@ -27,7 +22,9 @@ from agent.guest_model.lxc.model import (
     ContainerNetwork,
     ContainerSpec,
 )
-from agent.ownership.names import check_name_free
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
+from agent.guest_model.spellings import SYSTEM, UNMANAGED, with_network_files
 from agent.guests.container import attachment, networks, plan, rootfs
 from agent.guests.container.definition import Container, read_container
 from agent.guests.container.dns import DnsSettings, read_dns, with_dns
@@ -44,6 +41,9 @@ from agent.guests.templates.store import TemplateStore
 from agent.ha.placement.planner import Tenant
 from agent.node import config
 from agent.node.guest_lock import lock_guest, lock_guests
+from agent.ownership import owner
+from agent.ownership.keys import make_guest_key
+from agent.ownership.names import check_name_free
 from agent.storage import registry
 from agent.storage.model import RemoteStorage
 

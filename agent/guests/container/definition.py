@@ -14,12 +14,8 @@ from agent.cluster.names import local_node_name
 from agent.core.command_plan import Command, plan_replace_file, plan_write_file
 from agent.core.errors import ContainerError, ErrorCode
 from agent.core.progress import report_note
-from agent.ownership import owner
-from agent.ownership.copies import write_copy
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.identity import read_identity, with_identity
-from agent.ownership.ha_containers import read_owned_container
-from agent.ownership.keys import hash_definition, make_guest_key
 from agent.guest_model.lxc import query, running
 from agent.guest_model.lxc.model import CONFIG_FILE, METADATA_FILE, ContainerMetadata, container_dir
 from agent.guest_model.lxc.record import with_disks
@@ -31,6 +27,10 @@ from agent.guests.power import find_resource
 from agent.guests.vm.definition import plan_publish_change
 from agent.ha import query as ha
 from agent.ha.model import HaResource, parse_ha_resources
+from agent.ownership import owner
+from agent.ownership.copies import write_copy
+from agent.ownership.ha_containers import read_owned_container
+from agent.ownership.keys import hash_definition, make_guest_key
 
 
 class _Named(Protocol):

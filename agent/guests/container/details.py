@@ -5,14 +5,14 @@ from __future__ import annotations
 from agent.cluster.names import local_node_name
 from agent.configuration import read_section
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.metadata import read_metadata
-from agent.guest_model.spellings import has_network_files, read_spellings
-from agent.guest_model.vlan_tags import split_tag
 from agent.guest_model.lxc import config as lxc
 from agent.guest_model.lxc import nics, query, running
 from agent.guest_model.lxc.grants import list_grants
 from agent.guest_model.lxc.model import ContainerNetwork
 from agent.guest_model.lxc.state import DiskState
+from agent.guest_model.metadata import read_metadata
+from agent.guest_model.spellings import has_network_files, read_spellings
+from agent.guest_model.vlan_tags import split_tag
 from agent.guests.container.definition import Container
 from agent.guests.container.dns import read_dns
 from agent.guests.container.interfaces import list_interfaces

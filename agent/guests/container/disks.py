@@ -23,7 +23,6 @@ from agent.core.sizes import parse_size
 from agent.guest_model.lxc import model, query
 from agent.guest_model.lxc.model import ROOT_PATH, ContainerDisk, MountPath
 from agent.guest_model.lxc.state import DiskState
-from agent.ownership.replication_records import parse_replication_jobs
 from agent.guests.container import plan, rootfs
 from agent.guests.container.copying import DiskCopy, plan_copies
 from agent.guests.container.creation import check_path_unused, make_volume
@@ -42,6 +41,7 @@ from agent.guests.metadata import check_unprotected
 from agent.ha.model import SHARED_DISKS_META
 from agent.node import config
 from agent.node.storage import Zfs
+from agent.ownership.replication_records import parse_replication_jobs
 
 
 class AddDiskRequest(ContainerRequest, VolumeSettings):

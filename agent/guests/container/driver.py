@@ -14,12 +14,10 @@ from agent.core.command_plan import Command, plan_call, plan_described_call, run
 from agent.core.errors import CommandFailed, ContainerError, ErrorCode
 from agent.core.process import run
 from agent.guest_model.container import ContainerConfig
-from agent.ownership.keys import definition_copy_path, make_guest_key
 from agent.guest_model.lxc import config, query
 from agent.guest_model.lxc.grants import list_grants
 from agent.guest_model.lxc.model import CONFIG_FILE, container_dir
 from agent.guest_model.lxc.state import FROZEN, RUNNING
-from agent.ownership.start_guard import authorize_start
 from agent.guests.container import plan, renaming
 from agent.guests.container.definition import (
     Container,
@@ -35,6 +33,8 @@ from agent.guests.model import GuestPowerState
 from agent.guests.query import CONTAINER_STATES
 from agent.guests.registration import find_registration
 from agent.guests.vm.definition import plan_publish
+from agent.ownership.keys import definition_copy_path, make_guest_key
+from agent.ownership.start_guard import authorize_start
 from agent.storage.ceph.availability import check_disks_can_close
 from agent.storage.ceph.model import FILE_FOLDER, POOL
 

@@ -17,9 +17,9 @@ from agent.core.operation import IS_DRY_RUN
 from agent.core.progress import warn
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.grants import Grant, parse_grant
-from agent.guest_model.parts import DeviceKind
 from agent.guest_model.lxc import grants as lines
 from agent.guest_model.lxc.model import FIRST_ID, ContainerMetadata
+from agent.guest_model.parts import DeviceKind
 from agent.guests.container.model import GrantsRequest
 from agent.guests.devices import directories, usb
 

@@ -13,10 +13,10 @@ from agent.core.request_fields import NONE, OPEN, Open, Option, Restriction
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.device_change import USUAL_CPU_WEIGHT
 from agent.guest_model.grants import parse_grant
-from agent.guest_model.metadata import GuestMetadata
-from agent.guest_model.nics import MAC_OPTION, MTU_OPTION, RATE_OPTION, VLAN_OPTION
 from agent.guest_model.lxc import config as lxc
 from agent.guest_model.lxc.model import MAX_NICS, MAX_VOLUMES, MountPath, check_mount_path
+from agent.guest_model.metadata import GuestMetadata
+from agent.guest_model.nics import MAC_OPTION, MTU_OPTION, RATE_OPTION, VLAN_OPTION
 from agent.guests.container.dns import DnsSettings, NameServers, SearchDomains
 from agent.guests.container.interfaces import Interface
 from agent.guests.metadata import Description, MetadataRequest

@@ -9,10 +9,10 @@ from dataclasses import replace
 from agent.core.command_plan import Command
 from agent.core.errors import ContainerError
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.spellings import has_network_files
-from agent.guest_model.vlan_tags import split_tag
 from agent.guest_model.lxc import model, nics, query
 from agent.guest_model.lxc.model import MAX_NICS, ContainerNetwork
+from agent.guest_model.spellings import has_network_files
+from agent.guest_model.vlan_tags import split_tag
 from agent.guests import networking
 from agent.guests.container import rootfs
 from agent.guests.container.definition import Container, plan_change, prepare_offline_change

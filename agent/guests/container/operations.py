@@ -16,12 +16,11 @@ from agent.core.operation import Plan, Request, apply_plan, operation
 from agent.core.progress import warn
 from agent.core.sizes import parse_size
 from agent.guest_model.document import parsing_definition
-from agent.guest_model.metadata import read_metadata, with_metadata
-from agent.guest_model.spellings import has_network_files, with_network_files
-from agent.ownership.ha_containers import list_containers_with_state
 from agent.guest_model.lxc import config as lxc
 from agent.guest_model.lxc import model, query, running
 from agent.guest_model.lxc.state import RUNNING, STOPPED
+from agent.guest_model.metadata import read_metadata, with_metadata
+from agent.guest_model.spellings import has_network_files, with_network_files
 from agent.guests import changes
 from agent.guests.container import creation, plan, power, snapshots
 from agent.guests.container.definition import (
@@ -58,6 +57,7 @@ from agent.guests.driver import Shutdown, check_runs_nowhere_else, load_driver
 from agent.guests.power import choose_power_node, plan_stop, start, stop, suspend
 from agent.ha.query import check_still_fails_over, require_quorate_cluster
 from agent.node.guest_lock import lock_guest
+from agent.ownership.ha_containers import list_containers_with_state
 
 
 def _keep_containers(rows: Iterable[ContainerSummary], visible: Visibility) -> object:

@@ -22,8 +22,6 @@ from agent.core.errors import ContainerError, ErrorCode
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.identity import with_identity
-from agent.guest_model.metadata import read_metadata, with_metadata
-from agent.guest_model.spellings import has_network_files
 from agent.guest_model.lxc import config as lxc
 from agent.guest_model.lxc import nics
 from agent.guest_model.lxc.model import (
@@ -38,6 +36,8 @@ from agent.guest_model.lxc.model import (
 from agent.guest_model.lxc.record import with_disks
 from agent.guest_model.lxc.state import INCOMPLETE, RUNNING, STOPPED, ContainerState, DiskState
 from agent.guest_model.lxc.volumes import ContainerVolumes, guard_transfers
+from agent.guest_model.metadata import read_metadata, with_metadata
+from agent.guest_model.spellings import has_network_files
 from agent.guests.container import rootfs
 from agent.guests.container.copying import DiskCopy, plan_copies, plan_while_frozen
 from agent.node.storage import LvmThin

@@ -19,12 +19,12 @@ from agent.core.process import run
 from agent.core.request_fields import Option
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.device_names import MappingName
+from agent.guest_model.mappings import PARSERS, SECTION, DeviceMapping, MappingKind, Mappings
 from agent.guest_model.parts import DeviceKind
 from agent.guest_model.vm import Vm
+from agent.guests.devices import pci, usb
 from agent.ownership.identity import read_all_definitions
 from agent.ownership.keys import parse_guest_key
-from agent.guest_model.mappings import PARSERS, SECTION, DeviceMapping, MappingKind, Mappings
-from agent.guests.devices import pci, usb
 
 # The PCI classes of bridges, which no guest can get.
 BRIDGE_CLASS = "0x06"

@@ -21,15 +21,15 @@ from agent.core.preconditions import require_output
 from agent.core.progress import report_output
 from agent.core.request_fields import Open, Option
 from agent.core.urls import mask_secrets
-from agent.ownership.disk_dependencies import list_dependent_guests, read_vms
 from agent.guest_model.volume_record import read_volume_record
-from agent.ownership.keys import format_guest_key
 from agent.guests.images import snippets, store, transfer
 from agent.guests.images.compression import remove_suffix
 from agent.guests.images.formats import require_regular_file
 from agent.guests.templates.operations import AvailableList, AvailableTemplate
 from agent.guests.vm.model import DriveChange, SetRequest, VmQuery
 from agent.guests.vm.operations import change_vm_settings, read_vm_configuration
+from agent.ownership.disk_dependencies import list_dependent_guests, read_vms
+from agent.ownership.keys import format_guest_key
 from agent.runtime.dispatch.router import call
 
 

@@ -13,13 +13,13 @@ from tempfile import NamedTemporaryFile
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path
 from agent.core.process import run
-from agent.ownership.disk_dependencies import check_unused_by_guests
 from agent.guests.images import snippets, store, transfer
 from agent.guests.images.formats import ImageError
 from agent.guests.images.model import Checksum, Destination
 from agent.guests.templates.catalogue import check_name, find_archive_suffix
 from agent.guests.templates.free_space import reserve_space
 from agent.guests.templates.store import PARTIAL_DIR_NAME, TemplateStore
+from agent.ownership.disk_dependencies import check_unused_by_guests
 
 # What the size of an upload may include besides the file.
 MAX_FORM_BYTES = 4096

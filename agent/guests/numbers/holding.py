@@ -10,10 +10,10 @@ from agent.cluster.names import local_node_name
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import SlipwayError
 from agent.core.progress import warn
-from agent.ownership.keys import GuestKind, make_guest_key
-from agent.ownership.sync import sync_definitions
 from agent.guests.numbers import local, plan, table
 from agent.guests.numbers.model import Entry
+from agent.ownership.keys import GuestKind, make_guest_key
+from agent.ownership.sync import sync_definitions
 
 
 @contextmanager

@@ -13,10 +13,10 @@ from agent.cluster.local_store import LocalRecordStore
 from agent.core.caller import Role
 from agent.core.files import write_atomically
 from agent.core.operation import Request, operation
+from agent.guests.numbers.model import TABLE, NodeNumbers, NumberTable
 from agent.ownership.keys import make_guest_key
 from agent.ownership.operations import list_local_keys
 from agent.ownership.query import list_ha_markers, list_lxc_names, read_local_definition
-from agent.guests.numbers.model import TABLE, NodeNumbers, NumberTable
 
 STORE = LocalRecordStore(Path("/var/lib/slipway/numbers"))
 LOCKS = Path("/run/slipway/numbers")

@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 from itertools import count
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.ownership.keys import parse_guest_key
 from agent.guests.numbers.model import MIN_NUMBER, Entry, NodeNumbers
+from agent.ownership.keys import parse_guest_key
 
 # The entries of this many deleted guests stay, so that a restored guest gets its number back.
 MAX_DELETED_ENTRIES = 100

@@ -19,14 +19,14 @@ from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.records import UPDATE_ATTEMPTS, Transaction
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.operation import Request
+from agent.guests.numbers import local, plan
+from agent.guests.numbers.local import describe_local_numbers
+from agent.guests.numbers.model import TABLE, Entry, NodeNumbers, NumberedGuest, NumberTable
 from agent.ownership import owner
 from agent.ownership.identity import parse_identity
 from agent.ownership.keys import OwnershipClaim, parse_claims
 from agent.ownership.query import read_known_definition
 from agent.ownership.sealing import DefinitionCipher
-from agent.guests.numbers import local, plan
-from agent.guests.numbers.local import describe_local_numbers
-from agent.guests.numbers.model import TABLE, Entry, NodeNumbers, NumberedGuest, NumberTable
 from agent.runtime.dispatch import router
 
 # Returns the new entries, given the current ones and the keys of the existing guests.

@@ -13,10 +13,10 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.configuration import read_section
 from agent.core.errors import SlipwayError
 from agent.guest_model import mappings
-from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.placement.new_guests import read_partners
 from agent.guests.placement.operations import GuestNeeds, NodeRoom, measure_room
 from agent.ha.placement.planner import Host, Layout, Tenant, select_node
+from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.runtime.dispatch import router
 
 # Identical servers report slightly different amounts of RAM.

@@ -16,13 +16,11 @@ from agent.core.errors import SlipwayError
 from agent.core.host import read_ram_bytes
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
-from agent.guest_model.disk_locations import list_vm_disks
+from agent.features import RECENT_USAGE
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.disk_locations import list_vm_disks
 from agent.guest_model.parts import DeviceKind
 from agent.guest_model.vm import Vm
-from agent.ownership.keys import SUFFIXES, parse_guest_key
-from agent.ownership.query import read_active_guests
-from agent.features import RECENT_USAGE
 from agent.guests.vm.migration.query import find_live_ties
 from agent.ha.memory import parse_memory
 from agent.ha.query import read_storage_kinds
@@ -31,6 +29,8 @@ from agent.network.guest_networks.operations import read_node_networks
 from agent.node import hypervisor
 from agent.node.guest_lock import list_holders
 from agent.node.storage import StorageKind
+from agent.ownership.keys import SUFFIXES, parse_guest_key
+from agent.ownership.query import read_active_guests
 from agent.storage.sources import is_stored_on
 from agent.storage.states import read_storage_states
 

@@ -7,13 +7,13 @@ from agent.core.caller import current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import IS_DRY_RUN
 from agent.core.progress import report_note, warn
-from agent.ownership.keys import parse_guest_key
 from agent.guests.container.migration.departure import MigrateRequest, migrate_container
 from agent.guests.placement.new_guests import has_rules
 from agent.guests.vm.migration.executor import migrate_guest
 from agent.ha.placement.section import read_rules
 from agent.ha.placement.state import read_state
 from agent.node.guest_lock import lock_guest
+from agent.ownership.keys import parse_guest_key
 
 
 def check_move(key: str, node: str, *, others_follow: bool = False) -> None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from agent.cluster.names import local_node_name
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
-from agent.ownership.keys import make_guest_key
-from agent.ownership.owner import list_members, locate_guest
 from agent.ha.placement.planner import Host, Layout, Tenant
 from agent.ha.placement.section import read_rules
+from agent.ownership.keys import make_guest_key
+from agent.ownership.owner import list_members, locate_guest
 
 
 def has_rules(name: str) -> bool:

@@ -9,10 +9,10 @@ from agent.core.caller import Role
 from agent.core.host import read_ram_bytes
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
-from agent.ownership.keys import make_guest_key
 from agent.guest_model.lxc.query import list_bridges
 from agent.guests import query
 from agent.guests.placement.load import read_recent_usage
+from agent.ownership.keys import make_guest_key
 from agent.storage.states import read_storage_states
 
 

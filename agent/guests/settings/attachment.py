@@ -10,10 +10,10 @@ from agent.access.references import list_existing_keys
 from agent.core.caller import current_caller
 from agent.core.errors import CommandFailed, CommandTimeout, ErrorCode, SlipwayError
 from agent.core.progress import listening, warn
+from agent.guests.settings import kept
 from agent.ownership.handler import load_handlers
 from agent.ownership.identity import GuestId, identify
 from agent.ownership.keys import SUFFIXES, make_guest_key
-from agent.guests.settings import kept
 
 # By the names of their handlers.
 Settings = dict[str, Any]

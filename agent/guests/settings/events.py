@@ -15,12 +15,12 @@ from agent.core.cancellation import uninterruptible
 from agent.core.errors import SlipwayError
 from agent.core.files import tolerate_full_disk
 from agent.core.progress import warn
+from agent.guests.placement.new_guests import check_new_guest
+from agent.guests.settings import attachment, kept, known
 from agent.ownership.identity import GuestId, identify
 from agent.ownership.keys import GuestKind, make_guest_key
 from agent.ownership.names import is_on_this_node
 from agent.ownership.unfinished import forget_own_volumes
-from agent.guests.placement.new_guests import check_new_guest
-from agent.guests.settings import attachment, kept, known
 
 RETRYING = "The node keeps trying. See: slipway reconcile status"
 

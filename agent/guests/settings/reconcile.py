@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from contextlib import ExitStack
 
 from agent.core.errors import CommandFailed, SlipwayError
+from agent.guests.settings import attachment, kept, known
+from agent.node.guest_lock import GuestBusy, lock_guest
 from agent.ownership.identity import GuestId, identify, parse_identity, read_own_definitions
 from agent.ownership.keys import hash_definition
 from agent.ownership.names import is_on_this_node
-from agent.guests.settings import attachment, kept, known
-from agent.node.guest_lock import GuestBusy, lock_guest
 
 MAX_RETRY_SECONDS = 7 * 86400
 

@@ -17,9 +17,9 @@ from agent.guest_model.cloud_init import (
     read_cloud_init,
     with_cloud_init,
 )
+from agent.guest_model.lxc.query import list_name_servers
 from agent.guest_model.nics import list_nics
 from agent.guest_model.vm import Vm
-from agent.guest_model.lxc.query import list_name_servers
 from agent.guests.images.snippets import read_snippet
 from agent.guests.vm.model import AddressChange, CloudInitChange
 from agent.guests.vm.user_data import check_user_data, check_yaml

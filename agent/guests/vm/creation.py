@@ -27,8 +27,6 @@ from agent.guest_model.new_vm import (
 )
 from agent.guest_model.nics import with_ovs_ports
 from agent.guest_model.vm import Vm
-from agent.ownership.keys import make_guest_key
-from agent.ownership.names import check_name_free
 from agent.guests.driver import load_driver
 from agent.guests.images import store
 from agent.guests.images.formats import DiskImage, needs_uefi
@@ -48,6 +46,8 @@ from agent.guests.vm.settings import plan_autostart, prepare_edit
 from agent.ha.placement.planner import Tenant
 from agent.ha.query import require_quorate_cluster
 from agent.node.ovs import query as ovs
+from agent.ownership.keys import make_guest_key
+from agent.ownership.names import check_name_free
 from agent.storage.volumes.model import Image, Volume
 from agent.storage.volumes.query import read_storages
 

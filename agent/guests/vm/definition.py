@@ -26,20 +26,20 @@ from agent.core.lock import file_lock
 from agent.core.preconditions import Precondition, require_output
 from agent.core.process import run
 from agent.core.progress import warn
-from agent.ownership import owner, running
-from agent.ownership.archive import archive_definition
-from agent.ownership.copies import write_copy
 from agent.guest_model.live import copy_disks_from_running_vm
 from agent.guest_model.vm import Vm
-from agent.ownership.keys import GuestKind, definition_copy_path, make_guest_key
-from agent.ownership.limits import MAX_DEFINITION_BYTES
-from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
-from agent.ownership.sync import sync_definitions
 from agent.guests.driver import check_runs_nowhere_else, lock_owned_guest
 from agent.guests.power import find_resource
 from agent.ha.query import require_quorate_cluster
 from agent.node import hypervisor
 from agent.node.hypervisor import KEEP_FIRMWARE, VIRSH
+from agent.ownership import owner, running
+from agent.ownership.archive import archive_definition
+from agent.ownership.copies import write_copy
+from agent.ownership.keys import GuestKind, definition_copy_path, make_guest_key
+from agent.ownership.limits import MAX_DEFINITION_BYTES
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
+from agent.ownership.sync import sync_definitions
 
 Edit = Callable[[Vm], Vm]
 

@@ -9,7 +9,6 @@ from agent.core.command_plan import Command, command, plan_described_call
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.core.progress import report_note
-from agent.ownership.keys import make_guest_key
 from agent.guests import shutdown
 from agent.guests.driver import Driver, Shutdown
 from agent.guests.model import GuestPowerState
@@ -21,6 +20,7 @@ from agent.guests.vm.model import STOP_SECONDS
 from agent.guests.vm.operations import delete_vm_leftovers
 from agent.guests.vm.power import HA_SECONDS, require_running
 from agent.node import hypervisor
+from agent.ownership.keys import make_guest_key
 
 
 class _VmDriver(Driver):

@@ -8,11 +8,11 @@ from pathlib import Path
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.command_plan import Command, plan_create_with_undo, plan_write_secret
-from agent.ownership.firmware_sharing import parse_announced_version
-from agent.ownership.firmware_state import FirmwareState
 from agent.guest_model import firmware
 from agent.guest_model.vm import Vm
 from agent.guests.vm.definition import VmState
+from agent.ownership.firmware_sharing import parse_announced_version
+from agent.ownership.firmware_state import FirmwareState
 
 
 def read_firmware_state(vm: VmState) -> dict[str, bytes]:

@@ -17,14 +17,14 @@ from agent.guest_model.domain import HOST_DEVICES_RECORD
 from agent.guest_model.hardware import read_hardware
 from agent.guest_model.hardware_change import HardwareChange
 from agent.guest_model.vm import Vm
-from agent.ownership.keys import definition_copy_path, make_guest_key
-from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.guests.devices import directories, pci, usb
 from agent.guests.model import GuestName
 from agent.guests.operations import VmXmlRequest
 from agent.guests.vm.usb import IN_USE
 from agent.node import hypervisor
 from agent.node.guest_lock import lock_guest
+from agent.ownership.keys import definition_copy_path, make_guest_key
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 
 # usr/lib/slipway/guest-agent starts an HA-managed VM from its definition in this directory.
 MAPPED_COPIES = Path("/run/slipway/mapped")

@@ -17,12 +17,12 @@ from agent.guest_model.device_change import DeviceChange
 from agent.guest_model.drives import DriveOptions, Slot
 from agent.guest_model.hardware_change import HardwareChange
 from agent.guest_model.nics import NicChange, NicName
-from agent.ownership.owner import locate_guest
 from agent.guests.images.store import FILE_NAME
 from agent.guests.metadata import MetadataRequest
 from agent.guests.model import GuestName
 from agent.guests.networking import NAME_SERVERS, SEARCH_DOMAINS, SshKeys
 from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
+from agent.ownership.owner import locate_guest
 
 STOP_SECONDS = 180
 # ZFS, Ceph and qcow2 all support a volume of this size.

@@ -23,17 +23,10 @@ from agent.core.files import tolerate_full_disk
 from agent.core.operation import Operation, apply_plan
 from agent.core.preconditions import require_output
 from agent.core.progress import report_output, warn
-from agent.ownership.archive import archive_definition
-from agent.ownership.bundles import list_bundles
-from agent.ownership.disk_dependencies import check_unused_by_guests
-from agent.ownership.firmware_sharing import ANNOUNCED
 from agent.guest_model import firmware
+from agent.guest_model.lxc.model import SYNC_SNAPSHOT_PREFIX
 from agent.guest_model.parts import DeviceKind
 from agent.guest_model.vm import Vm
-from agent.ownership.keys import make_guest_key
-from agent.guest_model.lxc.model import SYNC_SNAPSHOT_PREFIX
-from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
-from agent.ownership.replication_records import parse_replicated_disks
 from agent.guests.metadata import check_unprotected
 from agent.guests.registration import find_registration
 from agent.guests.vm.definition import VmState, plan_publish
@@ -43,6 +36,13 @@ from agent.guests.vm.model import LeftoversRequest
 from agent.guests.vm.power import require_stopped
 from agent.node import hypervisor
 from agent.node.hypervisor import UNDEFINE_OPTIONS, VIRSH
+from agent.ownership.archive import archive_definition
+from agent.ownership.bundles import list_bundles
+from agent.ownership.disk_dependencies import check_unused_by_guests
+from agent.ownership.firmware_sharing import ANNOUNCED
+from agent.ownership.keys import make_guest_key
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
+from agent.ownership.replication_records import parse_replicated_disks
 from agent.runtime.dispatch import router
 from agent.storage.sources import DeviceSource
 from agent.storage.volumes.query import read_storages

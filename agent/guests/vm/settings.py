@@ -15,6 +15,7 @@ from agent.guest_model.device_change import DeviceChange, with_devices
 from agent.guest_model.devices import read_devices
 from agent.guest_model.drives import with_boot_order
 from agent.guest_model.hardware_change import HardwareChange, with_hardware
+from agent.guest_model.lxc.query import list_bridges
 from agent.guest_model.nics import (
     choose_nic_name,
     find_nic,
@@ -26,7 +27,6 @@ from agent.guest_model.nics import (
     with_ovs_ports,
 )
 from agent.guest_model.vm import Vm
-from agent.guest_model.lxc.query import list_bridges
 from agent.guests.images.lookup import find_iso
 from agent.guests.networking import DEFAULT_BRIDGE, provide_vlan
 from agent.guests.vm import capabilities, cloud_init

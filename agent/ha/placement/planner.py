@@ -11,8 +11,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from agent.ownership.keys import parse_guest_key
 from agent.ha.placement.rules import Rule, link_guests
+from agent.ownership.keys import parse_guest_key
 
 # The rest of a node's RAM is left to the node itself.
 USABLE_RAM = 0.9

@@ -11,10 +11,10 @@ from agent.cluster import local_daemons
 from agent.configuration import Section, change_section, read_section
 from agent.core.files import write_if_changed
 from agent.core.hints import request_run
-from agent.ownership.handler import Handler
-from agent.ownership.identity import GuestId
 from agent.ha.placement.rules import PlacementConfig, Rule, find_contradictions
 from agent.ha.placement.state import read_state
+from agent.ownership.handler import Handler
+from agent.ownership.identity import GuestId
 from agent.runtime.dispatch.operations import PLACEMENT, list_members_without
 
 # It exists while the automatic mode is on.

@@ -9,13 +9,13 @@ from xml.etree.ElementTree import Element
 
 from agent.cluster.pacemaker import attrd, crm_mon
 from agent.cluster.pacemaker.cib import extract_records, parse_nvpairs
-from agent.ownership.keys import parse_claims
-from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.ha import memory, mirrors
 from agent.ha.model import HaGroup, parse_cluster_properties, parse_ha_groups, parse_ha_resources
 from agent.ha.placement.planner import Host, Layout, Tenant
 from agent.ha.placement.rules import Rule
 from agent.ha.query import read_cib, read_crm_mon
+from agent.ownership.keys import parse_claims
+from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 
 # The constraint that exists while `pcs resource move` runs.
 MOVE_PREFIX = "cli-prefer-"

@@ -21,10 +21,26 @@ from agent.core.lock import file_lock
 from agent.core.operation import Plan, apply_plan
 from agent.core.process import run
 from agent.core.progress import report_note
-from agent.ownership import query as definitions
-from agent.guest_model.disk_locations import list_vm_disks
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.disk_locations import list_vm_disks
+from agent.guest_model.lxc import query as containers
+from agent.guest_model.lxc.model import METADATA_FILE, container_dir
+from agent.guest_model.lxc.record import parse_metadata
 from agent.guest_model.vm import Vm
+from agent.ha import query as ha
+from agent.ha.model import parse_ha_resources
+from agent.ha.plan import select_allowed_nodes
+from agent.ha.replication import diverged_disks, plan, snapshots
+from agent.ha.replication.plan import GuestDisks, ReplicationClusterState
+from agent.ha.replication.reconcile import reconcile_replication
+from agent.ha.replication.room import list_replica_needs
+from agent.ha.replication.transfer import update_replica
+from agent.ha.transfers.query import find_route
+from agent.ha.transfers.room import Room, require_room
+from agent.node import config
+from agent.node.guest_lock import lock_guest
+from agent.node.storage import Zfs
+from agent.ownership import query as definitions
 from agent.ownership.keys import (
     OwnershipClaim,
     definition_copy_path,
@@ -32,9 +48,6 @@ from agent.ownership.keys import (
     parse_claims,
     parse_guest_key,
 )
-from agent.guest_model.lxc import query as containers
-from agent.guest_model.lxc.model import METADATA_FILE, container_dir
-from agent.guest_model.lxc.record import parse_metadata
 from agent.ownership.replication_outcomes import (
     apply_all_latest_outcomes,
     read_latest_outcome,
@@ -55,19 +68,6 @@ from agent.ownership.replication_records import (
     select_outcome_record,
 )
 from agent.ownership.unavailable_nodes import parse_unavailable_nodes
-from agent.ha import query as ha
-from agent.ha.model import parse_ha_resources
-from agent.ha.plan import select_allowed_nodes
-from agent.ha.replication import diverged_disks, plan, snapshots
-from agent.ha.replication.plan import GuestDisks, ReplicationClusterState
-from agent.ha.replication.reconcile import reconcile_replication
-from agent.ha.replication.room import list_replica_needs
-from agent.ha.replication.transfer import update_replica
-from agent.ha.transfers.query import find_route
-from agent.ha.transfers.room import Room, require_room
-from agent.node import config
-from agent.node.guest_lock import lock_guest
-from agent.node.storage import Zfs
 
 # An error must fit into a CIB attribute and a line of output.
 MAX_ERROR_CHARACTERS = 300

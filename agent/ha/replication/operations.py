@@ -6,13 +6,13 @@ from agent.access.scopes import ListScope, Visibility
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, Request, operation
-from agent.ownership.owner import locate_guest
-from agent.ownership.replication_records import parse_replicated_disks
 from agent.ha.query import locate_if_responding
 from agent.ha.replication import diverged_disks, jobs
 from agent.ha.replication.align import roll_back_to_common_snapshot
 from agent.ha.replication.jobs import ReplicationStatus
 from agent.node.guest_lock import lock_guest
+from agent.ownership.owner import locate_guest
+from agent.ownership.replication_records import parse_replicated_disks
 
 
 class JobRequest(ChangeRequest):

@@ -11,15 +11,15 @@ from agent.core.command_plan import THIS_RUN, Command, command, plan_write_file
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.template import render
 from agent.guest_model.disk_locations import VmDisk, is_shared
+from agent.guest_model.lxc.model import SYNC_SNAPSHOT_PREFIX
 from agent.guest_model.parts import DeviceKind, DeviceOrSetting
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.ownership.keys import OwnershipClaim, check_name, format_guest_key, parse_guest_key
-from agent.guest_model.lxc.model import SYNC_SNAPSHOT_PREFIX
-from agent.ownership.replication_records import ReplicationJob
 from agent.ha.model import HaPlacement
 from agent.ha.transfers.model import Route
 from agent.node.hypervisor import choose_vm_identifier
 from agent.node.storage import StorageKind
+from agent.ownership.keys import OwnershipClaim, check_name, format_guest_key, parse_guest_key
+from agent.ownership.replication_records import ReplicationJob
 
 SSH_DIR = Path("/etc/slipway/replication")
 SSH_KEY_PATH, KNOWN_HOSTS = SSH_DIR / "id_ed25519", SSH_DIR / "known_hosts"

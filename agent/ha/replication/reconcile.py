@@ -15,18 +15,18 @@ from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import REPLICATION_KEYS, TRANSFER_ADDRESSES
 from agent.core.command_plan import run_plan
 from agent.core.lock import file_lock
-from agent.ownership.keys import parse_claims
-from agent.ownership.replication_records import (
-    parse_divergences,
-    parse_replication_jobs,
-    select_divergence_record,
-)
 from agent.ha.replication import diverged_disks, ssh_keys
 from agent.ha.replication.plan import (
     UNIT_DIR,
     UNIT_PREFIX,
     plan_systemd_timer_changes,
     render_units,
+)
+from agent.ownership.keys import parse_claims
+from agent.ownership.replication_records import (
+    parse_divergences,
+    parse_replication_jobs,
+    select_divergence_record,
 )
 
 LOCK = Path("/run/slipway/replication-jobs.lock")

@@ -11,12 +11,12 @@ from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.progress import report_progress
-from agent.ownership.keys import parse_guest_key
 from agent.ha.replication import plan, snapshots
 from agent.ha.replication.diverged_disks import list_snapshots
 from agent.ha.transfers.model import Route
 from agent.ha.transfers.room import Room
 from agent.node.hypervisor import list_active_vms
+from agent.ownership.keys import parse_guest_key
 
 
 @dataclass

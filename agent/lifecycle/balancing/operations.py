@@ -13,8 +13,6 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.core.progress import report_note, report_output, warn
-from agent.ownership.keys import parse_guest_key
-from agent.ownership.owner import locate_guest
 from agent.guests.placement.survey import Survey, survey_cluster
 from agent.guests.vm.migration.operations import MigrateRequest, migrate_vm
 from agent.ha.placement.balance import MAX_MOVES, Move, plan_balance
@@ -23,6 +21,8 @@ from agent.ha.placement.planner import Rating
 from agent.ha.placement.section import SECTION
 from agent.ha.placement.status import PlacementStatus, find_violations
 from agent.ha.query import require_quorate_cluster
+from agent.ownership.keys import parse_guest_key
+from agent.ownership.owner import locate_guest
 from agent.runtime.dispatch import router
 
 

@@ -15,13 +15,13 @@ from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.progress import report_output
 from agent.core.request_fields import Option
-from agent.ownership.disk_dependencies import check_unused_by_guests
 from agent.lifecycle.disk_replacement.preparation import generate_esp_uuid, prepare_replacement_plan
 from agent.node import config
 from agent.node.disk import query as disk_query
 from agent.node.disk.arrays import list_arrays
 from agent.node.disk.execute import execute, save_esp_uuids, wait_for_array
 from agent.node.disk.model import Action, ReplaceMember, WriteTable
+from agent.ownership.disk_dependencies import check_unused_by_guests
 from agent.storage.ceph.replacement import CephReplacement, plan_ceph_replacement
 from agent.storage.drbd.replacement import MirrorReplacement, plan_mirror_replacement
 

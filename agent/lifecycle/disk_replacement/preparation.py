@@ -7,7 +7,6 @@ from dataclasses import replace
 from uuid import uuid4
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.ownership.disk_dependencies import check_unused_by_guests
 from agent.node import config
 from agent.node.boot.esp import find_esp
 from agent.node.disk import query as disk_query
@@ -27,6 +26,7 @@ from agent.node.disk.plan import (
 )
 from agent.node.encryption.devices import Container, list_containers
 from agent.node.encryption.keyring import is_encrypted
+from agent.ownership.disk_dependencies import check_unused_by_guests
 from agent.storage.ceph.databases import list_databases
 from agent.storage.ceph.disks import is_ceph_disk
 from agent.storage.drbd.state import list_mirrors_on

@@ -18,6 +18,9 @@ from agent.core.errors import SlipwayError, TransientError
 from agent.core.field_types import NODE_NAME
 from agent.core.files import write_atomically
 from agent.core.wait import wait_until
+from agent.guest_model.lxc.model import CONFIG_FILE, METADATA_FILE, container_dir
+from agent.guests import shutdown
+from agent.ha.replication.jobs import has_replicated, replicate_guest, run_final_replication
 from agent.ownership.claims import write_claim
 from agent.ownership.keys import (
     OwnershipClaim,
@@ -27,9 +30,6 @@ from agent.ownership.keys import (
     parse_claims,
     parse_guest_key,
 )
-from agent.guest_model.lxc.model import CONFIG_FILE, METADATA_FILE, container_dir
-from agent.guests import shutdown
-from agent.ha.replication.jobs import has_replicated, replicate_guest, run_final_replication
 
 HANDOVER_TIMEOUT_SECONDS = 300.0
 _TEXT = re.compile(rf"({NODE_NAME}):(start|off):(.*)", re.DOTALL)

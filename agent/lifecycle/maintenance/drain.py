@@ -23,15 +23,6 @@ from agent.core.files import list_written_files
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run
 from agent.core.wait import Backoff, retry_with_backoff, wait_until
-from agent.ownership.keys import (
-    JSON_GUEST_KINDS,
-    format_guest_key,
-    make_guest_key,
-    parse_claims,
-    parse_guest_key,
-)
-from agent.ownership.owner import is_member_responding
-from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.guests import shutdown
 from agent.guests.container.migration.departure import MigrateRequest, migrate_container
 from agent.guests.placement.moves import check_move
@@ -52,6 +43,15 @@ from agent.lifecycle.maintenance.model import (
 from agent.lifecycle.maintenance.plan import check_drain_plan
 from agent.node import config, hypervisor
 from agent.node.guest_lock import lock_guest, lock_guests
+from agent.ownership.keys import (
+    JSON_GUEST_KINDS,
+    format_guest_key,
+    make_guest_key,
+    parse_claims,
+    parse_guest_key,
+)
+from agent.ownership.owner import is_member_responding
+from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.storage.ceph.availability import check_node_may_stop
 from agent.storage.drbd.availability import wait_until_node_may_stop, wait_until_node_serves
 

@@ -18,7 +18,6 @@ from agent.core.operation import Request, operation
 from agent.core.progress import warn
 from agent.core.request_fields import Open
 from agent.core.wait import poll_until
-from agent.ownership.unavailable_nodes import parse_leaving_nodes
 from agent.guests import shutdown
 from agent.ha.query import find_guest_claim
 from agent.lifecycle.disk_encryption import read_encryption_status
@@ -32,6 +31,7 @@ from agent.lifecycle.maintenance.model import (
 )
 from agent.lifecycle.maintenance.plan import check_drain_plan
 from agent.lifecycle.maintenance.query import read_drain_plan
+from agent.ownership.unavailable_nodes import parse_leaving_nodes
 from agent.runtime.dispatch import router
 from agent.storage.ceph.availability import check_node_may_stop
 from agent.storage.drbd.availability import wait_until_node_may_stop

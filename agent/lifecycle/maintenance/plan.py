@@ -8,7 +8,6 @@ from functools import partial
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.obstacle import ProblemWithRemedy
-from agent.ownership.keys import JSON_GUEST_KINDS, parse_guest_key
 from agent.ha.placement.planner import (
     Host,
     Layout,
@@ -20,6 +19,7 @@ from agent.ha.placement.planner import (
 )
 from agent.ha.transfers.room import Need, Room
 from agent.lifecycle.maintenance.model import DrainPlan, DrainPlanRow
+from agent.ownership.keys import JSON_GUEST_KINDS, parse_guest_key
 from agent.storage.space import StorageFullError
 
 

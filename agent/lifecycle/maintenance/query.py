@@ -8,13 +8,9 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import ProblemWithRemedy, describe_error_with_remedy
-from agent.ownership import query as definitions
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.policy import GuestOperation
-from agent.ownership.keys import parse_claims, parse_guest_key
 from agent.guest_model.lxc.record import parse_metadata
-from agent.ownership.replication_records import parse_replica_nodes
-from agent.ownership.unavailable_nodes import parse_unavailable_nodes
+from agent.guest_model.policy import GuestOperation
 from agent.guests.placement.survey import survey_cluster
 from agent.guests.vm.migration import plan as migration
 from agent.guests.vm.migration.channel import check_target_room
@@ -33,6 +29,10 @@ from agent.ha.transfers.room import Need, Room, read_room
 from agent.lifecycle.maintenance.model import DrainPlan, parse_guests_to_stop_on_drain
 from agent.lifecycle.maintenance.plan import GuestToDrain, plan_drain
 from agent.network.guest_networks.needs import NetworkNeed, check_network_needs, list_network_needs
+from agent.ownership import query as definitions
+from agent.ownership.keys import parse_claims, parse_guest_key
+from agent.ownership.replication_records import parse_replica_nodes
+from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.storage.space import StorageFullError
 
 

@@ -12,9 +12,9 @@ from agent.cluster.trust.token import JoinToken
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.progress import report_output
 from agent.core.wait import Backoff, retry_with_backoff
-from agent.ownership import name_conflicts
 from agent.node import config
 from agent.node.systemd import Systemd
+from agent.ownership import name_conflicts
 
 # Backoff between attempts: 1, 2, 4 … 30 seconds, each with up to 50 % jitter either way.
 INITIAL_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS = 1.0, 30.0

@@ -12,12 +12,18 @@ from agent.cluster.store.backend import RecordStore
 from agent.core.command_plan import run_plan
 from agent.core.errors import OperatorRequiredError
 from agent.core.obstacle import ProblemWithRemedy
+from agent.guest_model.lxc.model import CONFIG_FILE, container_dir
+from agent.ha import plan as ha_plan
+from agent.ha import query as ha
+from agent.ha.handover import refresh_copy_before_ha_removal
+from agent.ha.model import build_ha_status, parse_ha_resources
+from agent.ha.replication import jobs as replication_jobs
+from agent.ha.replication import ssh_keys
 from agent.ownership import plan
 from agent.ownership import query as definitions_query
 from agent.ownership.archive import archive_definition
 from agent.ownership.bundles import list_bundles
 from agent.ownership.keys import definition_copy_path, format_guest_key, parse_guest_key
-from agent.guest_model.lxc.model import CONFIG_FILE, container_dir
 from agent.ownership.plan import DefinitionsState
 from agent.ownership.replication_records import (
     REPLICATION_JOBS,
@@ -26,12 +32,6 @@ from agent.ownership.replication_records import (
     select_outcome_record,
 )
 from agent.ownership.start_guard import REFUSED_START_DIR
-from agent.ha import plan as ha_plan
-from agent.ha import query as ha
-from agent.ha.handover import refresh_copy_before_ha_removal
-from agent.ha.model import build_ha_status, parse_ha_resources
-from agent.ha.replication import jobs as replication_jobs
-from agent.ha.replication import ssh_keys
 
 
 @dataclass(frozen=True)

@@ -20,15 +20,15 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import report_output
-from agent.ownership import query as definitions_query
-from agent.ownership import report
-from agent.ownership.keys import definition_copy_path
 from agent.guests.vm.migration import cpu_model
 from agent.lifecycle.membership import joining
 from agent.lifecycle.membership import leaving as guests
 from agent.lifecycle.membership.link_address import plan_link_move
 from agent.node.ceph import STORAGE
 from agent.node.config import FORMING_KIT
+from agent.ownership import query as definitions_query
+from agent.ownership import report
+from agent.ownership.keys import definition_copy_path
 from agent.storage import registry
 from agent.storage.ceph import availability as ceph
 from agent.storage.ceph.model import GUEST_STORAGE

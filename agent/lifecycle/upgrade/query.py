@@ -14,7 +14,6 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.view import read_members
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
-from agent.ownership.query import read_local_definitions
 from agent.guests.vm.migration import cpu_model
 from agent.lifecycle.maintenance.model import DrainPlan, parse_maintenance_records
 from agent.lifecycle.maintenance.query import read_drain_plan
@@ -30,6 +29,7 @@ from agent.monitoring.overview.problems import get_section_value
 from agent.node import config, secure_boot
 from agent.node.boot.esp import find_esp, mount_esp
 from agent.node.encryption.status import check_encryption
+from agent.ownership.query import read_local_definitions
 
 GIB = 1 << 30
 # The space for downloading and unpacking packages, and for the changes that an LVM snapshot stores.

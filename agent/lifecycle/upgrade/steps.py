@@ -22,7 +22,6 @@ from agent.core.files import write_atomically
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run
 from agent.core.wait import poll_until
-from agent.ownership.replication_records import parse_replication_jobs
 from agent.lifecycle.first_boot import status
 from agent.lifecycle.maintenance import drain as maintenance
 from agent.lifecycle.maintenance.model import MaintenanceRecord, parse_maintenance_records
@@ -39,6 +38,7 @@ from agent.lifecycle.upgrade.model import (
 )
 from agent.lifecycle.upgrade.trigger import UNIT
 from agent.node import config
+from agent.ownership.replication_records import parse_replication_jobs
 from agent.storage.ceph.availability import explain_unsafe_stop
 from agent.storage.drbd.availability import wait_until_node_may_stop
 

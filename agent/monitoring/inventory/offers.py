@@ -16,11 +16,11 @@ from agent.core.host import read_ram_bytes
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.guest_model.lxc.query import describe_storage, list_bridges
-from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.images import store
 from agent.guests.placement.operations import GuestNeeds, measure_room
 from agent.guests.templates.store import TemplateStore
 from agent.guests.vm.capabilities import read_capabilities
+from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.storage import registry
 from agent.storage.model import Iscsi, RemoteStorage
 from agent.storage.usage import storage_usage

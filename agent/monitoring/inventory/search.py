@@ -15,10 +15,10 @@ from agent.core.errors import TransientError
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.request_fields import OPEN, Open, Option
-from agent.ownership.keys import GuestKind
 from agent.guests.metadata import Tags
 from agent.monitoring.inventory import collection
 from agent.monitoring.inventory.model import GuestEntry
+from agent.ownership.keys import GuestKind
 
 State = Literal["running", "paused", "stopped", "unknown"]
 

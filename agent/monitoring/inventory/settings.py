@@ -11,16 +11,16 @@ from agent.core.errors import SlipwayError
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.disks import list_disks
 from agent.guest_model.hardware import read_hardware
+from agent.guest_model.lxc import config as lxc
+from agent.guest_model.lxc import nics
 from agent.guest_model.metadata import GuestMetadata, read_metadata
 from agent.guest_model.spellings import read_label
 from agent.guest_model.vm import Vm
-from agent.ownership.keys import OwnershipClaim, hash_definition, parse_guest_key
-from agent.guest_model.lxc import config as lxc
-from agent.guest_model.lxc import nics
-from agent.ownership.query import read_known_definition
-from agent.ownership.sealing import DefinitionCipher
 from agent.monitoring.inventory.model import GuestSettings
 from agent.monitoring.inventory.runtime import Memo
+from agent.ownership.keys import OwnershipClaim, hash_definition, parse_guest_key
+from agent.ownership.query import read_known_definition
+from agent.ownership.sealing import DefinitionCipher
 
 _SUMMARIES = TypeAdapter(dict[str, GuestSettings])
 # A node reads its own guests for other members, and all guests for itself.

@@ -7,9 +7,9 @@ from functools import lru_cache
 
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.identity import read_identity
+from agent.guest_model.lxc.nics import parse_nics
 from agent.guest_model.vm import Vm
 from agent.ownership.keys import make_guest_key, parse_guest_key
-from agent.guest_model.lxc.nics import parse_nics
 
 
 @lru_cache(maxsize=1024)

@@ -17,14 +17,14 @@ from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request, operation
 from agent.core.request_fields import Open
-from agent.ownership.keys import SUFFIXES, GuestKind, make_guest_key
-from agent.ownership.owner import list_members
 from agent.guests.model import GuestName
 from agent.monitoring.inventory.background import Reading
 from agent.monitoring.inventory.collection import read_membership
 from agent.monitoring.usage import files
 from agent.monitoring.usage.identity import name_history
 from agent.monitoring.usage.model import RESOLUTIONS, History, Period, Point, merge_points
+from agent.ownership.keys import SUFFIXES, GuestKind, make_guest_key
+from agent.ownership.owner import list_members
 from agent.runtime.dispatch import router
 
 # A member that Corosync lists as offline is not asked at all.

@@ -8,7 +8,6 @@ from contextlib import suppress
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
-from agent.ownership.keys import make_guest_key
 from agent.monitoring.inventory.node import containers, host, vms
 from agent.monitoring.inventory.node.usage import read_owned_definitions
 from agent.monitoring.inventory.settings import summarize_local
@@ -16,6 +15,7 @@ from agent.monitoring.usage.files import NODE_HISTORY
 from agent.monitoring.usage.identity import name_history
 from agent.monitoring.usage.model import Sample
 from agent.node import hypervisor
+from agent.ownership.keys import make_guest_key
 
 DISKS, NICS = Path("/sys/block"), Path("/sys/class/net")
 SECTOR_BYTES = 512

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Any
 
 from agent.configuration import change_section, read_section
-from agent.ownership.handler import Handler
-from agent.ownership.identity import GuestId
 from agent.network.firewall import plan
 from agent.network.firewall.model import FirewallConfig, GuestFirewall
 from agent.network.firewall.section import SECTION
+from agent.ownership.handler import Handler
+from agent.ownership.identity import GuestId
 
 
 def _dump(entry: GuestFirewall | None) -> dict[str, Any] | None:

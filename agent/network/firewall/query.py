@@ -12,14 +12,14 @@ from typing import Any
 
 from agent.core.errors import CommandFailed
 from agent.core.process import run
+from agent.guest_model.lxc.nics import parse_nics
 from agent.guest_model.nics import list_host_interfaces, list_nics
 from agent.guest_model.vm import Vm
-from agent.ownership.keys import SUFFIXES, definition_copy_path, make_guest_key
-from agent.guest_model.lxc.nics import parse_nics
-from agent.ownership.query import read_container_config, read_local_definition
 from agent.network.firewall.nftables import GuestPort
 from agent.node import hypervisor
 from agent.node.hypervisor import RUNNING_VMS as RUNNING_VMS
+from agent.ownership.keys import SUFFIXES, definition_copy_path, make_guest_key
+from agent.ownership.query import read_container_config, read_local_definition
 
 TIMEOUT_SECONDS = 30
 _MAC = re.compile(r"[0-9a-f]{2}(:[0-9a-f]{2}){5}")

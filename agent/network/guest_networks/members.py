@@ -7,7 +7,6 @@ from contextlib import suppress
 
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
-from agent.ownership.keys import definition_copy_path
 from agent.network.guest_networks.needs import (
     NetworkNeed,
     NodeNetworks,
@@ -15,6 +14,7 @@ from agent.network.guest_networks.needs import (
     list_network_needs,
 )
 from agent.network.guest_networks.operations import read_node_networks
+from agent.ownership.keys import definition_copy_path
 from agent.runtime.dispatch import router
 
 

@@ -10,10 +10,10 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.document import get_attribute
+from agent.guest_model.lxc.nics import parse_nics
 from agent.guest_model.nics import list_interfaces, read_tag
 from agent.guest_model.vm import Vm
 from agent.ownership.keys import format_guest_key, parse_guest_key
-from agent.guest_model.lxc.nics import parse_nics
 
 
 @dataclass(frozen=True, order=True)

@@ -14,15 +14,15 @@ from agent.core.errors import CommandFailed, ContainerError, SlipwayError, ToolM
 from agent.core.process import run
 from agent.core.progress import report_note
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.nics import BridgePort, list_bridge_ports
-from agent.guest_model.vm import Vm
-from agent.ownership.ha_containers import read_owned_container
 from agent.guest_model.lxc.nics import parse_nics
 from agent.guest_model.lxc.query import is_vlan_aware
 from agent.guest_model.lxc.running import read_running_config
-from agent.ownership.query import read_container_config
+from agent.guest_model.nics import BridgePort, list_bridge_ports
+from agent.guest_model.vm import Vm
 from agent.network.guest_networks.links import read_links
 from agent.node import hypervisor
+from agent.ownership.ha_containers import read_owned_container
+from agent.ownership.query import read_container_config
 
 TIMEOUT_SECONDS = 30
 

@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.ownership import query as definitions
 from agent.guest_model.document import InvalidDefinitionError
-from agent.ownership.keys import definition_copy_path, format_guest_key, parse_claims
 from agent.network.guest_networks.model import GuestNetwork
 from agent.network.guest_networks.needs import list_network_needs
+from agent.ownership import query as definitions
+from agent.ownership.keys import definition_copy_path, format_guest_key, parse_claims
 
 
 @dataclass(frozen=True, order=True)

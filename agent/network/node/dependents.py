@@ -18,7 +18,6 @@ from agent.core.operation import Request
 from agent.core.template import render
 from agent.core.text_encoding import decode_file
 from agent.guest_model.vlan_tags import split_tag
-from agent.ownership.keys import format_guest_key
 from agent.network.guest_networks.links import read_links
 from agent.network.guest_networks.section import SECTION
 from agent.network.guest_networks.usage import read_connections
@@ -30,6 +29,7 @@ from agent.network.node.query import list_current_addresses
 from agent.node import config
 from agent.node.boot.operations import sync_esps
 from agent.node.encryption.names import BOND_PARAMETER, IP_PARAMETER, NICS_PARAMETER, VLAN_PARAMETER
+from agent.ownership.keys import format_guest_key
 from agent.storage.ceph import availability
 from agent.storage.ceph import query as ceph
 from agent.storage.drbd.state import list_mirrors

@@ -20,8 +20,6 @@ from agent.configuration.sync import synchronize
 from agent.core.operation import Request
 from agent.core.process import run
 from agent.guest_model import mappings
-from agent.ownership import query as definitions
-from agent.ownership import unfinished
 from agent.guest_model.lxc.model import LXC_DIR
 from agent.guests.settings.reconcile import reconcile_identities
 from agent.guests.vm import usb
@@ -35,6 +33,8 @@ from agent.network.guest_networks.section import reconcile_ports
 from agent.node import config, drbd, second_factor
 from agent.node.hypervisor import RUNNING_VMS
 from agent.node.systemd import Systemd
+from agent.ownership import query as definitions
+from agent.ownership import unfinished
 from agent.service.reconcile.guests import reconcile_guests
 from agent.service.reconcile.mirrors import reconcile_mirrors
 from agent.service.reconcile.model import Reconciler, Repair

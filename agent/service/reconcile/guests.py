@@ -8,13 +8,13 @@ from agent.backup import disaster_recovery
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import SlipwayError
-from agent.ownership.sync import sync_definitions
 from agent.ha.memory import reconcile_memory
 from agent.ha.migration_history import reconcile_migrations
 from agent.ha.placement.enforcement import reconcile_constraints
 from agent.ha.replication.reconcile import reconcile_replication
 from agent.lifecycle.maintenance.drain import start_maintenance_if_needed
 from agent.lifecycle.upgrade.trigger import start_upgrade_if_needed
+from agent.ownership.sync import sync_definitions
 from agent.service.reconcile.mirrors import constrain_guests
 
 log = logging.getLogger(__name__)

@@ -9,13 +9,13 @@ from functools import partial
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.core.errors import SlipwayError
-from agent.ownership import query as definitions
 from agent.guest_model.disk_locations import is_storage_used_by_vm
-from agent.ownership.keys import definition_copy_path
 from agent.guest_model.lxc.query import describe_storage
 from agent.guest_model.lxc.record import parse_metadata
 from agent.ha.mirrors import publish_mirror, reconcile_constraints
 from agent.node.drbd import read_offers
+from agent.ownership import query as definitions
+from agent.ownership.keys import definition_copy_path
 from agent.storage import connection
 from agent.storage.drbd import creation, device, peers
 from agent.storage.drbd.plan import Peer

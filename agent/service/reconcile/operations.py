@@ -17,8 +17,8 @@ from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
-from agent.ownership.sync import sync_definitions
 from agent.node import config
+from agent.ownership.sync import sync_definitions
 from agent.service.reconcile.catalogue import MEMBER, RECONCILERS
 from agent.service.reconcile.guests import apply_guest_records
 from agent.service.reconcile.model import Difference

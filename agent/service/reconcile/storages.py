@@ -7,14 +7,14 @@ from contextlib import suppress
 
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
-from agent.ownership.disk_dependencies import list_container_disks, resolve_disk_path
 from agent.guest_model.disks import list_disks
-from agent.guest_model.vm import Vm
-from agent.ownership.identity import read_all_definitions
 from agent.guest_model.lxc.volumes import ContainerVolumes
+from agent.guest_model.vm import Vm
 from agent.node import config, hypervisor
 from agent.node.guest_lock import GuestBusy, lock_guest
 from agent.node.storage import LvmThin
+from agent.ownership.disk_dependencies import list_container_disks, resolve_disk_path
+from agent.ownership.identity import read_all_definitions
 from agent.storage import registry
 from agent.storage.drbd.state import list_mirrors
 from agent.storage.guest_devices import hide_guest_devices

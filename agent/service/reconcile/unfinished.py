@@ -6,12 +6,12 @@ from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.guard import has_controller_joined
 from agent.core.errors import SlipwayError, TransientError
-from agent.ownership.keys import format_guest_key, parse_guest_key
-from agent.ownership.sync import sync_definitions
-from agent.ownership.unfinished import Note, list_notes
 from agent.guests.vm.disks.orphans import delete_orphan
 from agent.guests.vm.migration.interrupted import clear_move, settle_departure
 from agent.node.guest_lock import GuestBusy, lock_guest
+from agent.ownership.keys import format_guest_key, parse_guest_key
+from agent.ownership.sync import sync_definitions
+from agent.ownership.unfinished import Note, list_notes
 
 REPAIRS = {"volume": delete_orphan, "departure": settle_departure, "ha-move": clear_move}
 

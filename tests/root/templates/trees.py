@@ -21,10 +21,8 @@ from agent.cluster.trust import authority, identity
 from agent.cluster.trust.authority import CertificateAuthority, RevokedCertificate
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.template import render, render_tree
-from agent.ownership.keys import OwnershipClaim
 from agent.guest_model.lxc import config
 from agent.guest_model.lxc.model import ContainerNetwork, ContainerSpec
-from agent.ownership.replication_records import ReplicationJob
 from agent.guests.container import rootfs
 from agent.ha.replication import plan as replication
 from agent.lifecycle.first_boot.steps.storage import LocalStorageStep as StorageStep
@@ -38,6 +36,8 @@ from agent.node.boot.layout import esp_files
 from agent.node.config import FIRST_BOOT
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from agent.node.systemd import Systemd
+from agent.ownership.keys import OwnershipClaim
+from agent.ownership.replication_records import ReplicationJob
 from agent.storage import images, registry
 from agent.storage.ceph import node_files
 from agent.storage.ceph.model import CephCluster

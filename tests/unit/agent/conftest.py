@@ -17,8 +17,8 @@ from agent.access.sign_in import query as sign_in_query
 from agent.configuration import paths
 from agent.core import event_log
 from agent.core.cli_progress import printing_messages
-from agent.ownership import unfinished
 from agent.guests.settings import kept, known
+from agent.ownership import unfinished
 from agent.runtime.tasks import files, runner
 from tests.unit.agent.configuration.members import Members
 from tests.unit.agent.fake_services import Machine, published

@@ -8,9 +8,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.command_plan import Command, command, plan_replace_file, run_plan
 from agent.core.errors import ContainerError, ErrorCode
-from agent.ownership.claims import write_claim
 from agent.guest_model.container import ContainerConfig
-from agent.ownership.keys import OwnershipClaim, make_guest_key
 from agent.guest_model.lxc import nics, query
 from agent.guest_model.lxc.model import (
     CONFIG_FILE,
@@ -27,6 +25,8 @@ from agent.guests.container.migration import leftovers
 from agent.guests.container.migration.leftovers import Leftover
 from agent.network.firewall.bridges import check_filterable
 from agent.node import config
+from agent.ownership.claims import write_claim
+from agent.ownership.keys import OwnershipClaim, make_guest_key
 from agent.runtime.dispatch.rsync_sessions import offer_rsync_session, render_receiver_config
 from agent.runtime.dispatch.ssh_sessions import SessionOffer
 

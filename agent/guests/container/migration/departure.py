@@ -28,16 +28,11 @@ from agent.core.field_types import NODE_NAME
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import warn
 from agent.core.request_fields import OPEN, Option
-from agent.ownership.claims import ClaimConflictError, write_claim
-from agent.guest_model.policy import GuestOperation
-from agent.ownership.keys import OwnershipClaim, parse_claims
 from agent.guest_model.lxc import query
 from agent.guest_model.lxc.model import ContainerMetadata, container_dir
 from agent.guest_model.lxc.state import RUNNING, STOPPED, DiskState
 from agent.guest_model.mappings import check_mapped_on, list_used_mappings
-from agent.ownership.replication_records import parse_replication_jobs
-from agent.ownership.sync import sync_definitions
-from agent.ownership.unavailable_nodes import parse_unavailable_nodes
+from agent.guest_model.policy import GuestOperation
 from agent.guests import power, shutdown
 from agent.guests.container import attachment, plan
 from agent.guests.container.copying import plan_file_copy
@@ -64,6 +59,11 @@ from agent.ha.replication.jobs import (
 from agent.ha.transfers.model import Route
 from agent.ha.transfers.query import find_route
 from agent.ha.transfers.room import Room, require_room
+from agent.ownership.claims import ClaimConflictError, write_claim
+from agent.ownership.keys import OwnershipClaim, parse_claims
+from agent.ownership.replication_records import parse_replication_jobs
+from agent.ownership.sync import sync_definitions
+from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.runtime.dispatch import router
 from agent.runtime.dispatch.ssh_sessions import SessionKey, make_session_key
 

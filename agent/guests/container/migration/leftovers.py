@@ -15,12 +15,12 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.core.command_plan import Command, command, plan_described_call, plan_replace_file
 from agent.core.errors import ContainerError, ErrorCode
 from agent.core.model import Model
-from agent.ownership.keys import make_guest_key, parse_claims
 from agent.guest_model.lxc import query
 from agent.guest_model.lxc.model import ContainerDisk, container_dir
 from agent.guest_model.lxc.state import DiskState
-from agent.ownership.query import read_active_guests
 from agent.guests.container.renaming import plan_delete_own_files
+from agent.ownership.keys import make_guest_key, parse_claims
+from agent.ownership.query import read_active_guests
 from agent.runtime.dispatch.rsync_sessions import rsync_config_path
 from agent.runtime.dispatch.ssh_sessions import end_offer
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from agent.access.scopes import CONTAINER
 from agent.core.caller import Role
 from agent.core.operation import Plan, operation
-from agent.ownership.keys import make_guest_key
 from agent.guests.container.definition import locate_container
 from agent.guests.container.migration.departure import MigrateRequest, migrate_container
 from agent.guests.placement.moves import check_move
+from agent.ownership.keys import make_guest_key
 
 
 @operation(

@@ -9,11 +9,11 @@ from pydantic import AfterValidator
 from agent.core.caller import Role
 from agent.core.command_plan import run_plan
 from agent.core.operation import Request, Secret, operation
-from agent.ownership.keys import OwnershipClaim
 from agent.guest_model.lxc.model import ContainerMetadata, check_name
 from agent.guests.container.migration import arrival, leftovers
 from agent.guests.vm.definition import plan_publish
 from agent.node.guest_lock import lock_guest
+from agent.ownership.keys import OwnershipClaim
 from agent.runtime.dispatch.ssh_sessions import PublicKey, SessionOffer
 
 

@@ -15,8 +15,6 @@ from agent.core.request_fields import OPEN, Open, Option
 from agent.guest_model.metadata import read_metadata, with_metadata
 from agent.guest_model.vm import Vm
 from agent.guest_model.volume_record import read_volume_record
-from agent.ownership.keys import make_guest_key
-from agent.ownership.names import check_name_free
 from agent.guests.metadata import Description
 from agent.guests.numbers.holding import reserving_number
 from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
@@ -31,6 +29,8 @@ from agent.guests.vm.disks.ownership import check_exclusive, list_owned_sources
 from agent.guests.vm.model import NewName, StorageName, VmRequest, VolumeNaming, locate_vm
 from agent.node.guest_lock import lock_guests
 from agent.node.hypervisor import make_vm_argv
+from agent.ownership.keys import make_guest_key
+from agent.ownership.names import check_name_free
 from agent.storage.volumes.query import read_storages
 
 

@@ -10,7 +10,6 @@ from pathlib import Path
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
-from agent.ownership.disk_dependencies import DiskUsers, list_vm_sources, resolve_disk_path
 from agent.guest_model.disks import Disk, list_disks, list_snapshot_files
 from agent.guest_model.images import read_backing_chain
 from agent.guest_model.metadata import read_metadata
@@ -21,6 +20,7 @@ from agent.guests.vm.definition import VmState
 from agent.guests.vm.model import VolumeNaming
 from agent.guests.vm.snapshots.files import get_work_directory, plan_delete_work_directory
 from agent.node import hypervisor
+from agent.ownership.disk_dependencies import DiskUsers, list_vm_sources, resolve_disk_path
 from agent.storage.sources import DeviceSource
 from agent.storage.volumes.devices import ExternalVolume
 from agent.storage.volumes.model import QCOW2, RAW, UnsupportedError, Volume

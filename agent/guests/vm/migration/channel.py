@@ -16,7 +16,6 @@ from agent.core.operation import Request
 from agent.core.ports import format_host
 from agent.core.progress import warn
 from agent.core.wait import Backoff, retry_with_backoff
-from agent.ownership.mixed_versions import find_old_members
 from agent.guests.vm.migration import certificates
 from agent.guests.vm.migration.target import (
     TrustReply,
@@ -27,6 +26,7 @@ from agent.guests.vm.migration.target import (
 from agent.ha.plan import MIGRATION_URI
 from agent.ha.transfers.model import Route
 from agent.ha.transfers.query import find_route
+from agent.ownership.mixed_versions import find_old_members
 from agent.runtime.dispatch import router
 from agent.runtime.dispatch.client import ServiceUnreachable
 

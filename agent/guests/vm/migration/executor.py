@@ -16,8 +16,6 @@ from agent.core.operation import Plan, apply_plan
 from agent.core.process import Argument, ProcessResult, run
 from agent.core.progress import Meter, metering, report_note
 from agent.core.wait import poll_until
-from agent.ownership.disk_dependencies import check_unused_by_guests, resolve_disk_path
-from agent.ownership.keys import make_guest_key, parse_guest_key
 from agent.guests.vm.migration.channel import Channel, check_target_room, prepare_channel
 from agent.guests.vm.migration.interrupted import noting_departure, settle_departures
 from agent.guests.vm.migration.plan import (
@@ -40,6 +38,8 @@ from agent.ha.transfers.query import find_route
 from agent.ha.transfers.room import require_room
 from agent.node import hypervisor
 from agent.node.guest_lock import lock_guest
+from agent.ownership.disk_dependencies import check_unused_by_guests, resolve_disk_path
+from agent.ownership.keys import make_guest_key, parse_guest_key
 from agent.storage.space import StorageFullError
 
 # The time that libvirt has to end a migration whose virsh has exited.

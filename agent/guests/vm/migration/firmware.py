@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from agent.cluster.network import libvirt
 from agent.core.errors import SlipwayError
-from agent.ownership.firmware_state import read_unshared_firmware_files
 from agent.guest_model.firmware import state_files
 from agent.guest_model.vm import Vm
 from agent.node import hypervisor
 from agent.node.upload import write_file_via_libvirt
+from agent.ownership.firmware_state import read_unshared_firmware_files
 
 
 def send_firmware(name: str, node: str) -> None:

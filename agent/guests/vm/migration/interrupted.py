@@ -16,16 +16,16 @@ from agent.core.command_plan import destructive_command, plan_described_call, ru
 from agent.core.errors import CommandFailed, SlipwayError, TransientError
 from agent.core.preconditions import require_output
 from agent.core.process import run
+from agent.guest_model.vm import Vm
+from agent.guests.vm.migration.plan import MigratingGuest, MigrationPlan
+from agent.ha.placement.state import MOVE_PREFIX
+from agent.node import hypervisor
 from agent.ownership.archive import ARCHIVE_DIR, archive_definition
 from agent.ownership.claims import write_claim
-from agent.guest_model.vm import Vm
 from agent.ownership.keys import parse_claims, parse_guest_key
 from agent.ownership.owner import list_members
 from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR, list_autostart_guests, list_ha_guests
 from agent.ownership.unfinished import Note, list_notes
-from agent.guests.vm.migration.plan import MigratingGuest, MigrationPlan
-from agent.ha.placement.state import MOVE_PREFIX
-from agent.node import hypervisor
 from agent.storage.space import StorageFullError
 
 log = logging.getLogger(__name__)

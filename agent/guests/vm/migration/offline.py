@@ -18,7 +18,6 @@ from agent.core.command_plan import Command, command, plan_call, plan_described_
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.core.process import run
-from agent.ownership.keys import make_guest_key
 from agent.guests.vm.migration.channel import acting_as_administrator
 from agent.guests.vm.migration.target import UploadRequest, offer_upload
 from agent.guests.vm.migration.uploads import RSYNC_MODULE
@@ -26,6 +25,7 @@ from agent.ha.replication.jobs import has_replicated, replicate_guest
 from agent.ha.transfers.model import Route
 from agent.node import hypervisor
 from agent.node.hypervisor import Volume
+from agent.ownership.keys import make_guest_key
 from agent.runtime.dispatch import router
 from agent.runtime.dispatch.ssh_sessions import make_session_key
 from agent.storage.volumes.meters import meter_reading

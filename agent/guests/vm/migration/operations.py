@@ -11,11 +11,11 @@ from agent.cluster.names import local_node_name
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, operation
 from agent.core.request_fields import Open
-from agent.ownership.keys import make_guest_key
-from agent.ownership.owner import locate_guest
 from agent.guests.placement.moves import check_move
 from agent.guests.vm.migration.executor import migrate_guest
 from agent.ha.query import locate_if_responding, read_placement
+from agent.ownership.keys import make_guest_key
+from agent.ownership.owner import locate_guest
 
 
 class MigrateRequest(ChangeRequest):

@@ -16,10 +16,7 @@ from agent.core.preconditions import Precondition
 from agent.core.process import run
 from agent.core.progress import warn
 from agent.guest_model.disk_locations import VmDisk
-from agent.ownership.keys import OwnershipClaim, format_guest_key, parse_guest_key
 from agent.guest_model.mappings import check_mapped_on
-from agent.ownership.start_guard import transfer_claim
-from agent.ownership.unfinished import Note
 from agent.guests.vm.migration.allocation import plan_allocation
 from agent.guests.vm.migration.channel import Channel, adapt_options
 from agent.guests.vm.migration.firmware import send_firmware
@@ -33,6 +30,9 @@ from agent.ha.transfers.model import Route
 from agent.ha.transfers.room import Room
 from agent.network.guest_networks.needs import NetworkNeed, NodeNetworks, check_network_needs
 from agent.node.hypervisor import KEEP_FIRMWARE, Volume, choose_vm_identifier
+from agent.ownership.keys import OwnershipClaim, format_guest_key, parse_guest_key
+from agent.ownership.start_guard import transfer_claim
+from agent.ownership.unfinished import Note
 
 # This equals Pacemaker's timeout for migrate_to.
 MIGRATION_TIMEOUT_SECONDS = 3600

@@ -13,19 +13,15 @@ from agent.cluster.network import libvirt
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.process import run
-from agent.ownership import query as definitions
-from agent.ownership.disk_dependencies import resolve_disk_path
-from agent.guest_model.disk_locations import VmDisk, is_shared, list_vm_disks, make_vm_disk
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.disk_locations import VmDisk, is_shared, list_vm_disks, make_vm_disk
 from agent.guest_model.firmware import has_uefi_or_tpm_state
 from agent.guest_model.images import read_backing_chain
+from agent.guest_model.mappings import list_used_mappings
 from agent.guest_model.parts import DeviceKind
 from agent.guest_model.policy import GuestOperation
 from agent.guest_model.vm import Vm
 from agent.guest_model.volume_record import list_recorded_sources, read_volume_record
-from agent.ownership.keys import definition_copy_path, parse_guest_key
-from agent.guest_model.mappings import list_used_mappings
-from agent.ownership.replication_records import list_diverged_nodes, parse_replication_jobs
 from agent.guests.vm.migration.offline import read_local_volume, require_not_started
 from agent.guests.vm.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.ha import query as ha
@@ -35,6 +31,10 @@ from agent.network.guest_networks.members import read_ha_network_needs, read_mem
 from agent.network.guest_networks.needs import list_network_needs
 from agent.node import hypervisor
 from agent.node.storage import StorageKind
+from agent.ownership import query as definitions
+from agent.ownership.disk_dependencies import resolve_disk_path
+from agent.ownership.keys import definition_copy_path, parse_guest_key
+from agent.ownership.replication_records import list_diverged_nodes, parse_replication_jobs
 from agent.storage.zvols import ZVOLS
 
 JOB_QUERY_SECONDS = 10.0

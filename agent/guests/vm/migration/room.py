@@ -8,13 +8,13 @@ from pathlib import Path
 
 from agent.core.process import run
 from agent.guest_model.disk_locations import VmDisk, list_vm_disks
-from agent.ownership.keys import parse_guest_key
 from agent.guests.vm.migration.plan import MigratingGuest
 from agent.ha.query import read_storage_kinds
 from agent.ha.replication.room import list_replica_needs
 from agent.ha.transfers.room import Need, find_dataset_storage, measure_dataset_data
 from agent.node import hypervisor
 from agent.node.hypervisor import Volume
+from agent.ownership.keys import parse_guest_key
 
 
 def list_needs(moving: MigratingGuest, node: str) -> list[Need]:

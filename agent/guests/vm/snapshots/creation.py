@@ -28,7 +28,6 @@ from agent.guest_model.volume_record import (
     with_snapshot,
     without_volume_record,
 )
-from agent.ownership.unfinished import forget_own_volumes
 from agent.guests.vm.definition import VmState, plan_definition_change, read_vm
 from agent.guests.vm.disks import checks, live
 from agent.guests.vm.disks.orphans import note_volume
@@ -39,6 +38,7 @@ from agent.guests.vm.snapshots.deletion import find_open_image, plan_discard_sna
 from agent.guests.vm.snapshots.files import MEMORY, STATE
 from agent.guests.vm.snapshots.model import MAX_SNAPSHOTS, CreateRequest
 from agent.node import hypervisor
+from agent.ownership.unfinished import forget_own_volumes
 from agent.storage.sources import DeviceSource
 from agent.storage.volumes.model import MIB, UnsupportedError, Volume
 from agent.storage.volumes.query import (

@@ -9,7 +9,6 @@ from agent.cluster.names import local_node_name
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import Request
 from agent.core.progress import warn
-from agent.ownership.disk_dependencies import resolve_disk_path
 from agent.guest_model.device_names import get_pci_device
 from agent.guest_model.parts import DeviceKind, DeviceOrSetting
 from agent.guest_model.vm import Vm
@@ -17,6 +16,7 @@ from agent.guest_model.volume_record import Snapshot
 from agent.guests.devices.pci import get_device_folder
 from agent.network.guest_networks.needs import check_network_needs, list_network_needs
 from agent.network.guest_networks.operations import read_node_networks
+from agent.ownership.disk_dependencies import resolve_disk_path
 from agent.storage.reachability import check_share_answers
 from agent.storage.sources import DeviceSource
 

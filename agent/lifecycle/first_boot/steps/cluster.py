@@ -20,10 +20,10 @@ from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.trust.token import JoinToken, TokenRecord
 from agent.core.errors import OperatorRequiredError, TransientError
 from agent.core.wait import wait_until
-from agent.ownership import name_conflicts
 from agent.lifecycle.first_boot.step import Step
 from agent.node.config import CLUSTER_KIT, FORMING_KIT, JOIN_TOKEN, NodeConfig
 from agent.node.systemd import Systemd
+from agent.ownership import name_conflicts
 
 log = logging.getLogger(__name__)
 

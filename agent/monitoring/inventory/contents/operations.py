@@ -8,10 +8,10 @@ from agent.core.caller import Role
 from agent.core.operation import Request, operation
 from agent.core.request_fields import Open
 from agent.guest_model.identity import qualify
-from agent.ownership.identity import find_guests
-from agent.ownership.keys import parse_guest_key
 from agent.monitoring.inventory.contents import query
 from agent.monitoring.inventory.contents.model import ItemKind, StoredItem
+from agent.ownership.identity import find_guests
+from agent.ownership.keys import parse_guest_key
 
 
 class ContentsRequest(Request):

@@ -13,17 +13,11 @@ from agent.backup.model import TIME_FORMAT, list_all_backups
 from agent.backup.repository.access import is_repository, open_repository
 from agent.backup.repository.snapshots import list_repository_backups
 from agent.core.errors import SlipwayError
-from agent.ownership.disk_dependencies import (
-    list_container_disks,
-    list_foreign_container_disks,
-    read_vms,
-)
 from agent.guest_model.disks import list_disks
-from agent.guest_model.vm import Vm
-from agent.guest_model.volume_record import read_volume_record
-from agent.ownership.keys import make_guest_key
 from agent.guest_model.lxc.query import find_storage_name
 from agent.guest_model.lxc.volumes import ContainerVolumes
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import read_volume_record
 from agent.guests.images import snippets, store
 from agent.guests.images.formats import read_format
 from agent.guests.templates.catalogue import find_archive_suffix
@@ -31,6 +25,12 @@ from agent.guests.templates.store import TemplateStore
 from agent.guests.volumes import find_independent_volumes
 from agent.monitoring.inventory.contents.model import ItemKind, StoredItem
 from agent.node import config
+from agent.ownership.disk_dependencies import (
+    list_container_disks,
+    list_foreign_container_disks,
+    read_vms,
+)
+from agent.ownership.keys import make_guest_key
 from agent.storage.reachability import check_share_answers
 from agent.storage.sources import DeviceSource, is_independent, is_stored_on
 from agent.storage.volumes.files import FileVolume

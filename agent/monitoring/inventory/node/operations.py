@@ -8,13 +8,13 @@ from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.request_fields import Open
 from agent.core.scope import Scope
-from agent.ownership.keys import GuestKind, make_guest_key
 from agent.guests.model import GuestName
 from agent.monitoring.inventory import runtime
 from agent.monitoring.inventory.model import GuestSettings, NetworkInterface, NodeUsage
 from agent.monitoring.inventory.node import network, usage
 from agent.monitoring.inventory.node.guest_list import NodeGuests, read_node_guests
 from agent.monitoring.inventory.settings import summarize_definition
+from agent.ownership.keys import GuestKind, make_guest_key
 
 
 class GuestRequest(Request):

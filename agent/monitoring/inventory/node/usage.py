@@ -7,8 +7,6 @@ from contextlib import suppress
 from functools import partial
 
 from agent.core.operation import Request
-from agent.ownership import query as definitions
-from agent.ownership.keys import definition_copy_path, make_guest_key, parse_guest_key
 from agent.monitoring.inventory import settings
 from agent.monitoring.inventory.background import Reading
 from agent.monitoring.inventory.model import (
@@ -22,6 +20,8 @@ from agent.monitoring.inventory.model import (
 from agent.monitoring.inventory.node import containers, cpu, host, vms
 from agent.node import hypervisor
 from agent.node.stack import find_missing_role
+from agent.ownership import query as definitions
+from agent.ownership.keys import definition_copy_path, make_guest_key, parse_guest_key
 from agent.storage.management.operations import list_storage_states
 from agent.storage.usage import storage_usage
 

@@ -6,9 +6,9 @@ from collections.abc import Collection, Iterator, Sequence
 from datetime import timedelta
 from typing import Any
 
-from agent.ownership.keys import make_guest_key
 from agent.monitoring.overview.model import NodeReport, Overview, Problem
 from agent.monitoring.overview.problems.common import format_guest, get_section_value
+from agent.ownership.keys import make_guest_key
 
 # A problem names this many guests.
 MAX_NAMES = 20

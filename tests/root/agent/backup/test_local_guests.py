@@ -15,11 +15,11 @@ from agent.cluster.pacemaker.corosync_conf import READER
 from agent.core import schema_version
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.ownership import ha_containers
-from agent.ownership.keys import definition_copy_path
 from agent.node import config, hypervisor
 from agent.node.hypervisor import DomainDefinition
 from agent.node.storage import Zfs
+from agent.ownership import ha_containers
+from agent.ownership.keys import definition_copy_path
 from agent.storage import registry
 from tests.places import DATA
 from tests.unit.agent.backup.restores import restore_folder

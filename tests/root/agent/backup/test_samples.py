@@ -9,10 +9,10 @@ import pytest
 from agent.backup import definition, local_guests, plan, vms
 from agent.backup.model import Backup
 from agent.guest_model import restore
-from agent.guest_model.parts import DeviceKind
-from agent.guest_model.vm import Vm
 from agent.guest_model.lxc import config
 from agent.guest_model.lxc.model import ContainerNetwork
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.vm import Vm
 from agent.node import hypervisor
 from tests.unit.agent.guest_model.samples import CONTAINER, VMS, vm_with
 

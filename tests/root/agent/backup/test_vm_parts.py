@@ -20,8 +20,8 @@ from agent.core.process import run
 from agent.guest_model import firmware
 from agent.guest_model.parts import DeviceKind
 from agent.guest_model.vm import Vm
-from agent.ownership.keys import OwnershipClaim, definition_copy_path
 from agent.node import hypervisor
+from agent.ownership.keys import OwnershipClaim, definition_copy_path
 from tests.root.agent.backup.vm_parts import (
     CONSOLE,
     DISK,

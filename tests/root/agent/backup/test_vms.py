@@ -15,8 +15,8 @@ from agent.backup import definition, executor, local_guests, plan, vms
 from agent.backup.model import list_all_backups
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.ownership.keys import OwnershipClaim
 from agent.node import config
+from agent.ownership.keys import OwnershipClaim
 from tests.unit.agent.backup.restores import restore_folder
 from tests.unit.agent.backup.vms import IMAGES, KEEP_ONE, LOADER, SETTINGS, images
 from tests.unit.agent.own_node import define, libvirt, own_folders

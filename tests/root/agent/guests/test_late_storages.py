@@ -8,12 +8,12 @@ from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.guest_model.lxc.query import describe_storage
 from agent.guest_model.lxc.record import ContainerMetadata, with_disks
-from agent.ownership.query import HA_MARKER_DIR
 from agent.guests.late_storages import start_guests_on_pool
 from agent.guests.shutdown import RESUME_DIR, UNIT
 from agent.lifecycle.first_boot.steps.storages import NetworkStorageStep
 from agent.node.storage import Directory, LvmThin, Zfs, pool_xml
 from agent.node.systemd import Systemd
+from agent.ownership.query import HA_MARKER_DIR
 from agent.storage import connection, registry
 from agent.storage.data_pools import DATA_POOLS
 from tests.unit.agent.own_node import define, libvirt, mount, own_folders, stand_in

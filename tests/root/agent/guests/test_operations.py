@@ -7,12 +7,12 @@ import pytest
 
 from agent.__main__ import dispatch
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
-from agent.ownership import owner
 from agent.guest_model.lxc import query
 from agent.guests import operations, power
 from agent.guests.container import driver
 from agent.guests.container import operations as lifecycle
 from agent.guests.container.model import ContainerRequest
+from agent.ownership import owner
 from tests.root.agent.guests.disks_in_memory import STORAGES, new_node
 
 pytestmark = pytest.mark.usefixtures("node_in_memory")

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from agent.core.errors import OperatorRequiredError
+from agent.ha.replication import ssh_keys
+from agent.lifecycle.membership import leaving
+from agent.lifecycle.membership.leaving import GuestStateBeforeLeave
 from agent.ownership import archive, query
 from agent.ownership.keys import OwnershipClaim, definition_copy_path
 from agent.ownership.plan import DefinitionsState
 from agent.ownership.replication_records import ReplicationJob
-from agent.ha.replication import ssh_keys
-from agent.lifecycle.membership import leaving
-from agent.lifecycle.membership.leaving import GuestStateBeforeLeave
 from tests.unit.agent.own_node import install, own_folders
 
 ALL = frozenset({"node1", "node2", "node3"})

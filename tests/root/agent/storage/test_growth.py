@@ -9,9 +9,9 @@ import pytest
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.ownership.disk_dependencies import USERS
 from agent.node.disk import arrays
 from agent.node.storage import Zfs
+from agent.ownership.disk_dependencies import USERS
 from agent.storage import guest_devices, registry
 from agent.storage.entries import make_entry
 from agent.storage.management import growth as planning

@@ -19,8 +19,8 @@ from agent.backup.restore import vms as restored_vms
 from agent.core import process
 from agent.core.errors import SlipwayError
 from agent.core.process import sh
-from agent.ownership import names
 from agent.node.hypervisor import Pool
+from agent.ownership import names
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.query import NodeStorages
 from tests.accidents.actions import CUTS, FAILURES, Incident

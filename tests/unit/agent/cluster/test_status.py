@@ -19,8 +19,8 @@ from agent.cluster.pacemaker.sbd import SbdState
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
 from agent.core.process import ProcessResult
-from agent.ownership import report
 from agent.lifecycle.membership.operations import read_cluster_status
+from agent.ownership import report
 from tests.places import DATA
 from tests.unit.agent.cluster.status_samples import HARDWARE, ON, RECORDED
 

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from agent.guest_model.disk_locations import is_shared
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.disk_locations import is_shared
 from agent.guest_model.document import InvalidDefinitionError
 from agent.guest_model.images import list_devices_with_backing_files
 from agent.guest_model.parts import DeviceKind

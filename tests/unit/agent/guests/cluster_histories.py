@@ -30,24 +30,24 @@ from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import process
 from agent.core.command_plan import command
 from agent.core.errors import SlipwayError
-from agent.ownership import query, start_guard
 from agent.guest_model.disk_locations import list_vm_disks
-from agent.ownership.keys import (
-    OwnershipClaim,
-    definition_copy_path,
-    make_guest_key,
-    parse_claims,
-)
 from agent.guest_model.lxc import query as containers
-from agent.ownership.replication_records import parse_replication_jobs
 from agent.ha.model import HaPlacement
 from agent.ha.replication import diverged_disks
 from agent.ha.replication import jobs as replication
 from agent.ha.replication import plan
 from agent.ha.transfers import room
 from agent.node import hypervisor
-from tests.unit.agent.ownership.world import Node, World
+from agent.ownership import query, start_guard
+from agent.ownership.keys import (
+    OwnershipClaim,
+    definition_copy_path,
+    make_guest_key,
+    parse_claims,
+)
+from agent.ownership.replication_records import parse_replication_jobs
 from tests.unit.agent.guests.volumes import Pool, syncoid
+from tests.unit.agent.ownership.world import Node, World
 
 BEGIN = 1_800_000_000.0
 KEEP = 2

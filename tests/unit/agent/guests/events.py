@@ -7,18 +7,18 @@ from agent.backup.model import Retention
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.guest_model.disk_locations import list_vm_disks
+from agent.ha import plan as ha
+from agent.ha.model import HaPlacement, HaResource
+from agent.ha.replication import plan
 from agent.ownership.keys import parse_claims
 from agent.ownership.replication_records import (
     REPLICATION_JOBS,
     parse_replica_nodes,
     parse_replication_jobs,
 )
-from agent.ha import plan as ha
-from agent.ha.model import HaPlacement, HaResource
-from agent.ha.replication import plan
-from tests.unit.agent.ownership.world import digest
 from tests.unit.agent.guests.cluster_histories import KEEP, MACHINE, Years, disk
 from tests.unit.agent.guests.volumes import Volume
+from tests.unit.agent.ownership.world import digest
 
 DAY = 86400.0
 

@@ -14,9 +14,9 @@ import pytest
 
 from agent.backup import executor as backup
 from agent.backup.model import TIME_FORMAT
+from agent.ha.replication import jobs as replication
 from agent.ownership import plan as definitions
 from agent.ownership import start_guard
-from agent.ha.replication import jobs as replication
 from tests.unit.agent.guests.cluster_histories import Years
 from tests.unit.agent.guests.events import EVENTS, virsh_define
 

@@ -10,14 +10,14 @@ import pytest
 
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
-from agent.ownership import owner
 from agent.guest_model.vm import Vm
-from agent.ownership.keys import OwnershipClaim
-from agent.ownership.start_guard import write_claim
 from agent.guests import driver
 from agent.guests.container import operations
 from agent.guests.container.definition import plan_announce
 from agent.guests.vm import definition
+from agent.ownership import owner
+from agent.ownership.keys import OwnershipClaim
+from agent.ownership.start_guard import write_claim
 from tests.unit.agent.cluster.shared import Memory
 
 OWN, DIGESTS = socket.gethostname(), ("1" * 64,)

@@ -8,10 +8,7 @@ import pytest
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
-from agent.ownership import query as definitions
-from agent.ownership.keys import OwnershipClaim
 from agent.guest_model.lxc.model import ContainerMetadata
-from agent.ownership.replication_records import Divergence, select_divergence_record
 from agent.guests.vm.migration import plan as migration
 from agent.guests.vm.migration import query as migration_query
 from agent.guests.vm.migration.query import read_migrating_guest
@@ -21,6 +18,9 @@ from agent.ha.model import HaResource
 from agent.lifecycle.maintenance import query as maintenance
 from agent.network.guest_networks.needs import NodeNetworks
 from agent.node import hypervisor
+from agent.ownership import query as definitions
+from agent.ownership.keys import OwnershipClaim
+from agent.ownership.replication_records import Divergence, select_divergence_record
 from tests.unit.agent.guest_model.samples import CONTAINER, STORAGES, VMS
 
 MEMBERS = frozenset({"node1", "node2"})

@@ -9,7 +9,6 @@ import pytest
 from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import ProcessResult
-from agent.ownership.keys import OwnershipClaim
 from agent.ha.model import HaResource
 from agent.ha.plan import (
     STOP_ORPHANS_PROPERTY,
@@ -18,6 +17,7 @@ from agent.ha.plan import (
     plan_ha_add,
     plan_ha_remove,
 )
+from agent.ownership.keys import OwnershipClaim
 from tests.accidents.actions import CUTS, FAILURES, Incident
 
 OWN = HaResource("vm-web", None, "started", failback=False, local=False)

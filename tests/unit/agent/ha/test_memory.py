@@ -7,8 +7,8 @@ import pytest
 
 from agent.cluster.pacemaker.guard import NO_MATCH
 from agent.core.process import run
-from agent.ownership.keys import definition_copy_path
 from agent.ha.memory import AUTOSET_OPTIONS, STRATEGY, plan_memory_update
+from agent.ownership.keys import definition_copy_path
 
 GIB = 1 << 30
 CIB = """<cib validate-with="pacemaker-3.9" epoch="1" admin_epoch="0"

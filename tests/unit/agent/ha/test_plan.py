@@ -11,7 +11,6 @@ from agent.cluster.pacemaker.guard import plan_target_role
 from agent.core.command_plan import format_plan
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import run
-from agent.ownership.keys import OwnershipClaim
 from agent.ha.model import HaGroup, HaResource, parse_ha_resources
 from agent.ha.plan import (
     HaCandidate,
@@ -21,6 +20,7 @@ from agent.ha.plan import (
     plan_remove_group,
     plan_set_group,
 )
+from agent.ownership.keys import OwnershipClaim
 
 ONE, TWO = "1" * 64, "2" * 64
 PROD = HaGroup(name="prod", nodes={"node1": 300, "node3": 200}, restricted=False)

@@ -5,9 +5,9 @@ import pytest
 from agent.core.command_plan import run_plan
 from agent.core.preconditions import PreconditionError
 from agent.core.process import ProcessResult
-from agent.ownership.keys import OwnershipClaim
 from agent.ha.model import HaGroup
 from agent.ha.plan import HaCandidate, HaClusterState, plan_ha_add, plan_set_group
+from agent.ownership.keys import OwnershipClaim
 
 SITUATION = HaClusterState("node1", frozenset({"node1"}))
 

@@ -6,10 +6,10 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.ownership import disk_dependencies
 from agent.guest_model.lxc.model import ContainerMetadata
 from agent.node.hypervisor import DomainDefinition
 from agent.node.storage import Directory
+from agent.ownership import disk_dependencies
 
 MACHINE = """<domain><devices><disk type='file' device='disk'>
 <source file='{}'/><target dev='vda'/></disk></devices></domain>"""

@@ -10,6 +10,8 @@ from dataclasses import dataclass
 import pytest
 
 from agent.core.errors import SlipwayError
+from agent.guest_model import firmware
+from agent.guest_model.vm import Vm
 from agent.ownership import (
     archive,
     bundles,
@@ -20,8 +22,6 @@ from agent.ownership import (
     running,
 )
 from agent.ownership.firmware_state import FirmwareState
-from agent.guest_model import firmware
-from agent.guest_model.vm import Vm
 from agent.ownership.takeover import prepare_firmware_for_start
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.guest_model.samples import STORAGES, VMS, vm_with

@@ -5,10 +5,10 @@ import re
 import pytest
 
 from agent.cluster.store.registry import DEFINITION_READERS
+from agent.lifecycle.upgrade.rollback import SNAPSHOT_MARKER
 from agent.ownership import mixed_versions
 from agent.ownership.claims import ClaimConflictError, commit_claims, write_claim
 from agent.ownership.keys import OwnershipClaim, parse_claims
-from agent.lifecycle.upgrade.rollback import SNAPSHOT_MARKER
 from tests.unit.agent.ownership.world import WEB, World, digest
 
 ONE, TWO = digest("1"), digest("2")

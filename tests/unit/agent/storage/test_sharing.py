@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from agent.core.errors import SlipwayError
-from agent.ownership.disk_dependencies import USERS
 from agent.lifecycle.membership import operations
+from agent.ownership.disk_dependencies import USERS
 from agent.storage import registry
 from agent.storage.entries import make_entry
 from agent.storage.management import section

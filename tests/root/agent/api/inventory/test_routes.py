@@ -15,7 +15,6 @@ from agent.backup.job_model import BackupJob
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.core.caller import Caller, Role
 from agent.core.errors import CommandFailed, TransientError
-from agent.ownership.keys import definition_copy_path
 from agent.guests.numbers import table
 from agent.ha.replication import jobs
 from agent.monitoring.inventory import collection, settings
@@ -29,6 +28,7 @@ from agent.monitoring.inventory.model import (
 )
 from agent.monitoring.inventory.node.host import read_host
 from agent.monitoring.inventory.node.operations import GuestReading
+from agent.ownership.keys import definition_copy_path
 from agent.runtime.dispatch import router
 from tests.unit.agent.guests.numbers.conftest import NODES, cluster  # noqa: F401
 

@@ -10,13 +10,13 @@ from agent.configuration import read_section
 from agent.core.caller import Caller, Role
 from agent.core.process import run
 from agent.guest_model.cloud_init import read_cloud_init
-from agent.ownership.keys import definition_copy_path
 from agent.guests.images.store import list_images
 from agent.guests.vm import definition, interaction, live, operations
 from agent.guests.vm.model import SetRequest
 from agent.guests.vm.seed import write_seed
 from agent.network.firewall.section import SECTION as FIREWALL
 from agent.node import hypervisor
+from agent.ownership.keys import definition_copy_path
 from agent.storage.images import POOL_PATH
 from tests.root.agent.api.qemu.real_node import KEY, QEMU, VM, list_volumes
 from tests.unit.agent.access.conftest import accounts  # noqa: F401

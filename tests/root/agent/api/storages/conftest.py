@@ -20,11 +20,11 @@ from agent.guest_model.lxc.model import (
     ContainerNetwork,
     ContainerSpec,
 )
-from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.guests.templates import free_space
 from agent.node import config, hypervisor
 from agent.node.hypervisor import Pool
 from agent.node.storage import Directory
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.storage import registry
 from tests.root.agent.backup.containers import SETTINGS
 from tests.unit.agent.own_node import install, own_folders, stand_in

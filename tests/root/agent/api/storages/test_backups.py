@@ -22,8 +22,8 @@ from agent.core.errors import SlipwayError
 from agent.core.operation import Request
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.lxc.model import LXC_DIR
-from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.monitoring.inventory.offers import read_offer
+from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.runtime.dispatch.router import call
 from tests.root.agent.api.storages.backups import DUMP, restore
 from tests.root.agent.api.storages.conftest import (

@@ -10,11 +10,11 @@ import pytest
 from agent.api.ha import state
 from agent.core.files import write_atomically
 from agent.core.operation import Plan
-from agent.ownership.keys import OwnershipClaim
-from agent.ownership.query import HA_MARKER_DIR, list_ha_markers
 from agent.ha import failed_starts, operations, plan, query
 from agent.ha.model import HaOverview, HaResource, _shown
 from agent.ha.placement import operations as placement
+from agent.ownership.keys import OwnershipClaim
+from agent.ownership.query import HA_MARKER_DIR, list_ha_markers
 from tests.root.agent.api.storages.conftest import MAIL, WEB, give_pool
 
 pytestmark = pytest.mark.usefixtures("node")

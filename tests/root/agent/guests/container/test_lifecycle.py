@@ -12,8 +12,6 @@ from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed
 from agent.core.files import write_atomically
 from agent.core.process import run
-from agent.ownership import owner
-from agent.ownership.keys import definition_copy_path
 from agent.guest_model.lxc import query
 from agent.guest_model.lxc.model import FIRST_ID, container_dir
 from agent.guests.container import attachment
@@ -21,6 +19,8 @@ from agent.guests.container.copying import plan_file_copy
 from agent.monitoring.inventory.contents.query import list_items
 from agent.node import hypervisor
 from agent.node.storage import MOUNTS
+from agent.ownership import owner
+from agent.ownership.keys import definition_copy_path
 from tests.root.agent.guests.container.real_node import (
     DISKS,
     container,

@@ -22,15 +22,15 @@ from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import TransientError
 from agent.core.process import run
 from agent.core.wait import wait_until
-from agent.ownership import names, owner
-from agent.ownership.claims import write_claim
-from agent.ownership.keys import OwnershipClaim, parse_claims
 from agent.guest_model.lxc import query
 from agent.guest_model.lxc.model import container_dir
 from agent.guests import power, shutdown
 from agent.guests.container import definition, driver, operations
 from agent.guests.container.migration import departure
 from agent.guests.vm import definition as vm_definition
+from agent.ownership import names, owner
+from agent.ownership.claims import write_claim
+from agent.ownership.keys import OwnershipClaim, parse_claims
 from agent.runtime.dispatch import router, ssh_sessions
 from tests.root.agent.guests.container.real_node import (
     DISKS,

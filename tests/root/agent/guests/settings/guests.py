@@ -5,9 +5,9 @@ from agent.backup.section import SECTION as JOBS
 from agent.configuration import read_section
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.operation import load_operations
+from agent.network.firewall.section import SECTION as FIREWALL
 from agent.ownership.identity import identify
 from agent.ownership.keys import make_guest_key
-from agent.network.firewall.section import SECTION as FIREWALL
 from agent.runtime.dispatch import router
 
 ROOT = Caller("root", Role.ADMINISTRATOR)

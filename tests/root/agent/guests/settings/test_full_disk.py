@@ -7,10 +7,10 @@ import pytest
 
 from agent.core.files import write_atomically
 from agent.core.process import run
-from agent.ownership.identity import identify
-from agent.ownership.names import is_on_this_node
 from agent.guests.settings import kept
 from agent.guests.settings.events import keeping_settings
+from agent.ownership.identity import identify
+from agent.ownership.names import is_on_this_node
 from agent.storage.images import POOL_PATH
 from tests.root.agent.guests.settings.guests import create, delete, protect, read_ports
 from tests.unit.agent.own_node import fill

@@ -12,15 +12,15 @@ from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.progress import listening
 from agent.guest_model.disks import list_disks
+from agent.guest_model.lxc.nics import parse_nics
 from agent.guest_model.nics import list_nics
 from agent.guest_model.volume_record import read_volume_record
-from agent.guest_model.lxc.nics import parse_nics
-from agent.ownership.unfinished import list_notes
 from agent.guests.container.definition import read_container
 from agent.guests.vm.definition import read_vm
 from agent.guests.vm.disks.orphans import delete_orphan
 from agent.node import hypervisor
 from agent.node.storage import MOUNTS, Directory
+from agent.ownership.unfinished import list_notes
 from agent.storage.images import POOL_PATH
 from tests.root.agent.guests.container.real_node import make_name
 from tests.root.agent.guests.settings.guests import back_up, call, create, delete, read_identity

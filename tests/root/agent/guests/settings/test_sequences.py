@@ -7,9 +7,9 @@ from itertools import count
 import pytest
 
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.ownership.keys import parse_guest_key
 from agent.guests import changes, registration
 from agent.ha.model import HaResource
+from agent.ownership.keys import parse_guest_key
 from tests.root.agent.guests.settings import guests
 from tests.root.agent.guests.settings.guests import ANN, ROOT, call
 

@@ -19,20 +19,20 @@ from agent.access.rights import read_rights
 from agent.core.caller import Caller, Role
 from agent.core.errors import SlipwayError
 from agent.core.process import export_variable, run
-from agent.ownership import sync
 from agent.guest_model import firmware
 from agent.guest_model.document import serialize
 from agent.guest_model.metadata import GuestMetadata, read_metadata, with_metadata
 from agent.guest_model.new_vm import get_recommended_bus
 from agent.guest_model.vm import Vm, get_seed_path
-from agent.ownership.keys import definition_copy_path
-from agent.ownership.plan import UndefineVm
 from agent.guests import shutdown
 from agent.guests.vm import definition, osinfo
 from agent.guests.vm.seed import write_seed
 from agent.guests.vm.snapshots import needs
 from agent.network.guest_networks.needs import NodeNetworks
 from agent.node import guest_lock, hypervisor
+from agent.ownership import sync
+from agent.ownership.keys import definition_copy_path
+from agent.ownership.plan import UndefineVm
 from tests.places import TOP
 from tests.root.agent.guests.vm.real_node import POOL, SMALL, list_files, node, vm
 from tests.unit.agent import own_node

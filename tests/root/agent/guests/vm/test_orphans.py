@@ -5,9 +5,9 @@ from itertools import count
 import pytest
 
 from agent.core.process import run
+from agent.node import hypervisor
 from agent.ownership import unfinished
 from agent.ownership.unfinished import list_notes
-from agent.node import hypervisor
 from agent.service.reconcile.unfinished import reconcile_unfinished
 from tests.accidents.tools import Accident, slipway
 from tests.root.agent.guests.vm.real_node import POOL, SMALL, node, vm

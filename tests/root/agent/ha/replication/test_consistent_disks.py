@@ -13,9 +13,7 @@ from agent.__main__ import dispatch
 from agent.core.errors import SlipwayError
 from agent.core.process import ENVIRONMENT, run
 from agent.core.template import TEMPLATES
-from agent.ownership import start_guard
 from agent.guest_model.lxc import query as containers
-from agent.ownership.replication_records import parse_replica_nodes
 from agent.guests.containers.zfs import ZfsVolumes
 from agent.ha import plan as ha_plan
 from agent.ha import query as ha
@@ -24,6 +22,8 @@ from agent.ha.replication.align import find_common_snapshot
 from agent.ha.replication.diverged_disks import DatasetState
 from agent.ha.transfers.model import Route
 from agent.node.storage import Zfs
+from agent.ownership import start_guard
+from agent.ownership.replication_records import parse_replica_nodes
 from tests.places import DATA
 from tests.root.agent.ha.replication.samples import GUARD, HERE, MACHINE, THERE, cib
 from tests.unit.agent.own_node import PROGRAMS, stand_in

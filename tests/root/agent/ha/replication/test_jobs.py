@@ -18,16 +18,8 @@ from agent.core import process
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
-from agent.ownership.keys import definition_copy_path
 from agent.guest_model.lxc.model import ContainerDisk, ContainerMetadata
 from agent.guest_model.lxc.record import with_disks
-from agent.ownership.replication_records import (
-    Divergence,
-    parse_replication_outcomes,
-    plan_divergence_record,
-    select_divergence_record,
-    select_outcome_record,
-)
 from agent.guests import operations as guest_operations
 from agent.guests.vm.migration.channel import Channel
 from agent.ha import query as ha
@@ -36,6 +28,14 @@ from agent.ha.plan import HaClusterState
 from agent.ha.replication import jobs, plan, reconcile, ssh_keys
 from agent.ha.replication.reconcile import reconcile_replication
 from agent.node import config, guest_lock
+from agent.ownership.keys import definition_copy_path
+from agent.ownership.replication_records import (
+    Divergence,
+    parse_replication_outcomes,
+    plan_divergence_record,
+    select_divergence_record,
+    select_outcome_record,
+)
 from tests.accidents.actions import PowerCut
 from tests.accidents.chance import SEED, seconds
 from tests.accidents.node import HOWS

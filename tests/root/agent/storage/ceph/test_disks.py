@@ -9,10 +9,10 @@ import pytest
 
 from agent.core.errors import OperatorRequiredError, SlipwayError
 from agent.core.process import run
-from agent.ownership import disk_dependencies
 from agent.node import ceph as node_ceph
 from agent.node.disk import execute
 from agent.node.disk import query as disk_query
+from agent.ownership import disk_dependencies
 from agent.storage import new_partitions, partitions
 from agent.storage.ceph import databases, disks, node_files, osds, replacement
 from agent.storage.ceph.model import Osd

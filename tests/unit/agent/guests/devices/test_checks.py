@@ -7,9 +7,9 @@ from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.host_devices import HostDevices, with_host_devices
+from agent.guest_model.lxc.grants import list_grants
 from agent.guest_model.new_vm import make_bare_vm
 from agent.guest_model.vm import Vm
-from agent.guest_model.lxc.grants import list_grants
 from agent.guests.devices import pci, usb
 from agent.guests.vm.usb import plan_usb
 

@@ -12,10 +12,10 @@ from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.core.operation import Request
-from agent.ownership import owner
-from agent.ownership.keys import CLAIMS, OwnershipClaim
 from agent.guests.numbers import holding, local, table
 from agent.guests.numbers.operations import list_guest_numbers
+from agent.ownership import owner
+from agent.ownership.keys import CLAIMS, OwnershipClaim
 from agent.runtime.dispatch import router
 from tests.unit.agent.cluster.shared import Memory
 

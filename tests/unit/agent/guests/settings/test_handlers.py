@@ -7,9 +7,9 @@ from pathlib import Path
 from agent.cluster import local_daemons
 from agent.cluster.store import registry
 from agent.configuration.model import load_sections
+from agent.guests.settings import kept
 from agent.ownership.handler import load_handlers
 from agent.ownership.identity import GuestId
-from agent.guests.settings import kept
 
 COVERED = {name for each in load_handlers() for name in each.covers}
 # These are parts of the guest itself, which its driver and the synchronization maintain.

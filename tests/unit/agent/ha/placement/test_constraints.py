@@ -10,12 +10,12 @@ from agent.core import process
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.ownership.keys import OwnershipClaim
 from agent.ha import resource_xml
 from agent.ha.model import HaGroup
 from agent.ha.placement import constraints, enforcement, state
 from agent.ha.placement.rules import Rule
 from agent.ha.placement.status import assess
+from agent.ownership.keys import OwnershipClaim
 from tests.generated_cib import build_cib, build_resource
 
 

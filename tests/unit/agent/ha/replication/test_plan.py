@@ -10,10 +10,10 @@ from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.guest_model.disk_locations import VmDisk, list_vm_disks
-from agent.ownership.keys import OwnershipClaim
-from agent.ownership.replication_records import ReplicationJob
 from agent.ha.replication import plan
 from agent.ha.replication.plan import GuestDisks, HaPlacement, ReplicationClusterState
+from agent.ownership.keys import OwnershipClaim
+from agent.ownership.replication_records import ReplicationJob
 from tests.unit.agent.guest_model.samples import CONTAINER, STORAGES, VMS
 
 OWN = OwnershipClaim("node1", ("1" * 64,))

@@ -6,11 +6,11 @@ import pytest
 from pydantic import ValidationError
 
 from agent.cluster.network import firewall
-from agent.ownership.keys import OwnershipClaim
 from agent.ha.replication.plan import GuestDisks, plan_send
 from agent.ha.transfers import query
 from agent.ha.transfers.model import Route, TransfersConfig
 from agent.ha.transfers.section import choose_addresses
+from agent.ownership.keys import OwnershipClaim
 
 
 def configure(**tables):

@@ -10,9 +10,9 @@ import pytest
 from agent.cluster.network.csync2 import COPIES
 from agent.core.errors import SlipwayError
 from agent.core.wait import wait_until
+from agent.lifecycle.maintenance import containers
 from agent.ownership.keys import hash_definition, parse_claims
 from agent.ownership.replication_records import ReplicationOutcome, select_outcome_record
-from agent.lifecycle.maintenance import containers
 from tests.unit.agent.cluster.shared import Memory
 
 KEY, TEXT, RECORD = "container-mail", "lxc.uts.name = mail\n", '{"template": "debian/13"}'

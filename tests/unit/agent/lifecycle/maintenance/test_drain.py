@@ -17,9 +17,6 @@ from agent.core.errors import SlipwayError
 from agent.core.obstacle import ProblemWithRemedy
 from agent.core.process import ProcessResult
 from agent.core.wait import Backoff
-from agent.ownership.keys import OwnershipClaim
-from agent.ownership.replication_records import ReplicationOutcome, select_outcome_record
-from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.guests import shutdown
 from agent.guests.vm.migration.plan import (
     MIGRATION_TIMEOUT_SECONDS,
@@ -30,6 +27,9 @@ from agent.ha.model import HaResource
 from agent.lifecycle.maintenance import drain
 from agent.lifecycle.maintenance.model import parse_home_nodes, parse_maintenance_records
 from agent.lifecycle.maintenance.plan import GuestToDrain, plan_drain
+from agent.ownership.keys import OwnershipClaim
+from agent.ownership.replication_records import ReplicationOutcome, select_outcome_record
+from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.fake_time import FakeTime
 

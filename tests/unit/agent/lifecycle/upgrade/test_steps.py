@@ -12,7 +12,6 @@ import pytest
 
 from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.core.errors import SlipwayError
-from agent.ownership.replication_records import REPLICATION_JOBS, ReplicationJob
 from agent.lifecycle.first_boot import status
 from agent.lifecycle.maintenance.model import MaintenanceRecord
 from agent.lifecycle.upgrade import steps
@@ -24,6 +23,7 @@ from agent.lifecycle.upgrade.model import (
     UpgradeProgress,
     parse_upgrade_progress,
 )
+from agent.ownership.replication_records import REPLICATION_JOBS, ReplicationJob
 from tests.unit.agent.cluster.shared import Memory
 
 OWN, DEAD = "node1", "node2"

@@ -2,10 +2,10 @@
 
 from uuid import UUID
 
-from agent.ownership import query as definitions
 from agent.guest_model.lxc.model import ContainerMetadata
 from agent.guest_model.lxc.query import describe_storage
 from agent.guest_model.lxc.record import with_disks
+from agent.ownership import query as definitions
 from agent.service.reconcile import mirrors
 from agent.storage.drbd import peers
 from agent.storage.model import Drbd

@@ -4,11 +4,11 @@ import pytest
 
 from agent.core.command_plan import command, run_plan
 from agent.core.process import run
-from agent.ownership.copies import write_copy
-from agent.ownership.keys import definition_copy_path
 from agent.guests.vm.definition import read_vm
 from agent.guests.vm.disks import live, move
 from agent.guests.vm.disks.ownership import plan_delete_volumes
+from agent.ownership.copies import write_copy
+from agent.ownership.keys import definition_copy_path
 from agent.storage.images import POOL_PATH
 from agent.storage.volumes.query import NodeStorages
 from tests.unit.agent.guests.vm.volumes.vms import (

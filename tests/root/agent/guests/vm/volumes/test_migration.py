@@ -12,9 +12,9 @@ from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.command_plan import run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
-from agent.ownership.keys import OwnershipClaim
 from agent.guests.vm.migration import allocation, executor, offline, plan, query
 from agent.node import hypervisor
+from agent.ownership.keys import OwnershipClaim
 from agent.storage.images import POOL_PATH
 from agent.storage.volumes.operations import FlushedVolume
 from tests.places import TOP

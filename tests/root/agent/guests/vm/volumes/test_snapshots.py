@@ -10,10 +10,8 @@ from agent.core.command_plan import plan_call, run_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.template import TEMPLATES
-from agent.ownership.copies import write_copy
 from agent.guest_model import firmware
 from agent.guest_model.volume_record import read_volume_record
-from agent.ownership.keys import definition_copy_path
 from agent.guests.vm import definition
 from agent.guests.vm.definition import read_vm
 from agent.guests.vm.disks import checks
@@ -21,6 +19,8 @@ from agent.guests.vm.disks.ownership import plan_delete_volumes
 from agent.guests.vm.snapshots import power, rollback
 from agent.ha.model import HaPlacement
 from agent.node import hypervisor
+from agent.ownership.copies import write_copy
+from agent.ownership.keys import definition_copy_path
 from agent.storage import registry
 from tests.accidents.tools import Accident, slipway
 from tests.unit.agent.guests.vm.volumes.vms import (

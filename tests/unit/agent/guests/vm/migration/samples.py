@@ -6,9 +6,9 @@ from dataclasses import replace
 
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.guest_model.disk_locations import VmDisk
-from agent.ownership.keys import OwnershipClaim
 from agent.guests.vm.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.node.hypervisor import Volume
+from agent.ownership.keys import OwnershipClaim
 
 
 def node(

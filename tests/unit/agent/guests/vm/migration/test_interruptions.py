@@ -17,11 +17,11 @@ from agent.core.cancellation import Cancelled
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import ProcessResult
 from agent.guest_model.disk_locations import VmDisk
-from agent.ownership.keys import OwnershipClaim
 from agent.guests.vm.migration import allocation, executor, interrupted, plan
 from agent.guests.vm.migration.channel import Channel
 from agent.guests.vm.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.node.hypervisor import Volume
+from agent.ownership.keys import OwnershipClaim
 from tests.accidents.actions import CUTS, FAILURES, Incident
 from tests.accidents.chance import SEED
 

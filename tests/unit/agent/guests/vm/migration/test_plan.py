@@ -11,7 +11,6 @@ from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
 from agent.guest_model.vm import Vm
 from agent.guest_model.volume_record import SavedFile, Snapshot, with_snapshot
-from agent.ownership.keys import OwnershipClaim
 from agent.guests.vm.migration import offline
 from agent.guests.vm.migration.plan import (
     MigratingGuest,
@@ -21,6 +20,7 @@ from agent.guests.vm.migration.plan import (
 )
 from agent.guests.vm.migration.query import list_zfs_snapshots
 from agent.ha.model import HaGroup, HaResource
+from agent.ownership.keys import OwnershipClaim
 from agent.storage.sources import DeviceSource
 from tests.unit.agent.guests.vm.migration.samples import BOTH, HERE, READY, SHARED, WEB, node
 

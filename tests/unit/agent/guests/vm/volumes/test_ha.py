@@ -8,11 +8,11 @@ import pytest
 from agent.core.errors import SlipwayError
 from agent.core.operation import Plan
 from agent.guest_model.vm import Vm
-from agent.ownership.replication_records import ReplicationJob
 from agent.guests import registration
 from agent.guests.vm.definition import VmState
 from agent.guests.vm.disks import ha
 from agent.ha.model import HaResource
+from agent.ownership.replication_records import ReplicationJob
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.zfs import ZfsVolume
 
