@@ -20,7 +20,7 @@ from agent.guest_model.lxc.model import (
     ContainerSpec,
     rootfs_dir,
 )
-from agent.guest_model.lxc.volumes import make_volume_backend
+from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from tests.accidents.guests import Guest, Guests
 from tests.accidents.node import Node
@@ -30,15 +30,15 @@ DISK_BYTES = 64 << 20
 
 def create_container(name: str, storage: GuestStorage) -> None:
     """Create a container with an empty disk."""
-    volumes = make_volume_backend(storage)
-    run_plan((*volumes.create(name, DISK_BYTES), *volumes.close(name)))
+    volumes = ContainerVolumes(storage)
+    run_plan((*volumes[name].plan_allocate(DISK_BYTES), *volumes[name].plan_close()))
     network = ContainerNetwork("vmbr0", "00:16:3e:00:00:01")
     record = ContainerMetadata(storage=storage, disk_bytes=DISK_BYTES, template="debian")
     folder = LXC_DIR / name
     folder.mkdir(exist_ok=True)
     (folder / METADATA_FILE).write_text(record.model_dump_json())
     container = ContainerSpec(name, network, memory_bytes=512 << 20, cores=1)
-    (folder / "config").write_text(config.render_config(container, volumes.rootfs(name)))
+    (folder / "config").write_text(config.render_config(container, volumes[name].lxc_source))
 
 
 class Containers(Guests):
@@ -48,7 +48,7 @@ class Containers(Guests):
 
     def __init__(self, node: Node, storage: GuestStorage) -> None:
         super().__init__(node)
-        self.storage, self.volumes = storage, make_volume_backend(storage)
+        self.storage, self.volumes = storage, ContainerVolumes(storage)
         if isinstance(storage, LvmThin):
             node.restarted = self.start_again
         for name in ("mail", "web"):
@@ -112,7 +112,7 @@ class Containers(Guests):
     def write(self) -> None:
         """Nothing runs after an interrupted rollback."""
         name, _ = self.any()
-        if run(self.volumes.question(name), check=False).status == 0:
+        if run(self.volumes[name].identity_argv, check=False).status == 0:
             self.go_on(name)
 
     def snapshot(self) -> None:

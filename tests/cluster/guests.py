@@ -30,7 +30,7 @@ LIMITS = "lxc.cgroup2."
 
 @dataclass(frozen=True)
 class Shell:
-    """Root's way into the node, see image.tryout.ssh.Login."""
+    """Root's way into the node, see image.tryout.ssh.SshLogin."""
 
     node: Node
     patience: float = 1.0

@@ -38,7 +38,7 @@ from agent.guest_model.lxc import config as lxc
 from agent.guest_model.lxc import query as containers
 from agent.guest_model.lxc.model import FIRST_ID
 from agent.guest_model.lxc.model import LXC_DIR as CONTAINERS
-from agent.guest_model.lxc.volumes import make_volume_backend
+from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.guests.templates.store import TemplateStore
 from agent.ha import model as ha
 from agent.ha.replication import ssh_keys
@@ -318,7 +318,7 @@ def test_containers(node1: config.NodeConfig) -> None:
         assert record.storage == storage
         assert (record.disk_bytes, record.template) == (8 << 30, "debian/13/amd64")
         settings = lxc.parse_config_values((CONTAINERS / name / "config").read_text())
-        assert settings["lxc.rootfs.path"] == (make_volume_backend(storage).rootfs(name),)
+        assert settings["lxc.rootfs.path"] == (ContainerVolumes(storage)[name].lxc_source,)
 
 
 @pytest.mark.usefixtures("node1")

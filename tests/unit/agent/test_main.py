@@ -55,7 +55,7 @@ class Node:
         monkeypatch.setattr(command, "build_steps", lambda _config, _stack: self.steps)
         monkeypatch.setattr(console, "ACTIVE", folder / "consoles")
 
-    def status(self) -> status.Status:
+    def status(self) -> status.AgentStatus:
         return status.load(self.folder / "status")
 
 

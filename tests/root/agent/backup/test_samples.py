@@ -14,6 +14,7 @@ from agent.guest_model.lxc.model import ContainerNetwork
 from agent.guest_model.parts import DeviceKind
 from agent.guest_model.vm import Vm
 from agent.node import hypervisor
+from agent.storage.sources import DeviceSource
 from tests.unit.agent.guest_model.samples import CONTAINER, VMS, vm_with
 
 TIME = "20260301T030000Z"
@@ -58,8 +59,11 @@ def test_a_restored_vm_uses_only_its_own_files(name, renamed, tmp_path, monkeypa
         plan.get_virtnbdbackup_file_path(tmp_path, disk).write_bytes(bytes(512))
     monkeypatch.setattr(vms, "read_disk_size", lambda *_: 512)
     backup, new_name = Backup("vm", name, TIME, tmp_path), "copy" if renamed else name
-    commands = vms.plan_restore(backup, new_name, IMAGES, IMAGES)
-    (new,) = (Vm(each.input) for each in commands if "define" in each.argv)
+    sources = {
+        target: DeviceSource(f"{IMAGES}/{new_name}-{target}.qcow2", format="qcow2")
+        for target in vms.read_folder_disks(backup, new_name)
+    }
+    new = Vm(vms.prepare_restored_vm(backup, new_name, sources, IMAGES, dry_run=False).xml)
     assert {str(part.source) for part in new.parts if part.source} == {
         *(f"{IMAGES}/{new_name}-{disk}.qcow2" for disk in disks),
         *([f"/var/lib/libvirt/qemu/nvram/{new_name}_VARS.fd"] if name == "windows11" else []),
@@ -79,7 +83,7 @@ def test_a_restore_has_the_drives_that_the_vm_was_running_with():
 
     stored = vm_with(disk("vda") + disk("vdb"), "<title>next start</title>")
     merged = restore.with_running_drives(stored, vm_with(disk("vda") + disk("vdc")))
-    sources = {each: definition.make_disk_source(IMAGES / each) for each in ("vda", "vdc")}
+    sources = {each: DeviceSource(str(IMAGES / each), format="qcow2") for each in ("vda", "vdc")}
     new, omitted = definition.make_restored_definition(merged, "web", "", sources, {})
     assert {part.name: part.source for part in new.parts} == sources and "next start" in new.xml
     assert [part.name for part in omitted] == ["vdb"]

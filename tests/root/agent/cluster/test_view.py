@@ -33,15 +33,15 @@ def node(tmp_path: Path) -> Iterator[pcsd.Pcsd]:
 
 
 def test_who_takes_part(node: pcsd.Pcsd, tmp_path: Path) -> None:
-    seen = view.look("node1", Pcsd(tmp_path / "pcsd"))
+    seen = view.read_members("node1", Pcsd(tmp_path / "pcsd"))
     assert (seen.quorate, seen.leading, seen.device) == (True, True, "")
     assert seen.online == {"node1", "node2"} and seen.offline(but="node1") == ("node3",)
     assert not seen.device_votes
     node.device = "192.0.2.9"
-    seen = view.look("node1", Pcsd(tmp_path / "pcsd"))
+    seen = view.read_members("node1", Pcsd(tmp_path / "pcsd"))
     assert (seen.device, seen.device_votes) == ("192.0.2.9", True)
     Path("/etc/corosync/minority").touch()
-    seen = view.look("node1", Pcsd(tmp_path / "pcsd"))
+    seen = view.read_members("node1", Pcsd(tmp_path / "pcsd"))
     assert (seen.quorate, seen.device_votes) == (False, False)
 
 

@@ -31,6 +31,7 @@ def guests(monkeypatch):
         ("stop --force web", "destroy --domain web"),
         ("stop machine --force web", "destroy --domain web"),
         ("stop mail", "lxc-stop"),
+        ("stop mail --force", "lxc-stop --name mail --kill"),
         ("stop db", "vm-db --meta --set-parameter target-role --parameter-value Stopped"),
     ],
 )

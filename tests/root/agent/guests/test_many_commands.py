@@ -40,13 +40,13 @@ class InMemoryContainers(Containers):
         node.restarted = self.disks.mounted.clear
 
     def read(self, name, label=""):
-        disk = self.volumes.disk(name)
+        disk = self.volumes[name].location
         if label:
             return self.disks.get(f"{disk}{'@' if disk[0] != '/' else '.'}{label}").text
         return self.disks.get(disk if disk in self.disks.disks else f"{disk}+old").text
 
     def put(self, name, text):
-        self.disks.get(self.volumes.disk(name)).text = text
+        self.disks.get(self.volumes[name].location).text = text
 
 
 @pytest.mark.parametrize("kind", STORAGES)

@@ -12,10 +12,17 @@ import pytest
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.node.config import FIRST_BOOT, WEBHOOK
+from installer.core.medium import (
+    INITRD,
+    KERNEL,
+    NODE_IMAGE,
+    PATHS_ON_MEDIUM,
+    TEMPLATE_IMAGE,
+    MediumManifest,
+)
 from installer.execute.executor import PlanExecutor
 from installer.execute.files import NodeIdentity
 from installer.execute.target import unmount_target, unpack_image
-from installer.medium import FILE_NAMES, INITRD, KERNEL, NODE_IMAGE, TEMPLATE_IMAGE, Medium
 from installer.plan.model import InstallBootLoader
 from installer.plan.planner import NODE_LOG_PATH, collect_secrets
 from installer.plan.storage_actions import StorageAction
@@ -67,7 +74,7 @@ def image(folder: Path, path: Path, files: dict[str, str]) -> None:
 
 
 @pytest.fixture(scope="module")
-def medium(tmp_path_factory: pytest.TempPathFactory) -> Medium:
+def medium(tmp_path_factory: pytest.TempPathFactory) -> MediumManifest:
     folder = tmp_path_factory.mktemp("medium")
     node = folder / "node"
     node.mkdir()
@@ -83,12 +90,16 @@ def medium(tmp_path_factory: pytest.TempPathFactory) -> Medium:
         "login.defs": "UID_MIN 1000\nGID_MIN 1000\nUSERGROUPS_ENAB yes\n",
         "machine-id": "0123456789abcdef0123456789abcdef\n",
     }
-    image(node, folder / FILE_NAMES[NODE_IMAGE], {f"etc/{name}": x for name, x in etc.items()})
-    image(folder / "more", folder / FILE_NAMES[TEMPLATE_IMAGE], {"var/lib/template": "template"})
+    image(node, folder / PATHS_ON_MEDIUM[NODE_IMAGE], {f"etc/{name}": x for name, x in etc.items()})
+    image(
+        folder / "more", folder / PATHS_ON_MEDIUM[TEMPLATE_IMAGE], {"var/lib/template": "template"}
+    )
     for name in (KERNEL, INITRD):
-        (folder / FILE_NAMES[name]).write_text(name)
-    files = {name: {"size_bytes": 1, "sha256": "", "unpacked_bytes": 1000} for name in FILE_NAMES}
-    return Medium(version="1", kernel_version="6.12-amd64", files=files, folder=folder)
+        (folder / PATHS_ON_MEDIUM[name]).write_text(name)
+    files = {
+        name: {"size_bytes": 1, "sha256": "", "unpacked_bytes": 1000} for name in PATHS_ON_MEDIUM
+    }
+    return MediumManifest(version="1", kernel_version="6.12-amd64", files=files, folder=folder)
 
 
 @pytest.fixture(scope="module")
@@ -101,7 +112,7 @@ def disk(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 @pytest.fixture(scope="module")
 def installed(
-    tmp_path_factory: pytest.TempPathFactory, medium: Medium, disk: Path
+    tmp_path_factory: pytest.TempPathFactory, medium: MediumManifest, disk: Path
 ) -> Iterator[Installed]:
     target, log = tmp_path_factory.mktemp("target"), medium.folder / "log"
     log.write_text("the log")
@@ -194,7 +205,7 @@ def test_what_people_are_told(installed: Installed) -> None:
     assert (done[-1].done_bytes, done[-1].total_bytes) == (1000, 1000)
 
 
-def test_an_image_needs_a_disk_below_it(tmp_path: Path, medium: Medium) -> None:
+def test_an_image_needs_a_disk_below_it(tmp_path: Path, medium: MediumManifest) -> None:
     """Else it would fill the live system's memory."""
     with pytest.raises(SlipwayError, match="nothing is mounted"):
         unpack_image(medium, NODE_IMAGE, tmp_path, lambda done, size: None)

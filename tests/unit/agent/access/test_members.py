@@ -4,10 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from agent.access import changes, lifecycle, plan
+from agent.access import changes, plan
 from agent.access.model import Pool
 from agent.access.rights import read_rights
 from agent.core.errors import SlipwayError
+from agent.guests.settings import events
 
 
 @pytest.fixture
@@ -30,10 +31,8 @@ def test_another_member_applies_a_change_before_the_command_returns(cluster):
     assert read_rights().pool_of("container-db") == "shop"
 
 
-def test_without_quorum_no_guest_is_created_with_a_name_that_has_old_permissions(cluster, capsys):
+def test_without_quorum_no_guest_is_created_with_a_name_that_has_old_permissions(cluster):
     cluster.quorate = False
-    lifecycle.forget_deleted_guest("container", "db")
-    assert "still mention the deleted guest db" in capsys.readouterr().err
     with pytest.raises(SlipwayError, match="quorum"):
-        with lifecycle.joining_pool("container", "db", None):
+        with events.creating("container", "db", None):
             pytest.fail("the guest was created")

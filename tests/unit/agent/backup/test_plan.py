@@ -10,7 +10,7 @@ import pytest
 from agent.backup import containers, plan
 from agent.backup.model import Backup
 from agent.guest_model.lxc.model import ContainerMetadata
-from agent.guest_model.lxc.volumes import make_volume_backend
+from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.guests.container.plan import ContainerState
 from agent.node.storage import LvmThin, Zfs
 
@@ -21,9 +21,7 @@ RECORD = ContainerMetadata(storage=STORAGE, disk_bytes=1 << 30, template="debian
 
 def test_a_container_is_archived_from_a_snapshot() -> None:
     seen = ContainerState("mail", RECORD, "", "RUNNING")
-    commands = containers.plan_container_backup(
-        Path("/b"), seen, make_volume_backend(STORAGE), TIME
-    )
+    commands = containers.plan_container_backup(Path("/b"), seen, ContainerVolumes(STORAGE), TIME)
     programs = [each.argv[0] for each in commands]
     at = programs.index("tar")
     assert (
@@ -40,16 +38,14 @@ def test_zfs_takes_the_name_of_the_copy() -> None:
     seen = ContainerState(
         "mail", ContainerMetadata(storage=storage, disk_bytes=1, template="debian"), "", "RUNNING"
     )
-    commands = containers.plan_container_backup(
-        Path("/b"), seen, make_volume_backend(storage), TIME
-    )
+    commands = containers.plan_container_backup(Path("/b"), seen, ContainerVolumes(storage), TIME)
     clone = next(each.argv[-1] for each in commands if each.argv[:2] == ("zfs", "clone"))
     assert re.fullmatch(r"[A-Za-z0-9_.:/-]+", clone)
 
 
 def test_the_copy_of_an_interrupted_backup_goes_first() -> None:
     seen = ContainerState("mail", RECORD, "", "RUNNING")
-    volumes = make_volume_backend(STORAGE)
+    volumes = ContainerVolumes(STORAGE)
     commands = containers.plan_container_backup(Path("/b"), seen, volumes, TIME, leftover=True)
     programs = [each.argv[0] for each in commands]
     at = programs.index("lvremove")
@@ -79,8 +75,7 @@ def test_a_machine_that_has_started_meanwhile_has_no_backup_from_its_files() -> 
 
 def test_a_restore_that_fails_keeps_the_variables_of_the_firmware() -> None:
     """They may be older than the restore."""
-    backup = Backup("vm", "web", TIME, Path("/b"))
-    commands = plan.plan_vm_restore(backup, "web", "<domain/>", {}, Path("/images"))
+    commands = plan.plan_define_vm("web", plan.RestoredVm("<domain/>", {}, {}, False), "")
     (defined,) = (each for each in commands if "define" in each.argv)
     assert defined.undo == ("virsh", "undefine", "web", "--keep-nvram", "--keep-tpm")
 
@@ -111,6 +106,6 @@ def test_a_container_gets_the_configuration_that_it_is_given_or_that_of_its_back
     tmp_path,
 ) -> None:
     (tmp_path / "config").write_text("lxc.start.order = 77\n")
-    asked = (Backup("container", "web", TIME, tmp_path), RECORD, make_volume_backend(STORAGE))
+    asked = (Backup("container", "web", TIME, tmp_path), RECORD, ContainerVolumes(STORAGE))
     assert containers.plan_container_restore(*asked, "given")[-1].input == "given"
     assert "lxc.start.order = 77" in containers.plan_container_restore(*asked)[-1].input

@@ -10,6 +10,7 @@ import pytest
 from agent.backup import status
 from agent.backup.job_model import BackupJob
 from agent.backup.model import Backup, make_backup_name
+from agent.ownership.identity import GuestId
 
 NOW = datetime(2026, 3, 1, 12, tzinfo=UTC)
 DAY = 86400.0
@@ -26,19 +27,18 @@ def made(guest: str, days: float) -> Backup:
 def test_a_guest_may_miss_one_turn(days: float, age: int, late: bool) -> None:
     known = {"nightly": BackupJob(on="daily", to="nas")}
     found = {"nas": (made("web", 9), made("web", days), made("mail", 0))}
-    (row,) = status.build_backup_status(
-        {"web": "vm"}, known, found, {}, {"nightly": DAY}, NOW, {}
-    ).guests
+    (row,) = status.build_status_rows(
+        [GuestId("vm-web")], known, found, {}, {"nightly": DAY}, NOW, {}
+    )
     assert (row.guest, row.kind, row.schedules) == ("web", "machine", ("nightly",))
     assert (row.age, row.late, row.very_late) == (age, late, days > 3)
 
 
 def test_guests_that_nobody_backs_up_are_told() -> None:
     known = {"mail": BackupJob(on="daily", to="nas", guests=("mail",))}
-    own = {"web": "vm", "mail": "container"}
+    own = [GuestId("vm-web"), GuestId("container-mail")]
     errors = {"nas": "the storage is not mounted"}
-    found = status.build_backup_status(own, known, {}, errors, {"mail": DAY}, NOW, {})
-    mail, web = found.guests
+    mail, web = status.build_status_rows(own, known, {}, errors, {"mail": DAY}, NOW, {})
     assert web.schedules == () and not web.late
     assert (
         mail.late
@@ -56,8 +56,8 @@ def test_the_longest_pause_of_a_week_counts() -> None:
 def test_late_is_who_has_missed_more_than_a_turn_and_no_backup_is_of_tomorrow() -> None:
     known = {"nightly": BackupJob(on="daily", to="nas")}
     found = {"nas": (made("db", -1), made("mail", 3), made("web", 2))}
-    own = dict.fromkeys(("db", "mail", "web"), "vm")
-    rows = status.build_backup_status(own, known, found, {}, {"nightly": DAY}, NOW, {}).guests
+    own = [GuestId(f"vm-{name}") for name in ("db", "mail", "web")]
+    rows = status.build_status_rows(own, known, found, {}, {"nightly": DAY}, NOW, {})
     assert [(row.age / DAY, row.late, row.very_late) for row in rows] == [
         (0, False, False),
         (3, True, False),

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from agent.core.errors import SlipwayError
-from agent.guests import power, query
+from agent.guests import query
+from agent.guests.driver import load_driver
 from agent.guests.model import Guest
 from agent.node import hypervisor
 from agent.node.hypervisor import Pool, VmStatus
@@ -17,8 +17,6 @@ from agent.storage.usage import read_pool_sizes
 
 libvirt = pytest.importorskip("libvirt")
 URI = "test:///default"
-
-ROLE = "--meta --set-parameter target-role --parameter-value"
 
 
 @pytest.fixture
@@ -70,55 +68,10 @@ def test_a_container() -> None:
     assert (unlimited.cores, unlimited.memory_bytes, unlimited.start_at_boot) == (0, 0, False)
 
 
-@pytest.mark.parametrize(
-    ("arguments", "force", "line"),
-    [
-        (
-            ("start", "machine", "web", ""),
-            False,
-            "virsh --connect qemu:///system start --domain web",
-        ),
-        (
-            ("stop", "machine", "web", ""),
-            False,
-            "virsh --connect qemu:///system shutdown --domain web",
-        ),
-        (
-            ("stop", "machine", "web", ""),
-            True,
-            "virsh --connect qemu:///system destroy --domain web",
-        ),
-        (("stop", "container", "web", ""), True, "lxc-stop --name web --kill"),
-        (
-            ("start", "machine", "web", "web-ha"),
-            False,
-            f"crm_resource --resource web-ha {ROLE} Started",
-        ),
-        (
-            ("stop", "container", "elsewhere", "e"),
-            False,
-            f"crm_resource --resource e {ROLE} Stopped",
-        ),
-    ],
-)
-def test_what_starts_and_stops_a_guest(
-    arguments: tuple[Any, Any, str, str], force: bool, line: str
-) -> None:
-    (command,) = power.plan_power_action(*arguments, ["web"], force=force)
-    assert str(command) == line
-
-
 def test_a_container_that_must_not_start_here_says_why_before_lxc_is_asked() -> None:
-    ask, start = map(str, power.plan_power_action("start", "container", "web", "", ["web"]))
+    ask, start = map(str, load_driver("container").plan_start("web"))
     assert ask == "slipway guest may-start container web --from /var/lib/lxc/web/config"
     assert start.startswith("lxc-start --name web ")
-
-
-def test_a_guest_of_another_node_and_one_that_ha_would_start_again() -> None:
-    with pytest.raises(SlipwayError, match="no machine web on this node"):
-        power.plan_power_action("start", "machine", "web", "", [])
-    with pytest.raises(SlipwayError, match="is HA-managed"):
-        power.plan_power_action("stop", "machine", "web", "web", [], force=True)
 
 
 def test_a_state_that_libvirt_does_not_name() -> None:

@@ -10,8 +10,8 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.node.config import WEBHOOK
+from installer.core.medium import NODE_IMAGE, ZFS_IMAGE
 from installer.inventory.model import ExistingVolumeGroup
-from installer.medium import NODE_IMAGE, ZFS_IMAGE
 from installer.plan.formatting import format_installation_plan
 from installer.plan.install_marker import derive_installation_id
 from installer.plan.keyboard import XKB_OVERRIDES

@@ -198,7 +198,7 @@ def test_a_failed_copy_leaves_the_disk_writable_and_unchanged(capsys):
 
 def test_a_stopped_image_with_errors_grows_and_keeps_its_size_in_a_rollback(capsys):
     container(f"{CREATE} --storage files")
-    image = query.list_disks(query.read_container(WEB))[0].volumes.disk(WEB)
+    image = query.list_disks(query.read_container(WEB))[0].volume.location
     run(["debugfs", "-w", "-R", "set_super_value state 3", image])
     container(f"snapshot {WEB} small")
     container(f"disk resize {WEB} rootfs 200M")

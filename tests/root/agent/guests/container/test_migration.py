@@ -20,6 +20,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import TransientError
+from agent.core.foreground import run_in_foreground
 from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.guest_model.lxc import query
@@ -269,7 +270,7 @@ def test_an_init_that_misses_the_first_request_is_asked_again(cluster, monkeypat
 def test_a_command_runs_once_through_ssh(cluster, monkeypatch, capfd):
     cluster.there(container, f"create {WEB} --template tiny --disk 64M --start")
     monkeypatch.setattr(router, "call", lambda x, request, _: cluster.call(x, request, "node2"))
-    foreground, statuses = ssh_sessions.run_in_foreground, []
+    foreground, statuses = run_in_foreground, []
 
     def run_twice(argv):
         statuses.extend(foreground(argv) for _ in range(2))

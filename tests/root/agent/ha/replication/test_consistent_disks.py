@@ -14,7 +14,7 @@ from agent.core.errors import SlipwayError
 from agent.core.process import ENVIRONMENT, run
 from agent.core.template import TEMPLATES
 from agent.guest_model.lxc import query as containers
-from agent.guests.containers.zfs import ZfsVolumes
+from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.ha import plan as ha_plan
 from agent.ha import query as ha
 from agent.ha.replication import jobs, plan, transfer
@@ -24,6 +24,7 @@ from agent.ha.transfers.model import Route
 from agent.node.storage import Zfs
 from agent.ownership import start_guard
 from agent.ownership.replication_records import parse_replica_nodes
+from agent.storage.volumes.model import VolumeInfo
 from tests.places import DATA
 from tests.root.agent.ha.replication.samples import GUARD, HERE, MACHINE, THERE, cib
 from tests.unit.agent.own_node import PROGRAMS, stand_in
@@ -211,7 +212,9 @@ def test_a_replicated_container_can_be_rolled_back(cib):
         (disk / "data").write_text(label)
         run(["zfs", "snapshot", f"tank/container-mail@{label}"])
     assert containers.list_snapshots("mail", storage) == ("before",)
-    for each in ZfsVolumes(storage).rollback("mail", "before", (), 0):
+    for each in ContainerVolumes(storage)["mail"].plan_rollback(
+        VolumeInfo(0, "", ("before",)), "before"
+    ):
         run(each.argv)
     assert (disk / "data").read_text() == "before"
 

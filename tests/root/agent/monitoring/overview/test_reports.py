@@ -13,6 +13,7 @@ from agent.__main__ import dispatch
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker import corosync_conf
 from agent.core.errors import SlipwayError
+from agent.core.obstacle import ProblemWithRemedy
 from agent.monitoring.overview import reports
 from agent.monitoring.overview.collector import collect_in_children, collect_in_process
 from agent.monitoring.overview.model import NodeReport, ReportSection
@@ -73,3 +74,34 @@ def test_a_section_that_hangs_or_dies_affects_only_itself():
         "works": ReportSection(value=1),
         "hangs": ReportSection(error="slipway hangs timed out after 300 seconds"),
     }
+
+
+def test_sections_that_share_a_process_survive_each_others_errors(capfd):
+    def refuse():
+        raise SlipwayError("no disk", where="sda", hint="insert one")
+
+    sections = {
+        "crashes": Section("slipway crashes", lambda: 1 / 0),
+        "refuses": Section("slipway refuses", refuse),
+        "works": Section("slipway works", lambda: ReportSection(value=1)),
+    }
+    found = collect_in_children(sections, 300, together=tuple(sections))
+    assert found["crashes"].error.startswith("slipway crashes failed")
+    assert "ZeroDivisionError" in capfd.readouterr().err
+    assert found["refuses"].obstacle == ProblemWithRemedy(what="sda: no disk", todo="insert one")
+    assert found["works"].value == 1
+
+
+def test_the_backup_report_is_cached_longer_unless_the_clock_was_set_back(monkeypatch):
+    clock = Section("slipway clock", lambda: ReportSection(value=time.monotonic_ns()))
+    monkeypatch.setitem(SECTIONS, "backups", {"clock": clock})
+    monkeypatch.setattr(reports, "_list_inputs", lambda _subject: ())
+
+    def is_cached(age):
+        before = reports.read_report("backups")
+        os.utime(reports.CACHE_DIR / "backups", (time.time() - age,) * 2)
+        return reports.read_report("backups") == before
+
+    assert is_cached(reports.CACHE_SECONDS)
+    assert not is_cached(reports.BACKUP_CACHE_SECONDS)
+    assert not is_cached(-3600)

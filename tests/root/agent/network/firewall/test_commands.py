@@ -18,11 +18,12 @@ from agent.configuration.operations import HistoryRequest, list_history
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.template import TEMPLATES
-from agent.firewall.renaming import carrying_rules
+from agent.guests.settings import events
 from agent.network.firewall import enforcement, operations, query
 from agent.network.firewall.confirmation import could_lock_out
 from agent.network.firewall.model import FirewallConfig
 from agent.network.firewall.section import SECTION
+from agent.ownership.identity import GuestId
 from tests.firewall_wire import VM, wire
 from tests.unit.agent.own_node import own_folders, stand_in
 
@@ -233,11 +234,11 @@ def test_the_hooks_refuse_only_filtered_guests(stations):
 
 def test_rules_follow_a_rename(stations):
     firewall("rule add accept --guest old", "guest taken")
-    with pytest.raises(SlipwayError, match="already has other settings"):
-        with carrying_rules("old", "taken"):
+    with pytest.raises(SlipwayError, match="has other firewall rules"):
+        with events.renaming(GuestId("vm-old"), "taken"):
             pytest.fail("the guest was renamed")
     rules = read_section(SECTION).guest["old"]
-    with carrying_rules("old", "new"):
+    with events.renaming(GuestId("vm-old"), "new"):
         assert read_section(SECTION).guest["new"] == read_section(SECTION).guest["old"] == rules
     assert read_section(SECTION).guest.keys() == {"new", "taken"}
 

@@ -29,7 +29,7 @@ from agent.cluster.trust.authority import CertificateAuthority
 from agent.cluster.trust.envelope import decrypt_with_key
 from agent.cluster.trust.records import TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
-from agent.cluster.view import View
+from agent.cluster.view import MembershipSnapshot
 from agent.core.errors import TransientError
 from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.cluster.shared import Memory
@@ -67,14 +67,14 @@ class Lab:
             signer=folder / "signer",
         )
 
-    def look(self) -> View:
+    def look(self) -> MembershipSnapshot:
         online = frozenset(self.pcsd.members) - self.off
-        return View("node1", True, "node1", online, dict(self.pcsd.members))
+        return MembershipSnapshot("node1", True, "node1", online, dict(self.pcsd.members))
 
     def ask(self, message: EnrolmentMessage) -> EnrolmentResponse:
         return respond_with_masked_errors(self.member.answer, message.model_dump_json().encode())
 
-    def token(self, node: str = "node2", *, replace: bool = False) -> token.Token:
+    def token(self, node: str = "node2", *, replace: bool = False) -> token.JoinToken:
         made = token.issue_token(["192.0.2.1:2226"], "ab" * 32, int(time.time()) + 600, node)
         self.shared.create(f"token-{made.id}", str(made.record(replace=replace)))
         return made

@@ -23,7 +23,7 @@ from agent.guest_model.lxc.model import (
     parse_cores,
     parse_gateways,
 )
-from agent.guest_model.lxc.volumes import VolumeBackend, make_volume_backend
+from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.guests.container import plan, rootfs
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 
@@ -48,7 +48,7 @@ def record(storage: GuestStorage) -> ContainerMetadata:
 
 
 def seen(storage: GuestStorage, **values: object) -> plan.ContainerState:
-    text = config.render_config(WEB, make_volume_backend(storage).rootfs("web"))
+    text = config.render_config(WEB, ContainerVolumes(storage)["web"].lxc_source)
     plain = plan.ContainerState("web", record(storage), text, "STOPPED", ("old", "new"))
     return plan.ContainerState(**{**plain.__dict__, **values})
 
@@ -59,7 +59,7 @@ def lines(commands: tuple[Command, ...]) -> list[str]:
 
 @pytest.mark.parametrize("storage", STORAGES, ids=lambda storage: storage.kind)
 def test_create_runs_nothing_that_is_not_taken_back(storage: GuestStorage) -> None:
-    commands = plan.plan_create(WEB, record(storage), make_volume_backend(storage), TEMPLATE)
+    commands = plan.plan_create(WEB, record(storage), ContainerVolumes(storage), TEMPLATE)
     assert commands[1].undo[-1] == "/var/lib/lxc/web"
     makers = [each for each in commands if each.argv[:2] in (("zfs", "create"),)]
     makers += [each for each in commands if each.argv[0] in ("lvcreate", "mount")]
@@ -73,56 +73,56 @@ def test_create_runs_nothing_that_is_not_taken_back(storage: GuestStorage) -> No
 
 def test_lvm_commands() -> None:
     ignore = "--config activation/thin_pool_autoextend_threshold=100"
-    found = lines(plan.plan_create(WEB, record(LVM), make_volume_backend(LVM), TEMPLATE))
+    found = lines(plan.plan_create(WEB, record(LVM), ContainerVolumes(LVM), TEMPLATE))
     assert (
         "lvcreate --name container-web --addtag THIS-RUN --yes --wipesignatures y "
         f"{ignore} --thin --virtualsize 1073741824b slipway/data"
     ) in found
     assert found.index("umount /var/lib/lxc/web/rootfs") == len(found) - 3
-    assert lines(plan.plan_rollback(seen(LVM), "old", make_volume_backend(LVM))) == [
+    assert lines(plan.plan_rollback(seen(LVM), "old", ContainerVolumes(LVM))) == [
         "lvrename slipway container-web container-web+old",
         f"lvcreate --name container-web --addtag THIS-RUN {ignore} --snapshot "
         "--setactivationskip n slipway/container-web.old",
         "lvremove --yes slipway/container-web+old",
         f": grow /dev/slipway/container-web if it has under {1 << 30} bytes",
     ]
-    assert lines(plan.plan_delete(seen(LVM), make_volume_backend(LVM)))[0] == (
+    assert lines(plan.plan_delete(seen(LVM), ContainerVolumes(LVM)))[0] == (
         "lvremove --yes slipway/container-web slipway/container-web.old slipway/container-web.new"
     )
 
 
 def test_zfs_commands() -> None:
-    assert lines(plan.plan_rollback(seen(ZFS), "new", make_volume_backend(ZFS))) == [
+    assert lines(plan.plan_rollback(seen(ZFS), "new", ContainerVolumes(ZFS))) == [
         "zfs rollback -r rpool/guests/container-web@new"
     ]
     with pytest.raises(ContainerError, match="newer are: new"):
-        plan.plan_rollback(seen(ZFS), "old", make_volume_backend(ZFS))
+        plan.plan_rollback(seen(ZFS), "old", ContainerVolumes(ZFS))
     container = ContainerSpec("copy", NETWORK, 0, 0)
-    found = lines(plan.plan_clone(seen(ZFS), container, make_volume_backend(ZFS), linked=True))
+    found = lines(plan.plan_clone(seen(ZFS), container, ContainerVolumes(ZFS), linked=True))
     snapshot = "rpool/guests/container-web@slipway-clone-copy"
     assert f"zfs snapshot -o slipway:run=THIS-RUN {snapshot}" in found
     assert f"zfs destroy -d {snapshot}" in found
     quota = "zfs set refquota=1073741824 rpool/guests/container-{}"
     assert quota.format("copy") in found
     # Near its quota ZFS is slow: it comes when the files are there.
-    made = lines(plan.plan_create(WEB, record(ZFS), make_volume_backend(ZFS), TEMPLATE))
+    made = lines(plan.plan_create(WEB, record(ZFS), ContainerVolumes(ZFS), TEMPLATE))
     unpacked = [number for number, line in enumerate(made) if " tar " in line]
     assert made.index(quota.format("web")) > max(unpacked)
 
 
 def test_btrfs_commands() -> None:
-    found = lines(plan.plan_create(WEB, record(BTRFS), make_volume_backend(BTRFS), TEMPLATE))
+    found = lines(plan.plan_create(WEB, record(BTRFS), ContainerVolumes(BTRFS), TEMPLATE))
     assert "btrfs quota enable --simple /srv/guests" in found
     assert "btrfs qgroup limit 1073741824 /srv/guests/container-web" in found
     counted = lines(
-        plan.plan_create(WEB, record(BTRFS), make_volume_backend(BTRFS, quota=True), TEMPLATE)
+        plan.plan_create(WEB, record(BTRFS), ContainerVolumes(BTRFS, quota=True), TEMPLATE)
     )
     assert not [line for line in counted if "quota enable" in line]
 
 
 def test_a_group_without_a_thin_pool() -> None:
     thick = LvmThin(volume_group="slipway")
-    volumes = make_volume_backend(thick)
+    volumes = ContainerVolumes(thick)
     found = lines(plan.plan_create(WEB, record(thick), volumes, TEMPLATE))
     assert any("--size 1073741824b slipway" in line for line in found)
     with pytest.raises(ContainerError, match="snapshots need a thin pool"):
@@ -137,7 +137,7 @@ def test_a_group_without_a_thin_pool() -> None:
 
 @pytest.mark.parametrize("storage", STORAGES, ids=lambda storage: storage.kind)
 def test_what_runs_is_not_taken_away(storage: GuestStorage) -> None:
-    volumes: VolumeBackend = make_volume_backend(storage)
+    volumes = ContainerVolumes(storage)
     running = seen(storage, state="RUNNING")
     with pytest.raises(ContainerError, match="the container web is running"):
         plan.plan_delete(running, volumes)
@@ -157,18 +157,16 @@ def test_what_runs_is_not_taken_away(storage: GuestStorage) -> None:
 @pytest.mark.parametrize("storage", STORAGES, ids=lambda storage: storage.kind)
 def test_what_is_removed_is_asked_in_the_same_moment(storage: GuestStorage) -> None:
     """Somebody may have started the container, or given its name to another disk."""
-    disk, folder = plan.plan_delete(
-        seen(storage, disk="its-own-name"), make_volume_backend(storage)
-    )
+    disk, folder = plan.plan_delete(seen(storage, disk="its-own-name"), ContainerVolumes(storage))
     assert [proof.says for proof in disk.proofs] == ["STOPPED", "its-own-name"]
     assert [proof.says for proof in folder.proofs] == ["STOPPED"]
-    first = plan.plan_rollback(seen(storage), "new", make_volume_backend(storage))[0]
+    first = plan.plan_rollback(seen(storage), "new", ContainerVolumes(storage))[0]
     assert first.proofs[0].says == "STOPPED"
 
 
 @pytest.mark.parametrize("storage", (LVM, BTRFS), ids=lambda storage: storage.kind)
 def test_an_interrupted_rollback_is_ended_first(storage: GuestStorage) -> None:
-    volumes = make_volume_backend(storage)
+    volumes = ContainerVolumes(storage)
     lost = plan.plan_rollback(seen(storage, aside=True, has_disk=False), "new", volumes)
     assert lost[0].argv == lost[1].undo
     replaced = plan.plan_rollback(seen(storage, aside=True), "new", volumes)
@@ -182,7 +180,7 @@ def test_an_interrupted_rollback_is_ended_first(storage: GuestStorage) -> None:
 
 def test_what_an_interrupted_create_left_can_be_removed() -> None:
     left = seen(LVM, state="INCOMPLETE", snapshots=(), has_disk=False)
-    assert lines(plan.plan_delete(left, make_volume_backend(LVM))) == [
+    assert lines(plan.plan_delete(left, ContainerVolumes(LVM))) == [
         "rm --recursive --force --one-file-system /var/lib/lxc/web"
     ]
 
@@ -243,7 +241,7 @@ def test_a_failure_takes_back_what_was_done() -> None:
 
 
 def test_explain_can_be_read() -> None:
-    text = format_plan(plan.plan_create(WEB, record(LVM), make_volume_backend(LVM), TEMPLATE))
+    text = format_plan(plan.plan_create(WEB, record(LVM), ContainerVolumes(LVM), TEMPLATE))
     assert "lvcreate" in text and "<<'END'" in text and "#   web" in text
 
 

@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-from datetime import datetime
 from types import SimpleNamespace
 
-from agent.core import wait
 from agent.ha.replication import snapshots
 from agent.ha.replication.snapshots import (
     prunable_replica_snapshots,
     prunable_source_snapshots,
     superseded_source_snapshots,
 )
-from agent.released import replication as released
-from tests.unit.fake_time import FakeTime
 
 # Newest first. The guest was on node9 before, and this node may have had another name then.
 HERE = (
@@ -37,18 +33,6 @@ def test_while_a_target_is_missing_the_others_keep_their_oldest_and_newest() -> 
 def test_only_replication_snapshots_are_removed_by_name() -> None:
     there = (*HERE, "made-at-the-replica", "syncoid_node3_node1_2026-12-20:12:00:00-GMT00:00")
     assert prunable_replica_snapshots(there, HERE) == there[-1:]
-
-
-def test_a_run_waits_for_a_second_that_no_snapshot_is_named_after(monkeypatch) -> None:
-    time = FakeTime()
-    taken = f"syncoid_node2_node1_{datetime.fromtimestamp(time.now):%Y-%m-%d:%H:%M:%S}-GMT00:00"
-    monkeypatch.setattr(wait, "time", time)
-    monkeypatch.setattr(released, "list_snapshots", lambda _: ((taken, "1"),))
-    clock = SimpleNamespace(now=lambda: datetime.fromtimestamp(time.now))
-    monkeypatch.setattr(released, "datetime", clock)
-    for _ in range(2):
-        snapshots.wait_for_a_name("tank/web")
-    assert sum(time.slept) == 1
 
 
 def test_many_go_in_several_commands(monkeypatch) -> None:

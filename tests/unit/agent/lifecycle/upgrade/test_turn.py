@@ -6,9 +6,8 @@ from datetime import date, timedelta
 
 import pytest
 
+from agent.cluster.store.registry import UPGRADE_PLAN, UPGRADE_PROGRESS
 from agent.lifecycle.upgrade.model import (
-    NODE,
-    UPGRADE,
     UpgradePlan,
     UpgradeProgress,
     is_in_progress,
@@ -21,11 +20,11 @@ def texts(*steps: str, pause: bool = False) -> dict[str, str]:
     nodes = [f"node{number}" for number in range(1, len(steps) + 1)]
     what = UpgradePlan(release="2", source="x", order=tuple(nodes), pause=pause)
     told = {
-        NODE + node: UpgradeProgress(step=step).model_dump_json()  # type: ignore[arg-type]
+        UPGRADE_PROGRESS.prefix + node: UpgradeProgress(step=step).model_dump_json()  # type: ignore[arg-type]
         for node, step in zip(nodes, steps, strict=True)
         if step != "waiting"
     }
-    return {UPGRADE: what.model_dump_json()} | told
+    return {UPGRADE_PLAN.name: what.model_dump_json()} | told
 
 
 @pytest.mark.parametrize(
