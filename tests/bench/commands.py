@@ -2,7 +2,7 @@
 
 Three idle members with HA run in namespaces, with 10 and with 1,000 defined VMs. Each command is
 timed inside a node, in a scope of its own as in a login session, and each figure is a median. The
-CPU time of `vm create` is compared with that on a cluster of 0.3.0, which is formed first.
+CPU time of `vm create` is compared with that on a cluster of the previous release, which is formed first.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from tests.cluster.guests import IMAGES
 from tests.cluster.laboratory import Laboratory, laboratory
 from tests.cluster.members import Members, three_hosts_with_ha, wait_until_idle
 from tests.cluster.node import Node
-from tests.cluster.released import released_layer
+from tests.cluster.released import PREVIOUS, released_layer
 
 SIZES = (10, 1000)
 # Each size includes the guests that the measurements create.
@@ -201,7 +201,7 @@ def measure_visibility(members: Members, size: int) -> str:
 
 
 def measure_old_cpu() -> float:
-    with laboratory("bench", released=released_layer("0.3.0")) as lab:
+    with laboratory("bench", released=released_layer()) as lab:
         members = three_hosts_with_ha(lab)
         shutil.copy(Path(__file__).with_name("timer.py"), members[0].root / "root")
         time_lines(members[0], [CREATE.format("first")])
@@ -216,7 +216,10 @@ def main() -> None:
         print(f"{'':34}{'Slipway':>8}{'beside':>8}{'ratio':>8}{'goal':>6}")
         print(
             format_row(
-                "CPU s of vm create, beside 0.3.0", measure_cpu(lab, members), old_cpu, CPU_GOAL
+                f"CPU s of vm create, beside {PREVIOUS}",
+                measure_cpu(lab, members),
+                old_cpu,
+                CPU_GOAL,
             )
         )
         for before, size in zip((0, *sizes), sizes):

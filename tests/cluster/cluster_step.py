@@ -11,9 +11,9 @@ from pathlib import Path
 
 sys.path.insert(0, "/usr/lib/slipway")
 
-from agent.first_boot.converge import StepRunner  # noqa: E402
-from agent.first_boot.journal import JOURNAL_PATH, StepJournal  # noqa: E402
-from agent.first_boot.steps.cluster import ClusterStep  # noqa: E402
+from agent.lifecycle.first_boot.converge import StepRunner  # noqa: E402
+from agent.lifecycle.first_boot.journal import JOURNAL_PATH, StepJournal  # noqa: E402
+from agent.lifecycle.first_boot.steps.cluster import ClusterStep  # noqa: E402
 from agent.node import config  # noqa: E402
 from agent.node.systemd import Systemd  # noqa: E402
 

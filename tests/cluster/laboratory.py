@@ -21,7 +21,6 @@ from tests.cluster.network import Switch, switch
 from tests.cluster.node import Node
 from tests.cluster.tree import CACHE, TOP, shared_tree
 
-DRIVER = Path(__file__).with_name("drive.py")
 CLUSTER_STEP = Path(__file__).with_name("cluster_step.py")
 CREATE_SECONDS = 300.0
 JOIN_SECONDS = 600.0
@@ -29,13 +28,16 @@ JOIN_SECONDS = 600.0
 
 @dataclass
 class Laboratory:
-    """Nodes on a switch. folder: where their files are; logs: where what they said stays."""
+    """Nodes on a switch. folder: where their files are; logs: where what they said stays;
+    scripts: the folder of the programs that run on the nodes, which import their agent.
+    """
 
     name: str
     switch: Switch
     folder: Path
     lower: Sequence[Path]
     cgroups: Path
+    scripts: Path = Path(__file__).parent
     nodes: dict[int, Node] = field(default_factory=dict)
     agents: list[subprocess.Popen[bytes]] = field(default_factory=list)
 
@@ -50,7 +52,7 @@ class Laboratory:
         folder = self.folder / f"node{number}"
         node = Node(number, self.name, self.switch, folder, self.lower, self.cgroups, guests)
         node.install()
-        shutil.copy(DRIVER, node.root / "root/drive.py")
+        shutil.copy(self.scripts / "drive.py", node.root / "root")
         self.nodes[number] = node
         return node
 

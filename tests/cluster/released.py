@@ -16,8 +16,9 @@ from image.core.cache import BuildStep, StepCache
 from image.core.site_keys import SiteKeys
 from tests.cluster.tree import CACHE, TOP, layers
 
-# The releases from which nodes can be upgraded, as docs/upgrade.md promises.
-COMMITS = {"0.1.0": "2f0d4ee", "0.2.0": "c12190a", "0.3.0": "60020f3"}
+COMMITS = {"0.2.0": "c12190a", "0.3.0": "60020f3", "0.4.0": "a421a880"}
+# The release from which nodes can be upgraded.
+PREVIOUS = "0.4.0"
 # Runs in the source of any release. Only the layer of the node is needed, not its image.
 MAKE = """
 import sys
@@ -33,34 +34,52 @@ if Path("image/rootfs").exists():
     node.write_squashfs = lambda *_: None
     deb = agent_deb.agent_deb_path(folder)
     sys.exit(node.build_node_image(read_stack_source(stack).stack, packages, deb, folder, print))
+from agent.node.stack import load
 from image import node, package
-if hasattr(package, "make_packages"):
-    from agent.node.stack import load
-    from image.site_keys import SiteKeys
-    package.make_packages(top, stack, SiteKeys(keys), folder)
-else:
-    from agent.stack import load
-    package.make_package(top, stack, folder)
+from image.site_keys import SiteKeys
+package.make_packages(top, stack, SiteKeys(keys), folder)
 node.write_image = lambda *_: None
 node.squashfs_arguments = lambda *_: ["true"]
 node.make_node(load(stack), packages, next(folder.glob("slipway_*.deb")), folder, print)
 """
+PUBLISH = """
+import sys
+from pathlib import Path
+from tests.cluster.upgrades import publish_build
+publish_build(Path(sys.argv[1]), 0)
+"""
 
 
-def released_layer(version: str) -> Path:
+def released_layer(version: str = PREVIOUS) -> Path:
     """Return the node of a release as a layer over today's Debian packages; it is cached."""
+    return _build_node(version) / "layer"
+
+
+def released_scripts(version: str) -> Path:
+    """Return the folder of the programs that the laboratory of a release ran on its nodes."""
+    return _build_node(version) / "scripts"
+
+
+def _build_node(version: str) -> Path:
     packages, keys = layers()[1], SiteKeys(Path(os.environ["SLIPWAY_KEYS"]))
 
     def make(folder: Path, _hear: object) -> None:
         with _source(version, folder) as source:
             run(["python3", "-c", MAKE, packages, keys.folder, folder], cwd=source)
+            (source / "tests/cluster").rename(folder / "scripts")
 
     inputs = {"packages": str(packages), "key": keys.packages.read_text(), "code": MAKE}
     step, cache = BuildStep(f"node-{version}", inputs, make), StepCache(CACHE)
-    return (cache.find(step) or cache.make(step, print)) / "layer"
+    return cache.find(step) or cache.make(step, print)
 
 
-def released_iso(version: str) -> Path:
+def publish_previous_release(folder: Path) -> None:
+    """Add the previous release to a repository, as its own `publish_build` does."""
+    with _source(PREVIOUS, folder) as source:
+        run(["python3", "-c", PUBLISH, folder], cwd=source)
+
+
+def released_iso(version: str = PREVIOUS) -> Path:
     """The ISO of a release, made once and kept in the build's cache.
 
     It has Debian's last point release without the updates since, so that there is something to

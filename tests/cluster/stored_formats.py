@@ -1,4 +1,4 @@
-"""Data in the stored formats of 0.3.0, and the checks that an upgrade has preserved it."""
+"""Data in the stored formats of the previous release, and the checks that an upgrade has preserved it."""
 
 import tomllib
 
@@ -22,9 +22,12 @@ enabled = true
 address-set.admins = {addresses = ["127.0.0.1"]}
 group.http.rule = [{action = "accept", protocol = "tcp", ports = ["80", "8000-8080"]}]
 guest.db.rule = [{group = "http"}]
+pool.shop.rule = [{group = "http"}]
 rule = [{action = "accept", protocol = "icmp", source = ["@admins"]}]
 [guest-networks]
 dmz = {vlan = 20, bridge = "vmbr0", nodes = ["node4"]}
+[mappings]
+films = {kind = "directory", nodes = {node1 = ["/srv"], node2 = ["/srv"]}}
 [sign-in]
 second-factor = "totp"
 [template-sources]
@@ -32,7 +35,8 @@ usb = {kind = "directory", url = "/srv/templates"}
 [transfers]
 migration = {bandwidth-mib = 1000}
 """
-IMAGE, NOTE = "/var/tmp/base.qcow2", f"{IMAGES}/container-box/note"
+IMAGE, SNIPPET = "/var/tmp/base.qcow2", "/var/tmp/vendor.yaml"
+NOTE = f"{IMAGES}/container-box/note"
 STEPS = (
     "slipway alerts silence node3/disk 2d",
     "slipway sign-in enrol nobody",
@@ -46,8 +50,14 @@ STEPS = (
     "slipway container create box --template writer/1/amd64 --disk 400M --number 701 --pool shop",
     f"echo before >{NOTE}; chown --reference={IMAGES}/container-box {NOTE}",
     "slipway container snapshot box before --description Stored",
+    "slipway ha rule create distant apart cold box --no-strict",
+    "slipway volume create disks/data 4M",
+    f"echo '#cloud-config' >{SNIPPET}; slipway snippet upload disks:vendor.yaml {SNIPPET}",
+    "slipway vm set cold --snippet vendor=disks:vendor.yaml",
     "slipway backup repository add vault /srv/vault --keep-daily 7",
     "slipway backup run cold box --to vault",
+    "openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=backup -keyout backup.key -out backup.crt",
+    "slipway backup key backup.crt; slipway backup run --cluster --to /srv/backups",
     # From here on, only a rollback or a restore can bring the first contents back.
     f"qemu-io -c 'write -P 3 1M 64k' {IMAGES}/cold-vda.qcow2; echo after >{NOTE}",
 )
@@ -57,7 +67,10 @@ QUERIES = {
     "alerts show": "silences",
     "sign-in list": "second_factors",
     "ha group list": "groups",
+    "ha rule list": None,
     "image list": "images",
+    "snippet list": None,
+    "volume list disks": None,
     "vm show cold": None,
     "vm disk list cold": None,
     "vm snapshot cold": None,
@@ -104,7 +117,7 @@ def is_kept(old, new):
 
 
 def store_everything(members):
-    """Store the data with the commands of 0.3.0, and return what `check_everything` needs."""
+    """Store the data with the commands of the previous release, and return what `check_everything` needs."""
     first = members[0]
     first.run(["slipway", "config", "apply", "-"], input=SETTINGS)
     for step in STEPS:

@@ -1,15 +1,14 @@
-"""A cluster of 0.3.0 with Ceph is upgraded, while a VM numbers its writes to the pool."""
+"""A cluster of the previous release with Ceph is upgraded, while a VM numbers its writes to the pool."""
 
 import json
 
 import pytest
 
-from agent.storage.ceph.node_files import PINNED
 from tests.cluster import ceph
-from tests.cluster.ceph_steps import recover, sh, start_cluster, upgrade, wait
+from tests.cluster.ceph_steps import sh, start_cluster, upgrade, wait
 from tests.cluster.forms import has, submit_in_new_session, use
 from tests.cluster.members import said
-from tests.cluster.released import released_layer
+from tests.cluster.released import PREVIOUS, released_layer
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 KEPT = ("osd_heartbeat_grace", "osd_memory_target", "osd_op_queue", "osd_max_backfills")
@@ -24,20 +23,16 @@ def read_state(node):
 
 @pytest.fixture
 def rack():
-    with ceph.open_rack("cephup", released_layer("0.3.0")) as made:
+    with ceph.open_rack("cephup", released_layer()) as made:
         yield made
 
 
-def test_the_settings_become_the_operators_and_no_data_moves(rack, tmp_path):
-    writer = start_cluster(rack, profile="")
+def test_the_settings_stay_and_no_data_moves(rack, tmp_path):
+    writer = start_cluster(rack)
     first = rack[1]
-    assert sh(first, "slipway --version") == "slipway 0.3.0"
+    assert sh(first, "slipway --version") == f"slipway {PREVIOUS}"
     before = read_state(first)
     upgrade(rack, writer, tmp_path)
-    for node in rack.lab.nodes.values():
-        wait(node, f"test ! -e {PINNED}")
-    recover(rack, writer)
-    ceph.wait_for_status(first, "a device class", lambda x: x["pools"][0]["device_class"])
     assert read_state(first) == before
     assert said(first, "ceph", "status")["profile"] == "fast"
     sh(first, "slipway ceph set --profile standard")

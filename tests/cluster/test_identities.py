@@ -1,4 +1,4 @@
-"""Guests keep their settings through the upgrade from 0.3.0, and through their life afterwards."""
+"""Guests keep their settings through an upgrade, and through their life afterwards."""
 
 import json
 from concurrent.futures import ThreadPoolExecutor
@@ -27,7 +27,7 @@ from tests.cluster.upgrades import FIXED, publish_build, start_agent, wait_for_s
 pytestmark = [pytest.mark.lab, pytest.mark.matrix, CLIENT_WARNINGS]
 SECONDS, CLONES = 300, 10
 NEW_VM = "--memory 128M --no-kvm --node node1"
-# The commands with which 0.3.0 gives a guest every kind of setting.
+# The commands that give a guest every kind of setting.
 EQUIP = """pool add shop {0}
 acl grant viewer --user nobody --guest {0}
 firewall rule add accept --guest {0} --protocol tcp --ports 22
@@ -38,7 +38,7 @@ maintenance rule {0} stop"""
 
 @pytest.fixture(scope="module")
 def lab():
-    with laboratory("identi", released=released_layer("0.3.0")) as made:
+    with laboratory("identi", released=released_layer()) as made:
         yield made
 
 

@@ -1,30 +1,41 @@
-"""A cluster of an older release goes to this one, then to a rebuild of it."""
+"""A cluster of the previous release goes to this one, a node back, and all to a rebuild.
+
+An older cluster passes through the previous release first. The tests are steps.
+"""
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
-from xml.etree.ElementTree import fromstring
+from typing import NamedTuple
 
 import pytest
 
-from agent.cluster.pacemaker.cib import extract_records, parse_nvpairs
 from agent.core.process import run
 from agent.lifecycle.upgrade.releases import REPOSITORY, read_medium_releases
-from agent.ownership.keys import parse_claims
-from image.packaging import agent_deb
 from image.tryout.wait import wait_until
 from tests.cluster import replicas, stored_formats
 from tests.cluster.busy import all_are_home, busy_members
+from tests.cluster.ceph_steps import sh
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, laboratory
 from tests.cluster.members import Members, said, wait_for_ha, wait_for_owner
 from tests.cluster.node import Node
-from tests.cluster.released import released_layer
+from tests.cluster.released import (
+    PREVIOUS,
+    publish_previous_release,
+    released_layer,
+    released_scripts,
+)
 from tests.cluster.upgrades import (
+    AGENT_SCRIPT,
     FIXED,
     UPGRADE_SECONDS,
+    build_fixed_package,
+    copy_packages,
     publish_build,
+    roll_back,
     start_agent,
     wait_for_steps,
 )
@@ -33,13 +44,23 @@ from tests.lab import writers
 pytestmark = pytest.mark.lab
 
 BACKUPS = "/srv/backups"
-CSYNC2_KEY = "etc/slipway/csync2/key"
+SOURCE = ("--from", f"/srv/{REPOSITORY}")
+# A namespace has neither kernel nor boot loader, so it cannot boot a snapshot.
+START = ["slipway", "upgrade", "start", *SOURCE, "--accept", "space"]
+DONE = ["done"] * 3
 
 
-@pytest.fixture(
-    scope="module",
-    params=["0.2.0", *(pytest.param(x, marks=pytest.mark.matrix) for x in ("0.3.0", "0.1.0"))],
-)
+class Upgrade(NamedTuple):
+    """stops: how often the first node was drained; written: the last write before a backup."""
+
+    version: str
+    stops: int
+    written: int
+    token: str
+    stored: tuple
+
+
+@pytest.fixture(scope="module", params=[PREVIOUS, pytest.param("0.2.0", marks=pytest.mark.matrix)])
 def old(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
@@ -52,6 +73,7 @@ def builds(old: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="module")
 def lab(old: str) -> Iterator[Laboratory]:
     with laboratory("upgrad", released=released_layer(old)) as made:
+        made.scripts = released_scripts(old)
         yield made
 
 
@@ -66,11 +88,22 @@ def read_versions(node: Node) -> list[str]:
     return node.run(shown).stdout.split()
 
 
+def copy_repository(builds: Path, node: Node) -> None:
+    run(["cp", "--recursive", builds / REPOSITORY, node.root / "srv"])
+
+
+def wait_until_nothing_is_left_to_repair(members: Members) -> None:
+    def is_healthy():
+        status = ["slipway", "reconcile", "status"]
+        return not any(x.run(status, check=False).status for x in members) or None
+
+    wait_until(is_healthy, UPGRADE_SECONDS / 5, "the members to be healthy", where="cluster")
+
+
 @pytest.fixture(scope="module")
-def upgraded(members: Members, old: str, builds: Path):
-    """Upgrade; return the version, the last write before a backup, a token, and other data."""
+def upgraded(lab: Laboratory, members: Members, old: str, builds: Path) -> Upgrade:
     first, second, _ = members
-    version = publish_build(builds, 1)
+    # These are the verbs that all releases up to the previous one know.
     first.run(["slipway", "storage", "add", "directory", "disks", "--path", "/srv"])
     (first.root / BACKUPS.lstrip("/")).mkdir()
     replicas.replicated_machine("spare", first, second)
@@ -81,40 +114,42 @@ def upgraded(members: Members, old: str, builds: Path):
     token = first.run(["slipway", "token", "create", "--node", "node4"]).stdout.strip()
     replicas.disk("spare", first).write_text("before")
     replicas.replicate("spare", first)
-    stored = stored_formats.store_everything(members) if old == "0.3.0" else None
-    assert first.run(["slipway", "--version"]).stdout == f"slipway {old}\n"
-    debs = [builds / f"build1/{FIXED}_1_all.deb"]
-    # 0.1.0 has no upgrade command.
-    debs += [agent_deb.agent_deb_path(builds / "build1")] if old == "0.1.0" else []
-    for node in members:
-        start_agent(node, debs)
-    run(["cp", "--recursive", builds / REPOSITORY, second.root / "srv"])
-    # A namespace has neither kernel nor boot loader, so it cannot be rolled back.
-    place = ("--from", f"/srv/{REPOSITORY}")
-    checked = second.run(["slipway", "upgrade", "check", *place], check=False)
-    assert checked.status == 1
-    warning = "has no way back" if old == "0.2.0" else "cannot be rolled back"
-    assert all(f"{node.name} {warning}" in checked.stdout for node in members), checked
-    refused = second.run(["slipway", "upgrade", "start", *place], check=False)
-    assert refused.status == 1 and "--accept space" in refused.stderr
     second.run(["slipway", "maintenance", "rule", "card", "stop"])
-    if old == "0.3.0":
-        # That release kept a stale key for good if Corosync's key changed at the wrong moment.
-        for node in members[1:]:
-            (node.root / CSYNC2_KEY).write_text("stale\n")
-    second.run(["slipway", "upgrade", "start", *place, "--accept", "space", "--pause"])
+    assert sh(first, "slipway --version") == f"slipway {old}"
+    debian = build_fixed_package(builds, 0)
+    for node in members:
+        start_agent(node, [debian], lab.scripts / AGENT_SCRIPT.name)
+    if old != PREVIOUS:
+        publish_previous_release(builds)
+        copy_repository(builds, second)
+        second.run(START)
+        wait_for_steps(members, DONE)
+        all_are_home(members, stops=1)
+    assert [sh(node, "slipway --version") for node in members] == [f"slipway {PREVIOUS}"] * 3
+    stored = stored_formats.store_everything(members)
+    for node in members:
+        shutil.copy(AGENT_SCRIPT, node.root / "root")
+    copy_packages(first)
+    version = publish_build(builds, 1)
+    copy_repository(builds, second)
+    checked = second.run(["slipway", "upgrade", "check", *SOURCE], check=False)
+    assert checked.status == 1
+    assert all(f"{node.name} cannot be rolled back" in checked.stdout for node in members), checked
+    refused = second.run(["slipway", "upgrade", "start", *SOURCE], check=False)
+    assert refused.status == 1 and "--accept space" in refused.stderr
+    second.run([*START, "--pause"])
     wait_for_steps(members, ["done", "waiting", "waiting"])
     first.run(["slipway", "upgrade", "resume"])
-    wait_for_steps(members, ["done", "done", "done"])
+    wait_for_steps(members, DONE)
     wait_for_ha(second, "web", "node1")
     wait_for_owner(second, "db", "node1")
-    return version, written, token, stored
+    return Upgrade(version, 1 if old == PREVIOUS else 2, written, token, stored)
 
 
-def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, upgraded) -> None:
+def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, upgraded: Upgrade) -> None:
     first, second, _ = members
-    version, written, token, stored = upgraded
-    all_are_home(members, stops=1)
+    version, stops, written, token, stored = upgraded
+    all_are_home(members, stops=stops)
     assert [read_versions(node) for node in members] == [["1", version, version]] * 3
     assert "disks" in {each["name"] for each in said(first, "storage", "list")["storages"]}
     restore = ["slipway", "backup", "restore", "db", "--from", BACKUPS, "--as", "back"]
@@ -135,54 +170,53 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, upgrade
     first.run(["slipway", "replicate", "run", "spare"])
     assert replicas.disk("spare", second).read_text() == "after"
     assert token and "node4" in second.run(["slipway", "token", "list"]).stdout
-    if stored is not None:
-        stored_formats.check_everything(members, stored)
+    stored_formats.check_everything(members, stored)
 
 
 @pytest.mark.usefixtures("upgraded")
-def test_the_definitions_have_moved_into_the_cluster_store(members):
-    def migrated():
-        cib = members[1].run(["cibadmin", "--query", "--scope", "crm_config"]).stdout
-        claims = parse_claims(
-            extract_records(parse_nvpairs(fromstring(cib), "cluster_property_set"))
-        )
-        stored = {key for key, claim in claims.items() if claim.sealed and not claim.mirrored}
-        return {"vm-web", "vm-db", "vm-spare"} <= stored == claims.keys() or None
-
-    wait_until(migrated, UPGRADE_SECONDS / 5, "the claims to be migrated", where=members[1].name)
+def test_nothing_is_left_to_repair(members: Members) -> None:
+    wait_until_nothing_is_left_to_repair(members)
 
 
-@pytest.mark.usefixtures("upgraded")
-def test_the_members_have_one_key_for_csync2_and_nothing_is_left_to_repair(members):
-    def is_healthy():
-        status = ["slipway", "reconcile", "status"]
-        keys = {(node.root / CSYNC2_KEY).read_text() for node in members}
-        return (
-            len(keys) == 1 and not any(x.run(status, check=False).status for x in members) or None
-        )
-
-    wait_until(is_healthy, UPGRADE_SECONDS / 5, "the members to be healthy", where="cluster")
+@pytest.mark.matrix
+def test_a_node_rolls_back_works_and_is_upgraded_again(members: Members, upgraded: Upgrade) -> None:
+    first, second, _ = members
+    sh(first, f"slipway backup run cold --to {BACKUPS}")
+    sh(first, f"slipway backup job create newer cold --to {BACKUPS} --on '*-02-29'")
+    roll_back(first)
+    assert sh(first, "slipway --version") == f"slipway {PREVIOUS}"
+    all_are_home(members, stops=upgraded.stops + 1)
+    sh(first, f"slipway backup restore cold --from {BACKUPS} --as cold3")
+    wait_for_owner(second, "cold3", "node1")
+    sh(second, "slipway vm set cold3 --tags forwarded")
+    assert "forwarded" in sh(first, "slipway vm show cold3")
+    sh(first, "slipway pool create returned")
+    assert "returned" in sh(second, "slipway pool list")
+    sh(first, "systemctl start slipway-backup-newer.service")
+    wait_until_nothing_is_left_to_repair(members)
+    second.run(START)
+    wait_for_steps(members, ["done"])
+    assert read_versions(first) == ["1", upgraded.version, upgraded.version]
+    all_are_home(members, stops=upgraded.stops + 2)
 
 
 @pytest.mark.matrix
 @pytest.mark.usefixtures("upgraded")
 def test_a_second_build_of_the_same_commit_is_installed(members: Members, builds: Path) -> None:
     first, second, _ = members
-    place = ("--from", f"/srv/{REPOSITORY}")
-    start = ["slipway", "upgrade", "start", *place, "--accept", "space"]
-    refused = second.run(start, check=False)
+    refused = second.run(START, check=False)
     assert refused.status == 1 and "is already installed" in refused.stderr, refused
-    (installed,) = read_medium_releases(builds / REPOSITORY)
+    installed = read_medium_releases(builds / REPOSITORY)[-1]
     version = publish_build(builds, 2)
-    run(["cp", "--recursive", builds / REPOSITORY, second.root / "srv"])
+    copy_repository(builds, second)
     # Guests have moved in the step before; without them this one takes half as long.
     first.run(["slipway", "ha", "remove", "web"])
     for name in ("web", "db", "card"):
         first.run(["virsh", "destroy", name])
     lives = [node.life for node in members]
-    second.run(start)
-    wait_for_steps(members, ["done", "done", "done"])
+    second.run(START)
+    wait_for_steps(members, DONE)
     assert [read_versions(node) for node in members] == [["2", version, version]] * 3
     assert not {*lives} & {node.life for node in members}
-    refused = second.run([*start, installed.name], check=False)
+    refused = second.run([*START, installed.name], check=False)
     assert refused.status == 1 and "is older than" in refused.stderr, refused

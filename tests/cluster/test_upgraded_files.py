@@ -29,24 +29,8 @@ STATE = {
     *("etc/hostname", "etc/iscsi/initiatorname.iscsi", "etc/resolv.conf"),
     *("etc/subgid", "etc/subuid"),
 }
-# Older releases wrote into these files of Debian's what drop-ins say now. They stay for a rollback.
-EDITED = {"etc/default/pacemaker", "etc/default/pcsd"}
-# What the image of a release had and later ones lack, among it the mirror that it was built from.
-LEFT = {
-    "0.1.0": {
-        "etc/apt/sources.list.d/0000sources.list",
-        "etc/mailname",
-        "usr/lib/firmware/ctefx.bin",
-    }
-}
-# Images omit the documentation, and since 0.3.0 these unused files. An upgraded node may have both.
-OMITTED = (
-    *("usr/share/doc/*", "usr/share/consolefonts/*-DejaVu*"),
-    "usr/lib/firmware/intel/irci_*",
-    *(f"usr/share/qemu/{x}" for x in ("openbios-*", "skiboot.lid", "slof.bin", "u-boot*")),
-    "usr/lib/x86_64-linux-gnu/libtorrent-rasterbar.so.*",
-    "usr/lib/x86_64-linux-gnu/nbdkit/plugins/nbdkit-torrent-plugin.so",
-)
+# Images omit the documentation. An upgraded node may have it.
+OMITTED = "usr/share/doc/*"
 
 
 @pytest.fixture(scope="module")
@@ -94,20 +78,16 @@ def test_slipways_files_belong_to_its_package(built: Path) -> None:
     } == STATE
 
 
-@pytest.mark.parametrize("old", ["0.2.0", pytest.param("0.1.0", marks=pytest.mark.matrix)])
-def test_an_upgraded_node_equals_a_fresh_one(old: str, built: Path) -> None:
-    before, packages = released_layer(old), layers()[1]
+def test_an_upgraded_node_equals_a_fresh_one(built: Path) -> None:
+    before, packages = released_layer(), layers()[1]
     with (
-        mount_overlay([before, packages], built / f"upgraded-{old}") as (upgraded, changed),
-        mount_overlay([built / "layer", packages], built / f"fresh-{old}") as (fresh, _),
+        mount_overlay([before, packages], built / "upgraded") as (upgraded, changed),
+        mount_overlay([built / "layer", packages], built / "fresh") as (fresh, _),
     ):
         debs = [Path(shutil.copy(deb, upgraded / "tmp")).name for deb in built.glob("*.deb")]
-        # The old release lacks multipath-tools, but lies on today's packages, which enable it.
-        (upgraded / "etc/systemd/system/sysinit.target.wants/multipathd.service").unlink()
         with mount_system_filesystems(upgraded):
             # Without --force-confold: a question about a configuration file would fail.
             run_in_chroot(upgraded, ["dpkg", "--install", *(f"/tmp/{name}" for name in debs)])
-        names = list_files(before, changed, built / "layer") - STATE - EDITED
+        names = list_files(before, changed, built / "layer") - STATE
         different = {x for x in names if describe(upgraded / x) != describe(fresh / x)}
-        omitted = {x for pattern in OMITTED for x in fnmatch.filter(different, pattern)}
-        assert different - omitted == LEFT.get(old, set())
+        assert different - set(fnmatch.filter(different, OMITTED)) == set()

@@ -7,7 +7,10 @@ import shutil
 from collections.abc import Iterable
 from pathlib import Path
 
+from agent.core.process import run
 from agent.lifecycle.upgrade.releases import REPOSITORY
+from agent.lifecycle.upgrade.restore import restore
+from image.core.chroot import mount_overlay
 from image.core.site_keys import SiteKeys
 from image.core.version import compose_version, read_source_date
 from image.packaging import agent_deb, repository
@@ -22,11 +25,25 @@ AGENT = """[Service]
 ExecStart=
 ExecStart=/usr/bin/python3 -I /root/start_agent.py
 """
+AGENT_SCRIPT = Path(__file__).with_name("start_agent.py")
 UPGRADE_SECONDS = 1500.0
-
-
+# The folders in which packages have files or records.
+PACKAGE_FOLDERS = (
+    "etc",
+    "usr",
+    "var/cache/debconf",
+    "var/lib/apt",
+    "var/lib/dpkg",
+    "var/lib/systemd",
+)
 # Stands for a package of Debian that gets a security update.
 FIXED = "example-daemon"
+
+
+def build_fixed_package(folder: Path, number: int) -> Path:
+    """Build a version of the package FIXED, and return its file."""
+    package = Metapackage(FIXED, str(number), "has security updates")
+    return build_metapackage(package, ["libc6"], TOP, folder)
 
 
 def publish_build(folder: Path, number: int) -> str:
@@ -40,19 +57,19 @@ def publish_build(folder: Path, number: int) -> str:
     agent_deb.build_node_debs(
         TOP, TOP / "image/stacks/kvm-ha.toml", keys, made, version, layers()[1]
     )
-    build_metapackage(Metapackage(FIXED, str(number), "has security updates"), ["libc6"], TOP, made)
+    build_fixed_package(made, number)
     debs = sorted(made.glob("*.deb"))
     repository.build_release(repository.derive_release_name(debs), debs, keys, made, "trixie")
     repository.publish_release(made, folder / REPOSITORY)
     return version
 
 
-def start_agent(node: Node, debs: Iterable[Path] = ()) -> None:
+def start_agent(node: Node, debs: Iterable[Path] = (), script: Path = AGENT_SCRIPT) -> None:
     """Install packages, and start the stand-in for the agent that reports the node as ready."""
     place = node.root / "etc/systemd/system/slipway-agent.service.d/laboratory.conf"
     place.parent.mkdir()
     place.write_text(AGENT)
-    shutil.copy(Path(__file__).with_name("start_agent.py"), node.root / "root")
+    shutil.copy(script, node.root / "root")
     for deb in debs:
         shutil.copy(deb, node.root / "root")
         node.run(["dpkg", "--install", f"/root/{deb.name}"])
@@ -75,3 +92,22 @@ def wait_for_steps(members: Members, wanted: list[str]) -> None:
         return steps == wanted or None
 
     wait_until(reached, UPGRADE_SECONDS, f"the steps {wanted}", where=members[1].name, interval=8)
+
+
+def copy_packages(node: Node) -> None:
+    """Stand in for the snapshot of the root, which a node in namespaces cannot take."""
+    (node.folder / "old").mkdir()
+    upper = node.folder / "upper"
+    changed = [name for name in PACKAGE_FOLDERS if (upper / name).exists()]
+    run(["cp", "--archive", "--parents", *changed, node.folder / "old"], cwd=upper)
+
+
+def roll_back(node: Node) -> None:
+    """Drain a node, and return it to its `copy_packages` with the program of a real rollback."""
+    node.run(["slipway", "maintenance", "on"], timeout=UPGRADE_SECONDS)
+    node.shut_down()
+    with mount_overlay([node.folder / "old", *node.lower], node.folder / "snapshot") as (old, _):
+        restore(old, node.root, node.root / "root/replaced")
+    node.boot()
+    node.run(["slipway", "status", "--wait"])
+    node.run(["slipway", "maintenance", "off"], timeout=UPGRADE_SECONDS)

@@ -1,5 +1,5 @@
-"""A node of the first release comes back from one that is broken, goes to this one, and back as a
-person wishes, on each kind of root. The tests are steps.
+"""A node of the previous release comes back from one that is broken, goes to this one, and back as
+a person wishes, on each kind of root. The tests are steps.
 """
 
 from __future__ import annotations
@@ -16,7 +16,6 @@ import pytest
 from agent import __version__
 from agent.lifecycle.upgrade.releases import REPOSITORY
 from image.core.site_keys import SiteKeys
-from image.packaging.agent_deb import agent_deb_path
 from image.packaging.deb import MAINTAINER, build_deb
 from image.packaging.repository import build_release
 from image.tryout.accelerator import add_slowed_clock_to_spec
@@ -26,7 +25,7 @@ from image.tryout.iso import OUT
 from image.tryout.layouts import LAYOUTS
 from image.tryout.qemu_command import Accelerator
 from image.tryout.ssh import SshKeyPair
-from tests.cluster.released import released_iso
+from tests.cluster.released import PREVIOUS, released_iso
 from tests.lab import writers
 from tests.lab.conftest import RunningNode, empty_folder
 from tests.lab.upgrades import COMMAND_LIMIT, kernel, system, upgrade
@@ -61,7 +60,7 @@ def broken(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (tree / "DEBIAN/postinst").write_text(BREAK)
     (tree / "DEBIAN/postinst").chmod(0o755)
     build_deb(tree, TOP, deb)
-    build_release(BROKEN, [deb], keys, folder)
+    build_release(BROKEN, [deb], keys, folder, "trixie")
     return folder / REPOSITORY
 
 
@@ -69,9 +68,9 @@ def broken(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def node(
     request: pytest.FixtureRequest, accelerator: Accelerator, key: SshKeyPair
 ) -> Iterator[RunningNode]:
-    """Installed from the ISO of 0.1.0."""
+    """Installed from the ISO of the previous release."""
     logs, layout = empty_folder(f"upgrade-{request.param}"), LAYOUTS[request.param]
-    iso = released_iso("0.1.0")
+    iso = released_iso()
     spec = add_slowed_clock_to_spec(make_node_spec(logs.name, "uefi", layout), accelerator)
     made, _ = install_node(spec, make_answer(layout, key.public), iso, key, accelerator, logs)
     with made.boot(logs / "boot") as machine:
@@ -81,10 +80,8 @@ def node(
     shutil.rmtree(made.home)
 
 
-def test_the_first_command_brings_the_second(node: RunningNode) -> None:
-    assert node.ssh.output("slipway", "--version") == "slipway 0.1.0"
-    node.ssh.copy(agent_deb_path(OUT), "/root/slipway.deb")
-    node.ssh.run(["dpkg", "--install", "/root/slipway.deb"], limit=COMMAND_LIMIT)
+def test_the_previous_release_runs_a_guest(node: RunningNode) -> None:
+    assert node.ssh.output("slipway", "--version") == f"slipway {PREVIOUS}"
     node.ssh.run(["tee", BEFORE], input=system(node))
     writers.create_container(node.ssh, "mail")
     node.ssh.run(["slipway", "container", "start", "mail"])
@@ -110,7 +107,6 @@ def test_it_is_upgraded(node: RunningNode) -> None:
     assert f"\nslipway-node\t{__version__}+" in system(node)
     built = json.loads((OUT / "manifest.json").read_text())["packages"]
     assert f"linux-image-{kernel(node)}" in built
-    assert node.ssh.run(["test", "-e", "/var/lib/dkms/zfs"], check=False).status == 1
     is_whole(node)
     if kernel(node) == before:
         pytest.skip("Debian has had no new kernel since its last point release")
