@@ -204,7 +204,7 @@ def test_symlinks_do_not_redirect_the_host_name_to_another_container(
         template = root.with_name("linked.tar")
         run(["tar", "--create", "--owner=0", "--group=0", "-f", template, "-C", root, "."])
         record = query.read_container("mail").record
-        volume = query.read_volume_backend(record.storage)["mail"]
+        volumes = query.read_volume_backend(record.storage)
         run_plan(plan_create(replace(CONTAINER, name="post"), record, volumes, template))
     assert describe_tree(other) == before
     # The file is where the new container will look for it.

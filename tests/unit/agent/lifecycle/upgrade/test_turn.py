@@ -20,7 +20,7 @@ def texts(*steps: str, pause: bool = False) -> dict[str, str]:
     nodes = [f"node{number}" for number in range(1, len(steps) + 1)]
     what = UpgradePlan(release="2", source="x", order=tuple(nodes), pause=pause)
     told = {
-        UPGRADE_PROGRESS.prefix + node: UpgradeProgress(step=step).model_dump_json()  # type: ignore[arg-type]
+        UPGRADE_PROGRESS.prefix + node: UpgradeProgress(step=step).model_dump_json()
         for node, step in zip(nodes, steps, strict=True)
         if step != "waiting"
     }
