@@ -60,9 +60,8 @@ OFFERED: tuple[Operation[Any, Any], ...] = (
 POSTED = ("alerts.test", "upgrade.check")
 # This change waits for a drain, so the API makes it a task.
 SLOW = ("maintenance.on",)
-# The command line supplies these fields, for a node with Slipway 0.2.0 or for a timer.
+# The command line supplies these fields for a timer.
 INTERNAL_FIELDS = {
-    "maintenance.on": ("plan",),
     "backup.repository.maintain": ("scheduled",),
     "backup.verify": ("own",),
 }

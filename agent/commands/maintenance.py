@@ -8,24 +8,20 @@ import json
 import logging
 import sys
 
-from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker.corosync_conf import require_corosync_conf
 from agent.commands.calls import call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
-from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.lifecycle.maintenance import operations
-from agent.lifecycle.maintenance.model import STOP_RULE, DrainPlan, format_drain_plan
+from agent.lifecycle.maintenance.model import STOP_RULE, format_drain_plan
 from agent.lifecycle.maintenance.operations import (
     DrainPlanRequest,
     DrainRequest,
     NodeRequest,
     RuleRequest,
 )
-from agent.monitoring.overview.client import fetch
 from agent.ownership.keys import format_guest_key
 
 DEFAULT_TIMEOUT = datetime.timedelta(hours=2)
@@ -134,20 +130,13 @@ def add_parser(commands: Subcommands) -> None:
 
 def drain_node(options: argparse.Namespace) -> int:
     """Drain a node, and wait until it is drained."""
-    node, reported = options.node, None
-    try:
-        drain_plan = call_operation(
-            options, operations.read_drain_table, DrainPlanRequest(node=node)
-        )
-    except SlipwayError as error:
-        if error.code != ErrorCode.UNAVAILABLE or node == local_node_name():
-            raise
-        drain_plan = reported = _fetch_drain_plan(node)
+    node = options.node
+    drain_plan = call_operation(options, operations.read_drain_table, DrainPlanRequest(node=node))
     print(format_drain_plan(drain_plan), flush=True)
     if options.dry_run:
         return 0
     seconds = options.limit.total_seconds()
-    request = DrainRequest(node=node, stay=options.stay, timeout=seconds, plan=reported)
+    request = DrainRequest(node=node, stay=options.stay, timeout=seconds)
     call_operation(options, operations.turn_maintenance_on, request)
     print(f"{node} is drained")
     return 0
@@ -203,19 +192,3 @@ def drain_before_shutdown(_options: argparse.Namespace) -> int:
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
     call_operation(_options, operations.drain_stopping_node, Request())
     return 0
-
-
-def _fetch_drain_plan(node: str) -> DrainPlan:
-    """Read a drain plan from a member's status report, which is all that 0.2.0 offers."""
-    addresses = {each.name: each.addresses[0] for each in require_corosync_conf().nodes}
-    answer = fetch(addresses[node], "maintenance")
-    part = answer.parts.get("table")
-    if part is None or part.value is None:
-        why = answer.error or (part.error if part else "its response has no drain plan")
-        raise SlipwayError(
-            f"{node} did not report its guests: {why}",
-            hint="If the node is off, its HA-managed guests fail over. Check: slipway cluster "
-            "status",
-            code=ErrorCode.UNAVAILABLE,
-        )
-    return DrainPlan.model_validate(part.value)

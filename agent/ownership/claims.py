@@ -10,9 +10,9 @@ from agent.cluster.store.records import Transaction
 from agent.cluster.store.registry import GUEST_CLAIMS
 from agent.core.errors import TransientError
 from agent.ownership.keys import CLAIMS, OwnershipClaim, format_guest_key, parse_claims
-from agent.ownership.mixed_versions import list_legacy_generations, select_legacy_claim
+from agent.ownership.legacy_claims import list_legacy_generations, select_legacy_claim
 
-# The guests in one write. Each has up to three conditions, whose number and size the CIB limits.
+# The guests in one write. Each has up to two conditions, whose number and size the CIB limits.
 BATCH = 50
 # The beginning of a record, with its owner and revision, identifies it.
 IDENTIFYING_CHARACTERS = 160
@@ -52,7 +52,7 @@ def write_claim(shared: RecordStore, guest: str, claim: OwnershipClaim) -> None:
         if claim.generation <= before.generation:
             raise ClaimConflictError([guest])
         sealed = before.sealed if before.digests == claim.digests else ""
-        claim = replace(claim, sealed=sealed, mirrored=before.mirrored)
+        claim = replace(claim, sealed=sealed)
     commit_claims(shared, seen, {guest: claim})
 
 
@@ -72,16 +72,12 @@ def _add(
         transaction.require_prefix(record, text[:IDENTIFYING_CHARACTERS])
     else:
         transaction.require_unchanged(record, seen)
-    if legacy or (claim and claim.mirrored):
-        # An old member creates the next legacy claim first, and then deletes the previous one.
-        newest = max(legacy, default=0)
-        transaction.require_unchanged(select_legacy_claim(key, newest), seen)
-        transaction.require_unchanged(select_legacy_claim(key, newest + 1), seen)
+    if legacy:
+        # The deletion of a guest that has only a legacy claim changes no other record.
+        transaction.require_unchanged(select_legacy_claim(key, max(legacy)), seen)
     for generation in legacy:
         transaction.delete(select_legacy_claim(key, generation))
     if claim is None:
         transaction.delete(record)
-        return
-    transaction.write(record, claim)
-    if claim.mirrored:
-        transaction.write(select_legacy_claim(key, claim.generation), str(claim))
+    else:
+        transaction.write(record, claim)

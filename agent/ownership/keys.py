@@ -13,7 +13,7 @@ from agent.cluster.network.csync2 import COPIES
 from agent.cluster.store.registry import GUEST_CLAIMS
 from agent.core.errors import SlipwayError
 from agent.core.field_types import NODE_NAME
-from agent.ownership.mixed_versions import list_legacy_generations, select_legacy_claim
+from agent.ownership.legacy_claims import list_legacy_generations, select_legacy_claim
 
 GuestKind = Literal["vm", "container"]
 # The kinds as they appear in JSON output.
@@ -81,12 +81,12 @@ class OwnershipClaim:
     """A guest's record in the cluster store: its owner and its definition.
 
     Attributes:
-        digests: The digest of the current definition. 0.2.0 also lists the previous one while it
-            sends a new definition, and the guest can start from either.
+        digests: The digest of the current definition. A legacy claim may also list the previous
+            one, and the guest can start from either.
         generation: The revision, which increases with each change.
         sealed: The compressed and encrypted definition. It is empty if the definition exceeds a
-            limit, or if 0.2.0 has written the claim.
-        mirrored: Whether members that run 0.2.0 can read the claim too.
+            limit, and in a legacy claim.
+        mirrored: Whether the claim is stored in the legacy format, alone or as a mirror.
     """
 
     node: str
@@ -107,26 +107,21 @@ def _parse_claim(text: str) -> OwnershipClaim | None:
 
 
 def _format_claim(claim: OwnershipClaim) -> str:
-    mirrored = "mirrored" if claim.mirrored else ""
-    return f"{claim.node}:{claim.generation}:{','.join(claim.digests)}:{mirrored}:{claim.sealed}"
+    return f"{claim.node}:{claim.generation}:{','.join(claim.digests)}::{claim.sealed}"
 
 
 CLAIMS = GUEST_CLAIMS.with_codec(_parse_claim, _format_claim)
 
 
-def read_claim_records(texts: Mapping[str, str]) -> dict[str, OwnershipClaim]:
-    """Return the records guest-KEY, even void ones. Legacy claims have the same prefix."""
-    claims = ((key, CLAIMS[key].read(texts)) for key in CLAIMS.list_keys(texts) if "__" not in key)
-    return {key: claim for key, claim in claims if claim}
-
-
 def parse_claims(texts: Mapping[str, str]) -> dict[str, OwnershipClaim]:
     """Return the valid claim of each guest, by key, given the cluster's records.
 
-    A mirrored claim is void once a member that runs 0.2.0 has replaced or deleted its mirror.
+    A mirrored claim is void if its mirror has been replaced or deleted.
     """
     found = _parse_legacy_claims(texts)
-    for key, claim in read_claim_records(texts).items():
+    for key in CLAIMS.list_keys(texts):
+        if "__" in key or (claim := CLAIMS[key].read(texts)) is None:
+            continue
         mirror = found.get(key)
         if not claim.mirrored or (mirror == claim and mirror.generation == claim.generation):
             found[key] = claim

@@ -69,7 +69,7 @@ def check_name_unused_elsewhere(name: str) -> None:
 
 
 def is_member_responding(node: str) -> bool:
-    """Return whether a member accepts operations. One that runs 0.2.0 does not."""
+    """Return whether a member accepts operations."""
     try:
         router.call(list_local_keys, Request(), node)
     except (SlipwayError, OSError):

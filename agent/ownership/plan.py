@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from agent.ownership.keys import OwnershipClaim
-from agent.ownership.mixed_versions import RequestCopies, SendCopies
 
 
 @dataclass(frozen=True)
@@ -24,15 +23,11 @@ class DefinitionsState:
         active: Guests that are running or paused here.
         running: Active guests that are not paused.
         managed: Guests that Pacemaker starts from the copies.
-        wanting: Members that have requested copies.
         refused: Guests that could not start at boot because the cluster had no quorum yet.
         left: HA-managed VMs for which libvirt has left a file that is not a definition.
         noted: This node's guests that were HA-managed at the last synchronization.
         stored: Guests whose claim holds a definition that this node can open.
         oversized: This node's guests whose definition does not fit into the store.
-        old_members: Members that may run 0.2.0.
-        receipts: The copies that this node has sent to old members for absent owners.
-        void: Guests that 0.2.0 has deleted, and whose record is left over.
         records: The snapshot of the store from which the claims were read.
     """
 
@@ -46,15 +41,11 @@ class DefinitionsState:
     active: frozenset[str] = frozenset()
     running: frozenset[str] = frozenset()
     managed: frozenset[str] = frozenset()
-    wanting: frozenset[str] = frozenset()
     refused: frozenset[str] = frozenset()
     left: frozenset[str] = frozenset()
     noted: frozenset[str] = frozenset()
     stored: frozenset[str] = frozenset()
     oversized: frozenset[str] = frozenset()
-    old_members: frozenset[str] = frozenset()
-    receipts: frozenset[str] = frozenset()
-    void: frozenset[str] = frozenset()
     records: Mapping[str, str] = field(default_factory=dict, repr=False)
 
     @property
@@ -134,10 +125,8 @@ SyncAction = (
     | DefineFromCopy
     | WriteClaim
     | CopyDefinition
-    | SendCopies
     | DeleteClaim
     | DeleteCopy
-    | RequestCopies
     | StartGuest
     | DeleteLeftoverDefinition
     | UndefineVm
@@ -183,18 +172,16 @@ def plan_sync(state: DefinitionsState) -> tuple[SyncAction, ...]:
     actions += _publish(state, kept)
     if _is_deputy(state):
         actions += _maintain_claims_of_absent_owners(state, kept)
-        actions += [DeleteClaim(key) for key in sorted(state.void - kept.keys())]
     actions += [DeleteClaim(key) for key in gone]
     actions += [DeleteCopy(key) for key in sorted({*gone, *unclaimed})]
     actions += [UndefineVm(key) for key in sorted(state.same) if _is_left_behind(state, key)]
-    actions += _exchange_with_old_members(state, kept)
     return tuple(actions)
 
 
 def is_final(state: DefinitionsState, actions: Iterable[SyncAction]) -> bool:
     """Return whether nothing is left to do after the actions, so that no second plan is needed."""
-    special = state.managed | state.noted | state.void
-    return not state.old_members and all(
+    special = state.managed | state.noted
+    return all(
         isinstance(each, CopyDefinition | WriteClaim | DeleteClaim | DeleteCopy)
         and each.guest not in special
         for each in actions
@@ -207,7 +194,7 @@ def _publish(state: DefinitionsState, kept: Mapping[str, str]) -> Iterator[Write
         if (
             claim is None
             or claim != OwnershipClaim(state.own, (digest,))
-            or claim.mirrored != bool(state.old_members)
+            or claim.mirrored
             or (key not in state.stored and key not in state.oversized)
         ):
             yield _write_next(state, key, state.own, digest)
@@ -221,54 +208,18 @@ def _is_deputy(state: DefinitionsState) -> bool:
 def _maintain_claims_of_absent_owners(
     state: DefinitionsState, kept: Mapping[str, str]
 ) -> Iterator[WriteClaim]:
-    """Seal their definitions again after a key rotation, and add or remove their mirrors."""
+    """Seal their definitions again after a key rotation, and convert their legacy claims."""
     for key, claim in sorted(state.claims.items()):
         if claim.node in state.online or key in kept or claim.digests != (state.copies.get(key),):
             continue
         unreadable = claim.sealed and key not in state.stored
-        if unreadable or claim.mirrored != bool(state.old_members):
+        if unreadable or claim.mirrored:
             yield _write_next(state, key, claim.node, claim.digests[0])
 
 
 def _write_next(state: DefinitionsState, key: str, owner: str, digest: str) -> WriteClaim:
     generation = state.claims[key].generation + 1 if key in state.claims else 1
-    mirrored = bool(state.old_members)
-    return WriteClaim(key, OwnershipClaim(owner, (digest,), generation, mirrored=mirrored))
-
-
-def _exchange_with_old_members(
-    state: DefinitionsState, kept: Mapping[str, str]
-) -> Iterator[SyncAction]:
-    """Send and request copies as 0.2.0 does. This comes last, so that a failure delays nothing."""
-    wanted = bool(state.old_members) and any(
-        state.claims[key].node in state.online for key in find_stale_copies(state)
-    )
-    if wanted != (state.own in state.wanting):
-        yield RequestCopies(wanted)
-    changed = tuple(
-        key
-        for key, digest in kept.items()
-        if key not in state.claims or state.claims[key].digests != (digest,)
-    )
-    if changed and (old := tuple(node for node in state.others if node in state.old_members)):
-        yield SendCopies(changed, old)
-    if kept and (asking := tuple(node for node in state.others if node in state.wanting)):
-        yield SendCopies(tuple(kept), asking)
-    yield from _relay_for_absent_owners(state)
-
-
-def _relay_for_absent_owners(state: DefinitionsState) -> Iterator[SendCopies]:
-    """An owner may fail between its write and its send, and 0.2.0 asks only an online owner."""
-    orphans = [
-        key
-        for key in sorted(state.stored)
-        if state.claims[key].node not in state.online
-        and state.copies.get(key) in state.claims[key].digests
-    ]
-    for node in sorted(state.old_members.intersection(state.others)):
-        receipts = {key: f"{key}:{state.copies[key]}:{node}" for key in orphans}
-        if due := {key: each for key, each in receipts.items() if each not in state.receipts}:
-            yield SendCopies(tuple(due), (node,), tuple(due.values()))
+    return WriteClaim(key, OwnershipClaim(owner, (digest,), generation))
 
 
 def _notes(state: DefinitionsState) -> Iterator[SyncAction]:

@@ -25,10 +25,8 @@ from agent.ownership.keys import (
     make_guest_key,
     parse_claims,
     parse_guest_key,
-    read_claim_records,
 )
 from agent.ownership.limits import select_fitting
-from agent.ownership.mixed_versions import find_old_members, parse_copy_requests, read_receipts
 from agent.ownership.plan import DefinitionsState
 from agent.ownership.sealing import DefinitionCipher
 from agent.ownership.unfinished import list_notes
@@ -237,15 +235,11 @@ def read_definitions_state(refused: Path, folder: Path = COPIES) -> DefinitionsS
         active=frozenset(active),
         running=running,
         managed=by_pacemaker,
-        wanting=parse_copy_requests(texts),
         left=left,
         noted=list_ha_markers(),
         refused=waiting and waiting & list_autostart_guests(),
         stored=select_stored(claimed),
         oversized=select_oversized(own, claimed),
-        old_members=find_old_members(texts, members),
-        receipts=read_receipts(),
-        void=frozenset(read_claim_records(texts).keys() - claimed.keys()),
         records=texts,
     )
 

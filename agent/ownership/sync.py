@@ -10,12 +10,10 @@ from itertools import groupby
 from pathlib import Path
 
 from agent.cluster.names import local_node_name
-from agent.cluster.network import csync2
 from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.guard import write_cib_with_quorum_check
 from agent.cluster.store.backend import RecordStore
-from agent.cluster.store.registry import COPY_REQUESTS
 from agent.core.errors import TransientError
 from agent.core.files import write_atomically
 from agent.core.process import run
@@ -38,12 +36,6 @@ from agent.ownership.keys import (
     parse_guest_key,
 )
 from agent.ownership.limits import LIMITS, select_fitting
-from agent.ownership.mixed_versions import (
-    RequestCopies,
-    SendCopies,
-    add_receipts,
-    declare_upgraded,
-)
 from agent.ownership.plan import (
     CopyDefinition,
     DefineFromCopy,
@@ -60,6 +52,7 @@ from agent.ownership.plan import (
     plan_sync,
     select_copies_to_refresh,
 )
+from agent.ownership.previous_release import announce_member
 from agent.ownership.sealing import DefinitionCipher
 from agent.ownership.start_guard import REFUSED_START_DIR
 
@@ -120,18 +113,9 @@ class SyncExecutor:
                 if hash_definition(text) != planned:
                     raise DefinitionChangedError(name)
                 write_copy(definition_copy_path(name, self.folder), text, self.earlier)
-            case SendCopies(guests=names, nodes=nodes, receipts=receipts):
-                csync2.send_files(
-                    self.own, [definition_copy_path(name, self.folder) for name in names], nodes
-                )
-                add_receipts(receipts)
             case DeleteCopy(guest=name):
                 archive_definition(definition_copy_path(name, self.folder), self.earlier)
                 definition_copy_path(name, self.folder).unlink(missing_ok=True)
-            case RequestCopies(wanted=True):
-                COPY_REQUESTS[self.own].write(self.shared, True)
-            case RequestCopies():
-                COPY_REQUESTS[self.own].delete(self.shared)
             case SetHaMarker(guest=name, managed=True):
                 write_atomically(self.noted / name, "")
             case SetHaMarker(guest=name):
@@ -230,8 +214,7 @@ def sync_definitions() -> None:
     tried: set[SyncAction] = set()
     for _ in range(MAX_ROUNDS):
         state = query.require_definitions_state(REFUSED_START_DIR)
-        if state.own in state.old_members and declare_upgraded(state.own, executor.shared):
-            continue
+        announce_member(state.own, executor.shared, state.records)
         state = _update_copies(state, executor.shared)
         # A VM whose lock is held is undefined by a later synchronization.
         actions = [each for each in plan_sync(state) if each not in tried]
@@ -263,7 +246,7 @@ def _update_copies(state: DefinitionsState, shared: RecordStore) -> DefinitionsS
 
 
 def _reread_copies(state: DefinitionsState) -> DefinitionsState:
-    # A copy that csync2 has delivered since the claims were read must not count as unclaimed.
+    # A copy that has arrived since the claims were read must not count as unclaimed.
     known = state.copies.keys() | state.claims.keys()
     copies = {key: digest for key, digest in query.read_copy_digests().items() if key in known}
     return replace(state, copies=copies)

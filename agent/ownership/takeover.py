@@ -21,7 +21,7 @@ def prepare_firmware_for_start(vm: Vm, own: str, owner: str, texts: Mapping[str,
 
     owner: the node that the VM belongs to so far.
     """
-    # Releases up to 0.2.0 accepted such VMs for HA.
+    # `ha add` refuses such a VM, but it may be HA-managed already.
     if owner != own and (devices := vm.parts_of(DeviceKind.HOST_DEVICE)):
         raise SlipwayError(
             f"the VM {vm.name} cannot start on {own}, because it uses devices of {owner}: "

@@ -98,23 +98,14 @@ def test_qemus_key_opens_nothing_else(members):
     first.run(connect)
 
 
-def test_only_a_member_that_may_run_the_old_release_gets_clear_text(members):
+def test_a_member_whose_service_is_down_gets_no_clear_text(members):
     source, target = find_ends(members)
     migrate = ["slipway", "migrate", "db", target.name]
-    marker = target.root / "var/lib/slipway/upgrade/old-system"
     target.run(["systemctl", "stop", "slipway-api.socket", "slipway-api.service"])
     try:
         refused = source.run(migrate, check=False)
         assert refused.status == 1 and "does not respond" in refused.stderr
-        marker.parent.mkdir(exist_ok=True)
-        marker.touch()
-        record = f"//cluster_property_set[@id='slipway-reads-definitions-{target.name}']"
-        source.run(["cibadmin", "--delete", "--xpath", record])
-        with capture(target, MARKER) as seen:
-            done = source.run(migrate)
-        assert seen.markers > 1000 and "is not encrypted" in done.stderr
     finally:
-        marker.unlink(missing_ok=True)
         target.run(["systemctl", "start", "slipway-api.service"])
 
 

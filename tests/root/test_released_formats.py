@@ -49,7 +49,6 @@ from agent.node.storage import GuestStorage
 from agent.node.systemd import Systemd
 from agent.ownership import query as definitions
 from agent.ownership.keys import parse_claims
-from agent.ownership.mixed_versions import parse_copy_requests
 from agent.ownership.replication_records import (
     ReplicationJob,
     ReplicationOutcome,
@@ -263,7 +262,6 @@ def test_what_members_know_of_guests() -> None:
     for key, claim in claimed.items():
         assert claim.node == "node1" and claim.digests[-1] == copies[key]
     assert len(claimed["container-mail"].digests) == 2 and claimed["vm-web"].generation == 2
-    assert parse_copy_requests(texts) == {"node3"}
     assert parse_replication_jobs(texts) == {
         "vm-web": ReplicationJob(900, ("node1", "node2", "node3")),
         "container-mail": ReplicationJob(60, ("node1", "node3")),

@@ -113,11 +113,10 @@ SAVE_REQUEST = _declare("save-request", NUMBER)
 MEMBERSHIP_LOCK = _declare("add-lock", TEXT)
 
 # guest-KEY: the guest's owner, revision and sealed definition, while the guest is defined.
-# guest-KEY__N: its owner and digests, for members that run 0.2.0.
+# guest-KEY__N: its owner and digests, in the legacy format.
 GUEST_CLAIMS = _declare_family("guest-", TEXT, Watcher.GUESTS)
-# reads-definitions-NODE: the node cannot be rolled back to 0.2.0, and so needs only guest-KEY.
+# reads-definitions-NODE, copies-NODE: see agent.ownership.previous_release.
 DEFINITION_READERS = _declare_family("reads-definitions-", FLAG, Watcher.GUESTS)
-# copies-NODE: the node needs copies of definitions through csync2, while a member may run 0.2.0.
 COPY_REQUESTS = _declare_family("copies-", FLAG, Watcher.GUESTS)
 # firmware-KEY: the version of the firmware state of an HA-managed VM with UEFI or a TPM.
 FIRMWARE_VERSIONS = _declare_family("firmware-", TEXT)
@@ -151,7 +150,7 @@ VOLUME_GROUP_LOCKS = _declare_family("lvm-lock-", TEXT)
 # Ceph's identity and monitors, and ceph-node-NODE: a member's address and disks.
 CEPH_CLUSTER = _declare("ceph-cluster", TEXT, Watcher.CEPH)
 CEPH_NODES = _declare_family("ceph-node-", TEXT, Watcher.CEPH)
-# What the administrator has asked of Ceph. A member with 0.3.0 would drop it from ceph-cluster.
+# What the administrator has asked of Ceph.
 CEPH_SETTINGS = _declare("ceph-settings", TEXT, Watcher.CEPH)
 # ceph-admitted-NODE: the time at which a fenced member last asked to leave Ceph's blocklist.
 CEPH_ADMISSIONS = _declare_family("ceph-admitted-", NUMBER)
@@ -180,8 +179,6 @@ MAINTENANCE = _declare_family("maintenance-", TEXT, Watcher.GUESTS, Watcher.CEPH
 SHUTDOWNS = _declare_family("leaving-", NUMBER, Watcher.GUESTS)
 # moved-KEY: a drained guest's home node, until the guest has returned.
 HOME_NODES = _declare_family("moved-", TEXT, Watcher.GUESTS)
-# arriving-KEY: a container's target node and metadata, until that node has taken it over.
-ARRIVING_CONTAINERS = _declare_family("arriving-", TEXT, Watcher.GUESTS)
 # rule-KEY: whether a drain stops or moves the guest.
 DRAIN_RULES = _declare_family("rule-", TEXT)
 # The migrations that automatic balancing has begun in the last days.

@@ -28,11 +28,10 @@ from agent.guests.container.migration.departure import MigrateRequest, migrate_c
 from agent.guests.placement.moves import check_move
 from agent.guests.placement.new_guests import has_rules
 from agent.guests.vm.migration.executor import migrate_guest
-from agent.guests.vm.migration.plan import plan_ha_move
-from agent.guests.vm.migration.query import read_migrating_guest, read_migration_members
+from agent.guests.vm.migration.query import read_migration_members
 from agent.ha.migration_history import forget_migrations
 from agent.ha.placement.enforcement import update_constraints
-from agent.lifecycle.maintenance import containers, query
+from agent.lifecycle.maintenance import query
 from agent.lifecycle.maintenance.model import (
     MAINTENANCE,
     DrainPlanRow,
@@ -50,7 +49,6 @@ from agent.ownership.keys import (
     parse_claims,
     parse_guest_key,
 )
-from agent.ownership.owner import is_member_responding
 from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.storage.ceph.availability import check_node_may_stop
 from agent.storage.drbd.availability import wait_until_node_may_stop, wait_until_node_serves
@@ -97,11 +95,7 @@ def has_pending_work(
     state = parse_maintenance_records(texts).get(own)
     if state:
         return state.state == "emptying" and not state.why
-    waiting = (
-        list_written_files(stopped)
-        or containers.parse_arrivals(texts, own)
-        or _returning(texts, own)
-    )
+    waiting = list_written_files(stopped) or _returning(texts, own)
     return bool(waiting) or not package_holds.are_held()
 
 
@@ -112,7 +106,7 @@ def start_maintenance_if_needed(own: str, texts: Mapping[str, str]) -> None:
 
 
 def run_maintenance(own: str, shared: RecordStore = Cib()) -> None:
-    """Drain this node, or accept and return guests, as the CIB requests. Raises SlipwayError."""
+    """Drain this node, or return guests, as the CIB requests. Raises SlipwayError."""
     # The node has booted, so it is no longer shutting down.
     SHUTDOWNS[own].delete(shared)
     state = parse_maintenance_records(shared.texts()).get(own)
@@ -121,7 +115,6 @@ def run_maintenance(own: str, shared: RecordStore = Cib()) -> None:
             package_holds.hold_packages()
         except CommandFailed as error:
             log.warning("cannot hold packages yet, apt may be running: %s", error)
-        containers.accept_containers(own, shared, STOPPED_GUESTS_DIR)
         shutdown.schedule_guest_restart(STOPPED_GUESTS_DIR)
         for home in set(_returning(shared.texts(), own).values()) - {own}:
             with suppress(SlipwayError):
@@ -212,15 +205,7 @@ def _move(one: str, node: str, own: str, shared: RecordStore, stopped: Path) -> 
             own, members.nodes, parse_unavailable_nodes(shared.texts())
         ):
             raise TransientError(f"{node} cannot accept guests now")
-        if is_member_responding(node):
-            migrate_container(MigrateRequest(name=parse_guest_key(one)[1], node=node), stopped)
-            return
-        containers.replicate_before_move(one, node, shared)
-        what = read_migrating_guest(parse_guest_key(one)[1])
-        if what.resource is None:
-            containers.send_container(one, node, shared, stopped)
-        else:
-            run(plan_ha_move(what, what.resource, node, members).argv)
+        migrate_container(MigrateRequest(name=parse_guest_key(one)[1], node=node), stopped)
 
 
 def _empty(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:

@@ -57,12 +57,10 @@ class DrainRequest(NodeRequest):
     Attributes:
         stay: Whether its guests stay on their new nodes afterwards.
         timeout: The seconds to wait until it is drained.
-        plan: Its drain plan, if it cannot be asked for that because it runs 0.2.0.
     """
 
     stay: bool = False
     timeout: float
-    plan: DrainPlan | None = None
 
 
 class RuleRequest(Request):
@@ -126,7 +124,7 @@ def turn_maintenance_on(request: DrainRequest) -> None:
     node, shared = _check_member(request.node), Cib()
     # No guest can move to a node that is still resynchronising.
     wait_until_node_may_stop(node)
-    check_drain_plan(request.plan or router.call(read_drain_table, DrainPlanRequest(node=node)))
+    check_drain_plan(router.call(read_drain_table, DrainPlanRequest(node=node)))
     check_node_may_stop(node)
     _warn_unless_unlockable(node)
     drain.enter_maintenance(node, shared, stay=request.stay)
@@ -156,7 +154,6 @@ def turn_maintenance_on(request: DrainRequest) -> None:
 
 def _warn_unless_unlockable(node: str) -> None:
     """The maintenance may serve to repair the TPM, so this does not prevent it."""
-    # A member of 0.2.0 lacks the operation, and is never encrypted.
     with suppress(SlipwayError, OSError):
         for problem in router.call(read_encryption_status, Request(), node).problems:
             warn(f"{node}: {problem.what}")

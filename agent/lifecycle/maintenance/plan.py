@@ -67,7 +67,7 @@ def plan_drain(
             copied_bytes = sum(need.data for need in each.needs)
             moving.append(replace(guest, node=node, barred=barred, copied_bytes=copied_bytes))
     if any(x not in known.hosts or known.hosts[x].closed for x in takers):
-        # A member of an earlier release does not report its load, so all count as empty.
+        # If a member has not reported its load, all count as empty.
         guests = (replace(x, memory=0, busy_cores=0) for x in known.guests.values())
         known = known.revise(map(Host, takers), guests)
     others = (host for name, host in known.hosts.items() if name not in takers)

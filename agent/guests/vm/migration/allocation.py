@@ -7,13 +7,10 @@ from functools import partial
 
 from agent.cluster.network.libvirt import member_uri
 from agent.core.command_plan import Command, plan_described_call
-from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.process import run
 from agent.guests.vm.migration.channel import acting_as_administrator
 from agent.guests.vm.migration.target import VolumeRequest, allocate_volume
 from agent.node.hypervisor import Volume
 from agent.runtime.dispatch import router
-from agent.runtime.dispatch.client import ServiceUnreachable
 
 
 def plan_allocation(volume: Volume, node: str) -> Command:
@@ -31,18 +28,8 @@ def _allocate(volume: Volume, node: str) -> None:
         format="qcow2" if volume.format == "qcow2" else "raw",
         size=volume.size,
     )
-    try:
-        with acting_as_administrator():
-            router.call(allocate_volume, request, node)
-    except SlipwayError as error:
-        if error.code is not ErrorCode.NOT_FOUND and not isinstance(error, ServiceUnreachable):
-            raise
-        # The target runs an older release, whose libvirt cannot do this for thick LVM.
-        form = ("--format", volume.format) if volume.format == "qcow2" else ()
-        sizes = ("--capacity", str(volume.size), "--allocation", "0")
-        run(
-            ["virsh", "--connect", member_uri(node), "vol-create-as", *_name(volume), *sizes, *form]
-        )
+    with acting_as_administrator():
+        router.call(allocate_volume, request, node)
 
 
 def _name(volume: Volume) -> tuple[str, ...]:

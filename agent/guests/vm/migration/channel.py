@@ -9,7 +9,6 @@ from functools import partial
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
-from agent.cluster.pacemaker.cib import Cib
 from agent.core.caller import Role, acting_as, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
@@ -17,16 +16,10 @@ from agent.core.ports import format_host
 from agent.core.progress import warn
 from agent.core.wait import Backoff, retry_with_backoff
 from agent.guests.vm.migration import certificates
-from agent.guests.vm.migration.target import (
-    TrustReply,
-    TrustRequest,
-    check_room,
-    exchange_certificates,
-)
+from agent.guests.vm.migration.target import TrustRequest, check_room, exchange_certificates
 from agent.ha.plan import MIGRATION_URI
 from agent.ha.transfers.model import Route
 from agent.ha.transfers.query import find_route
-from agent.ownership.mixed_versions import find_old_members
 from agent.runtime.dispatch import router
 from agent.runtime.dispatch.client import ServiceUnreachable
 
@@ -92,7 +85,7 @@ def acting_as_administrator() -> AbstractContextManager[None]:
 
 
 def check_target_room(node: str) -> None:
-    """Raise SlipwayError if the target reports a full disk. An older release reports nothing."""
+    """Raise SlipwayError if the target reports a full disk."""
     try:
         with acting_as_administrator():
             router.call(check_room, Request(), node)
@@ -107,26 +100,12 @@ def _exchange_certificates(node: str, dry_run: bool) -> str:
     if certificates.has_site_certificates():
         return f"{own} has its own TLS settings for QEMU"
     request = TrustRequest(ca="" if dry_run else certificates.ensure_identity(own), dry_run=dry_run)
-    reply = _call_target(request, node)
-    if reply is None:
-        return f"the service of {node} does not respond, as with Slipway 0.2.0"
+    call = partial(router.call, exchange_certificates, request, node)
+    # An attacker who blocks a port must not disable encryption, so a silent target is an error.
+    with acting_as_administrator():
+        reply = retry_with_backoff(call, ServiceUnreachable, lambda *_: None, SERVICE_RETRIES)
     if not reply.encrypts:
         return f"{node} has its own TLS settings for QEMU"
     if not dry_run:
         certificates.trust_member(node, reply.ca, corosync_conf.list_node_names())
     return ""
-
-
-def _call_target(request: TrustRequest, node: str) -> TrustReply | None:
-    """Return None for a member that may run 0.2.0.
-
-    The CIB decides that, because an attacker who blocks a port must not disable encryption.
-    """
-    call = partial(router.call, exchange_certificates, request, node)
-    with acting_as_administrator():
-        try:
-            return call()
-        except ServiceUnreachable:
-            if find_old_members(Cib().texts(), (node,)):
-                return None
-        return retry_with_backoff(call, ServiceUnreachable, lambda *_: None, SERVICE_RETRIES)

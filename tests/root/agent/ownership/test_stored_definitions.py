@@ -10,7 +10,7 @@ import pytest
 
 from agent.cluster.network.csync2 import SHARED_SECRET
 from agent.cluster.pacemaker.guard import add_property
-from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.ownership import limits, query, report, start_guard, sync
 from agent.ownership.copies import refresh_copy
@@ -21,12 +21,11 @@ from agent.ownership.keys import (
     hash_definition,
     parse_claims,
 )
-from agent.ownership.mixed_versions import SendCopies, read_receipts
 from agent.ownership.plan import WriteClaim
 from agent.ownership.sealing import DefinitionCipher
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.guest_model.samples import VMS
-from tests.unit.agent.own_node import own_folders, stand_in
+from tests.unit.agent.own_node import own_folders
 
 KEY, PASSWORD = "container-mail", "correct-horse-battery"
 TEXT = f"lxc.uts.name = mail\nlxc.environment = PASSWORD={PASSWORD}\n# Büro\n"
@@ -85,18 +84,7 @@ def test_guests_whose_names_differ_by_the_suffix_of_an_id_do_not_collide():
         add_property(update, f"slipway-{name}", "")
     assert len({each.get("id") for each in update.iterfind(".//*")}) == 8
     mirror = add_property(update, "slipway-guest-vm-ocr__1", "")
-    assert mirror.get("id") == "slipway-guest-vm-ocr__1-text", "as 0.2.0 writes it"
-
-
-def test_a_relayed_copy_is_recorded_only_after_it_was_sent(shared):
-    executor, action = sync.SyncExecutor("node1", shared), SendCopies((KEY,), ("node3",), ("one",))
-    stand_in("csync2", "exit 1")
-    with pytest.raises(CommandFailed):
-        executor.do(action)
-    assert not read_receipts()
-    stand_in("csync2", "exit 0")
-    executor.do(action)
-    assert read_receipts() == {"one"}
+    assert mirror.get("id") == "slipway-guest-vm-ocr__1-text", "as it is stored"
 
 
 def test_version_1_stays_readable():

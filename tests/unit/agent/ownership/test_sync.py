@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import time
 from contextlib import nullcontext
+from dataclasses import replace
+from itertools import repeat
 from pathlib import Path
 
 import pytest
@@ -13,7 +15,6 @@ from agent.cluster.pacemaker import guard
 from agent.core.errors import TransientError
 from agent.ownership import archive, query, sync
 from agent.ownership.keys import OwnershipClaim, hash_definition, parse_claims
-from agent.ownership.mixed_versions import RequestCopies
 from agent.ownership.plan import (
     CopyDefinition,
     DefinitionsState,
@@ -26,6 +27,8 @@ from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.ownership.world import WEB
 
 TEXT = "<domain/>"
+IDLE = DefinitionsState("node1", frozenset({"node1"}), frozenset({"node1"}))
+BUSY = replace(IDLE, left=frozenset({WEB}))
 
 
 @pytest.fixture
@@ -92,37 +95,27 @@ def test_an_unclaimed_copy_is_deleted_only_if_the_majority_agrees(executor, monk
     assert (executor.folder / "vm-web.xml").exists() is (truth != "unclaimed")
 
 
-def test_asking_for_copies(executor: SyncExecutor) -> None:
-    executor.do(RequestCopies(True))
-    assert executor.shared.texts() == {"copies-node1": "yes"}
-    executor.do(RequestCopies(False))
-    assert executor.shared.texts() == {}
-
-
-def test_it_looks_again_until_nothing_is_left_to_do(
-    executor: SyncExecutor, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """A member asks for copies while this one is at work, and again."""
-    everyone = frozenset({"node1", "node2"})
-    asked = [frozenset({"node1"})] * 3 + [frozenset()]
-    monkeypatch.setattr(
-        query,
-        "read_definitions_state",
-        lambda _: DefinitionsState("node1", everyone, everyone, wanting=asked.pop(0)),
-    )
+def synchronize(executor, monkeypatch, states):
+    monkeypatch.setattr(query, "read_definitions_state", lambda _: next(states))
     monkeypatch.setattr(sync, "Cib", lambda: executor.shared)
+    monkeypatch.setattr(SyncExecutor, "do", lambda _self, _action: None)
     sync.sync_definitions()
-    assert asked == []
 
 
-def test_it_ends_when_definitions_change_all_the_time(
-    executor: SyncExecutor, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    always = DefinitionsState("node1", frozenset(), frozenset(), wanting=frozenset({"node1"}))
-    monkeypatch.setattr(query, "read_definitions_state", lambda _: always)
-    monkeypatch.setattr(sync, "Cib", lambda: executor.shared)
+def test_a_member_announces_itself_to_0_4_0_and_withdraws_its_request(executor, monkeypatch):
+    executor.shared.kept |= {"copies-node1": "yes", "copies-node2": "yes"}
+    synchronize(executor, monkeypatch, iter([replace(IDLE, records=executor.shared.texts())]))
+    assert executor.shared.texts() == {"reads-definitions-node1": "yes", "copies-node2": "yes"}
+
+
+def test_it_looks_again_until_nothing_is_left_to_do(executor, monkeypatch):
+    synchronize(executor, monkeypatch, states := iter([BUSY, BUSY, BUSY, IDLE]))
+    assert not list(states)
+
+
+def test_it_ends_when_definitions_change_all_the_time(executor, monkeypatch):
     with pytest.raises(TransientError, match="keep changing"):
-        sync.sync_definitions()
+        synchronize(executor, monkeypatch, repeat(BUSY))
 
 
 def test_it_ends_while_a_vm_that_must_be_undefined_is_locked(executor, monkeypatch):

@@ -4,15 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 
-from agent.cluster.store.registry import COPY_REQUESTS, DEFINITION_READERS
 from agent.ownership.claims import commit_claims
-from agent.ownership.keys import parse_claims, read_claim_records
-from agent.ownership.mixed_versions import (
-    RequestCopies,
-    SendCopies,
-    find_old_members,
-    parse_copy_requests,
-)
+from agent.ownership.keys import parse_claims
 from agent.ownership.plan import (
     CopyDefinition,
     DefineFromCopy,
@@ -52,7 +45,6 @@ class Node:
     left: set[str] = field(default_factory=set)
     noted: set[str] = field(default_factory=set)
     online: bool = True
-    receipts: set[str] = field(default_factory=set)
 
 
 @dataclass
@@ -64,14 +56,9 @@ class World:
     )
     cib: Memory = field(default_factory=Memory)
     key: str = "first"
-    old: frozenset[str] = frozenset()
-
-    def __post_init__(self) -> None:
-        for name in self.nodes.keys() - self.old:
-            DEFINITION_READERS[name].write(self.cib, True)
 
     def guest_records(self) -> set[str]:
-        return {name for name in self.cib.texts() if name.startswith(("guest-", "copies-"))}
+        return {name for name in self.cib.texts() if name.startswith("guest-")}
 
     def state(self, name: str) -> DefinitionsState:
         """What a member sees."""
@@ -88,14 +75,10 @@ class World:
             active=frozenset(node.active),
             running=frozenset(node.active),
             managed=frozenset(node.managed),
-            wanting=parse_copy_requests(self.cib.texts()),
             refused=frozenset(node.refused),
             left=frozenset(node.left),
             noted=frozenset(node.noted),
             stored=frozenset(guest for guest, claim in claims.items() if claim.sealed == self.key),
-            old_members=find_old_members(texts, self.nodes),
-            receipts=frozenset(node.receipts),
-            void=frozenset(read_claim_records(texts).keys() - claims.keys()),
         )
 
     def run(self, name: str, at_most: int = 1000) -> int:
@@ -119,19 +102,10 @@ class World:
                 commit_claims(self.cib, self.cib.texts(), {guest: replace(claim, sealed=self.key)})
             case CopyDefinition(guest=guest):
                 node.copies[guest] = node.definitions[guest]
-            case SendCopies(guests=guests, nodes=receivers, receipts=receipts):
-                node.receipts.update(receipts)
-                for receiver in receivers:
-                    assert self.nodes[receiver].online
-                    self.nodes[receiver].copies |= {each: node.copies[each] for each in guests}
             case DeleteClaim(guest=guest):
                 commit_claims(self.cib, self.cib.texts(), {guest: None})
             case DeleteCopy(guest=guest):
                 del node.copies[guest]
-            case RequestCopies(wanted=True):
-                COPY_REQUESTS[name].write(self.cib, True)
-            case RequestCopies():
-                COPY_REQUESTS[name].delete(self.cib)
             case StartGuest(guest=guest):
                 node.active.add(guest)
                 node.refused.discard(guest)

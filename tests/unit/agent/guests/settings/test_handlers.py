@@ -13,7 +13,7 @@ from agent.ownership.identity import GuestId
 
 COVERED = {name for each in load_handlers() for name in each.covers}
 # These are parts of the guest itself, which its driver and the synchronization maintain.
-OF_THE_GUEST = {"guest-", "firmware-", "arriving-"}
+OF_THE_GUEST = {"guest-", "firmware-"}
 
 
 def test_each_record_with_a_guests_key_has_a_handler():

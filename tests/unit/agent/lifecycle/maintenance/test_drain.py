@@ -5,7 +5,6 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -13,22 +12,17 @@ from typing import Any
 import pytest
 
 from agent.cluster.pacemaker.crm_mon import NodeState
-from agent.core.errors import SlipwayError
+from agent.core.errors import SlipwayError, TransientError
 from agent.core.obstacle import ProblemWithRemedy
 from agent.core.process import ProcessResult
 from agent.core.wait import Backoff
 from agent.guests import shutdown
-from agent.guests.vm.migration.plan import (
-    MIGRATION_TIMEOUT_SECONDS,
-    MigratingGuest,
-    MigrationMembers,
-)
-from agent.ha.model import HaResource
+from agent.guests.container.migration.departure import MigrateRequest
+from agent.guests.vm.migration.plan import MigratingGuest, MigrationMembers
 from agent.lifecycle.maintenance import drain
 from agent.lifecycle.maintenance.model import parse_home_nodes, parse_maintenance_records
 from agent.lifecycle.maintenance.plan import GuestToDrain, plan_drain
 from agent.ownership.keys import OwnershipClaim
-from agent.ownership.replication_records import ReplicationOutcome, select_outcome_record
 from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.fake_time import FakeTime
@@ -257,25 +251,19 @@ def reached(node: Node, monkeypatch: pytest.MonkeyPatch) -> set[str]:
         x: NodeState(x, online=True, unclean=False, standby=False, pending=False) for x in found
     }
 
-    def replicate_guest(name: str) -> None:
-        node.say(f"copy {name}")
-        for target in found:
-            node.shared.replace(
-                select_outcome_record(MAIL.key, target).name,
-                str(ReplicationOutcome("node1", 1 << 40)),
-            )
+    def migrate_container(request: MigrateRequest, _stopped: Path) -> None:
+        node.say(f"copy {request.name}")
+        if request.node not in found:
+            raise TransientError(f"replication to {request.node} failed")
+        node.say(f"container-{request.name} {request.node}")
 
-    monkeypatch.setattr(drain, "read_migrating_guest", lambda _name: MAIL)
     monkeypatch.setattr(
         drain,
         "read_migration_members",
         lambda own: MigrationMembers(own, frozenset(nodes), nodes),
     )
     monkeypatch.setattr(drain, "RETURN_RETRIES", Backoff(first=0, longest=0, total=0.1))
-    monkeypatch.setattr(drain.containers, "replicate_guest", replicate_guest)
-    monkeypatch.setattr(
-        drain.containers, "send_container", lambda key, to, *_: node.say(f"{key} {to}")
-    )
+    monkeypatch.setattr(drain, "migrate_container", migrate_container)
     return found
 
 
@@ -309,9 +297,9 @@ def test_a_container_that_fails_to_go_home_is_stopped_once(
         node.say("send")
         raise SlipwayError("its last copy has not reached node3")
 
-    monkeypatch.setattr(drain.containers, "send_container", send)
+    monkeypatch.setattr(drain, "migrate_container", send)
     monkeypatch.setattr(drain, "RETURN_RETRIES", Backoff(first=0, longest=0, total=60))
-    assert goes_home(node, "node3") == ["copy mail", "send"]
+    assert goes_home(node, "node3") == ["send"]
 
 
 def test_a_container_that_cannot_leave_is_shut_down(node: Node, reached: set[str]) -> None:
@@ -320,17 +308,6 @@ def test_a_container_that_cannot_leave_is_shut_down(node: Node, reached: set[str
     drain.enter_maintenance("node1", node.shared, stay=False)
     drain.run_maintenance("node1", node.shared)
     assert node.ran == ["copy mail", "stop container-mail", "node standby node1", "release"]
-
-
-def test_a_container_under_ha_is_sent_home_by_pacemaker(
-    node: Node, reached: set[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Stopped by anybody else, it would be started again while its disk is copied."""
-    resource = HaResource(MAIL.key, None, "started", failback=False, local=True)
-    managed = replace(MAIL, resource=resource, state="started", keeps=frozenset({"node3"}))
-    monkeypatch.setattr(drain, "read_migrating_guest", lambda _name: managed)
-    move = f"resource move container-mail node3 --wait={MIGRATION_TIMEOUT_SECONDS}"
-    assert goes_home(node, "node3") == ["copy mail", move]
 
 
 def test_what_was_shut_down_starts_again(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:

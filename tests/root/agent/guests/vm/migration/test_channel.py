@@ -98,8 +98,8 @@ def test_a_local_caller_cannot_add_a_ca():
 
 @pytest.fixture
 def cluster(node, monkeypatch):
-    """Return the target's replies, the cluster's records, and the warnings."""
-    replies, texts, warnings = [], {"reads-definitions-node2": "yes"}, []
+    """Return the target's replies, and the warnings."""
+    replies, warnings = [], []
 
     def call(*_arguments):
         assert current_caller().role >= Role.ADMINISTRATOR
@@ -108,21 +108,24 @@ def cluster(node, monkeypatch):
         raise ServiceUnreachable("the service of node2 does not respond")
 
     monkeypatch.setattr(channel.router, "call", call)
-    monkeypatch.setattr(channel.Cib, "texts", lambda _self: texts)
     monkeypatch.setattr(channel, "local_node_name", lambda: "node1")
     monkeypatch.setattr(channel, "find_route", lambda *_: Route("192.0.2.2"))
     monkeypatch.setattr(channel, "warn", warnings.append)
     monkeypatch.setattr(channel, "SERVICE_RETRIES", Backoff(first=0, longest=0, total=0.01))
-    return replies, texts, warnings
+    return replies, warnings
 
 
-def test_a_silent_member_gets_clear_text_only_if_it_may_run_the_old_release(cluster):
-    replies, texts, warnings = cluster
+def test_a_silent_member_never_gets_clear_text(cluster):
+    replies, warnings = cluster
     with pytest.raises(ServiceUnreachable):
         prepare_channel("node2", tunnelled=False)
     replies += [None, TrustReply(encrypts=True, ca=make_ca())]
     assert prepare_channel("node2", tunnelled=False).uses_tls and not warnings
-    texts.clear()
+
+
+def test_a_target_with_its_own_tls_settings_gets_clear_text_or_the_tunnel(cluster):
+    replies, warnings = cluster
+    replies += [TrustReply(encrypts=False)] * 2
     assert prepare_channel("node2", tunnelled=False) == Channel(Route("192.0.2.2"))
     assert "not encrypted" in warnings.pop()
     assert prepare_channel("node2", tunnelled=True) == Channel()
@@ -141,4 +144,4 @@ def test_a_sites_own_certificates_are_left_alone(cluster, path):
     Path(path).parent.mkdir(parents=True, exist_ok=True)
     Path(path).write_text('migrate_tls_x509_cert_dir = "/srv/pki"\n')
     assert not prepare_channel("node2", tunnelled=False).uses_tls
-    assert "node1 has its own TLS settings" in cluster[2][0] and not certificates.IDENTITY.exists()
+    assert "node1 has its own TLS settings" in cluster[1][0] and not certificates.IDENTITY.exists()

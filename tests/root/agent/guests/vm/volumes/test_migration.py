@@ -9,8 +9,6 @@ import pytest
 
 from agent.cluster.network import libvirt
 from agent.cluster.pacemaker.crm_mon import NodeState
-from agent.core.command_plan import run_plan
-from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.guests.vm.migration import allocation, executor, offline, plan, query
 from agent.node import hypervisor
@@ -106,16 +104,3 @@ def test_a_vm_that_has_run_during_the_copy_stays(vm, there, monkeypatch):
     assert "web has started during its migration" in vm("migrate web node2", 1)
     assert read("web") == 1 and hypervisor.read_definition("web", uri) is None
     assert not Path(f"{root}{POOL_PATH}/web.qcow2").exists()
-
-
-def test_a_target_with_an_older_release_gets_its_volume_from_libvirt(vm, there, monkeypatch):
-    def refuse(*_):
-        raise SlipwayError("this node has no such operation", code=ErrorCode.NOT_FOUND)
-
-    monkeypatch.setattr(allocation.router, "call", refuse)
-    step = allocation.plan_allocation(hypervisor.Volume("local", "new", 1 << 20, "raw"), "node2")
-    run_plan([step])
-    path = there[1] / POOL_PATH.relative_to("/") / "new"
-    assert path.stat().st_size == 1 << 20
-    run(step.undo)
-    assert not path.exists()
