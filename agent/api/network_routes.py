@@ -125,7 +125,7 @@ def _read_rows(node: str) -> tuple[list[Row], str]:
     """Return the interfaces, and the pending changes as text."""
     changes = ""
     found = {x.name: rows.format_interface(x) for x in call(list_interfaces, Request(), node)}
-    # An adopted host and a member of an earlier release report only their state.
+    # An adopted host reports only its state.
     with suppress(SlipwayError):
         network = call(operations.read_network, Request(), node)
         found = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from contextlib import AbstractContextManager, nullcontext, suppress
+from contextlib import nullcontext, suppress
 from dataclasses import replace
 from typing import Annotated, Any
 
@@ -138,22 +138,10 @@ def run_steps(request: RunStepsRequest) -> None:
     for text in request.warnings:
         warn(text)
     try:
-        with _hold_replacing_backup(steps):
-            _run_in_order(steps, keep_going=request.keep_going)
+        _run_in_order(steps, keep_going=request.keep_going)
     finally:
         if new := _find_new_guest(steps):
             end_lease(new[0])
-
-
-def _hold_replacing_backup(steps: Sequence[Step]) -> AbstractContextManager[object]:
-    """0.3.0 replaces a guest with a deletion between two restores. The backup must outlast both."""
-    restores: list[Any] = [values for x, values in steps if x.name == "backup.restore"]
-    if len(restores) < 2:
-        return nullcontext()
-    # Other tasks start faster without this module.
-    from agent.backup.holding import hold_backups
-
-    return hold_backups(restores[0].target, restores[0].guest)
 
 
 def _run_in_order(steps: Sequence[Step], *, keep_going: bool) -> None:

@@ -20,7 +20,6 @@ from agent.api.steps import Step, StepsRequest, encode_steps
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
 from agent.core.wait import poll_until
-from agent.guests.numbers.operations import list_used_numbers
 from agent.runtime.dispatch.operations import TASK_WARNINGS, list_features
 from agent.runtime.dispatch.router import call
 from agent.runtime.tasks.model import Task
@@ -58,11 +57,10 @@ def start_task(
     )
     deadline = time.monotonic() + PATIENCE_SECONDS
     task = call(start_steps_here, request, node)
-    vmid = getattr(steps[0][1], "number", None)
-    if (vmid or kind in AWAITED_TYPES) and (seconds := deadline - time.monotonic()) > 0:
+    if kind in AWAITED_TYPES and (seconds := deadline - time.monotonic()) > 0:
         # The task has started, so the client must get its UPID in any case.
         with suppress(SlipwayError, OSError):
-            poll_until(bool, lambda: _has_taken_effect(task, vmid), seconds)
+            poll_until(bool, lambda: _has_ended(task), seconds)
     return format_upid(task)
 
 
@@ -74,11 +72,8 @@ def _select_warnings(node: str) -> tuple[str, ...]:
     return warnings
 
 
-def _has_taken_effect(task: Task, vmid: int | None) -> bool:
-    """0.3.0 reserves a VMID only in the task. Until then, `/cluster/nextid` offers it again."""
-    if call(read_task, TaskRequest(id=task.id)).state != "running":
-        return True
-    return vmid is not None and vmid in call_as_reader(list_used_numbers, Request())
+def _has_ended(task: Task) -> bool:
+    return call(read_task, TaskRequest(id=task.id)).state != "running"
 
 
 def split_label(task: Task) -> tuple[str, str]:

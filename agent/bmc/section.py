@@ -13,18 +13,15 @@ from agent.cluster.kit_state import is_forming
 from agent.cluster.names import local_node_name
 from agent.configuration import Section, read_local_section, read_section
 from agent.core.files import write_if_changed
-from agent.runtime.dispatch.operations import BMC_FENCING, list_members_without
 
 # Exists once the section has been used, so that other clusters never run the reconciler.
 IN_USE = Path("/run/slipway/bmc/nodes")
 
 
-def _check(old: NodeBmcs, new: NodeBmcs) -> Iterator[str]:
+def _check(_old: NodeBmcs, new: NodeBmcs) -> Iterator[str]:
     for url, count in Counter(each.url for each in new.values()).items():
         if count > 1:
             yield f"{count} nodes have the BMC {url}"
-    for node in list_members_without(BMC_FENCING) if new and not old else ():
-        yield f"{node} must be upgraded before nodes can have BMCs"
 
 
 def _apply(bmcs: NodeBmcs, _node: str) -> None:

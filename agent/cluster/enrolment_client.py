@@ -62,10 +62,6 @@ class _KeepAliveAdapter(HTTPAdapter):
         super().init_poolmanager(*args, **alive)  # type: ignore[no-untyped-call]
 
 
-class UnsupportedRequestError(OperatorRequiredError):
-    """The member runs an earlier release, which does not support the request."""
-
-
 class ClusterWithoutQuorumError(TransientError):
     """The cluster has no quorum, and may be waiting for this node."""
 
@@ -113,7 +109,7 @@ class EnrolmentClient:
             reasons.append(f"{address}: {answer.error}")
             quorate = quorate and answer.quorate
             if answer.status == 404:
-                raise UnsupportedRequestError(
+                raise OperatorRequiredError(
                     f"{address} does not support the request", hint=_hint(answer)
                 )
             if answer.status in REFUSED:

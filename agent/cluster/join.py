@@ -24,12 +24,7 @@ from itertools import batched
 from pydantic import BaseModel, ConfigDict, ValidationError
 
 from agent.cluster import local_daemons, peer_config, transport, units
-from agent.cluster.enrolment_client import (
-    GUESTS,
-    ClusterWithoutQuorumError,
-    EnrolmentClient,
-    UnsupportedRequestError,
-)
+from agent.cluster.enrolment_client import GUESTS, ClusterWithoutQuorumError, EnrolmentClient
 from agent.cluster.enrolment_protocol import EnrolRequest, GuestNameCheckRequest, ReadyToJoinRequest
 from agent.cluster.join_clock import adopt_member_time, check_token_not_expired
 from agent.cluster.names import check_addresses, check_node_name
@@ -199,10 +194,7 @@ class _Joining:
             message = GuestNameCheckRequest(
                 id=token.id, secret=token.secret, node=self.request.node, guests=dict(some)
             )
-            try:
-                self._members.ask(GUESTS, message)
-            except UnsupportedRequestError:
-                return
+            self._members.ask(GUESTS, message)
 
     def _enrol(self, links: tuple[str, ...]) -> None:
         token, node = self.request.token, self.request.node

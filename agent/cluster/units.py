@@ -35,6 +35,6 @@ def start_units(systemd: Systemd, names: tuple[str, ...]) -> None:
 def start_transport_units(systemd: Systemd) -> None:
     """Start the tunnel and the sockets that start pcsd on demand. Raises SlipwayError."""
     if systemd.enabled(PCSD) and systemd.missing(PCSD_SOCKETS):
-        # Up to 0.2.0, pcsd started at boot and listened on the socket's port itself.
+        # If pcsd starts at boot, it listens on the socket's port itself.
         run(["systemctl", "disable", "--now", PCSD], timeout=STOP_SECONDS)
     start_units(systemd, TRANSPORT)

@@ -28,7 +28,7 @@ from agent.core.errors import SlipwayError
 from agent.core.lock import file_lock
 
 T = TypeVar("T")
-# Members of 0.2.0 read only the CIB. They do not set this attribute.
+# A member that has not set this attribute yet may read only the CIB.
 SUPPORT_ATTRIBUTE = "slipway-reads-updates"
 UPDATES_ATTRIBUTE = "slipway-updates-{writer}"
 LOCK_PATH = Path("/run/slipway/volatile-records.lock")

@@ -67,7 +67,7 @@ def add_parser(commands: Subcommands) -> None:
         actions,
         "share",
         "give an account's TOTP secret to all members",
-        "Give a TOTP secret that only this node has, such as one from Slipway 0.2.0, to all "
+        "Give a TOTP secret that only this node has to all "
         "members that have no secret for the account.",
         "slipway sign-in share anna",
     )

@@ -19,7 +19,6 @@ from agent.configuration.store import Snapshot
 from agent.configuration.values import dump_value
 from agent.core.caller import current_caller
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.runtime.dispatch.operations import LARGE_SECTIONS, have_all_members
 
 MAX_ATTEMPTS = 20
 MAX_SECRET_BYTES = 64 << 10
@@ -56,9 +55,7 @@ def commit_updates(snapshot: Snapshot, updates: Sequence[Update], summary: str) 
             for each in (update.old, update.new)
         )
         before[section.name] = old
-        has_large_format = bool(section.table and (is_large(old) or is_large(new))) and (
-            bool(copy and copy.table) or have_all_members(LARGE_SECTIONS)
-        )
+        has_large_format = bool(section.table and (is_large(old) or is_large(new)))
         if has_large_format and is_large(old):
             before[section.name], digests[section.name] = make_patch(new, old), compute_digest(old)
         if update.confirm_within:

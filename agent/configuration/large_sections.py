@@ -1,7 +1,7 @@
 """Keeps the cost of a change small in a section that has an entry for each guest. Pure.
 
 Each entry has its own record, and the history and an unconfirmed change store only differences, as
-JSON merge patches (RFC 7386). A small section stays one record, which 0.3.0 can read.
+JSON merge patches (RFC 7386). A small section stays one record.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The configuration's records. Sections and revisions are `1.` and compressed JSON in base64.
 
-Those of large sections begin with `2.`, because 0.3.0 would take a part of the value for the whole.
+Those of large sections begin with `2.`, so that no reader takes a part of the value for the whole.
 """
 
 from __future__ import annotations

@@ -55,7 +55,7 @@ class Request(Model):
     def dump_given_values(self) -> dict[str, Any]:
         """Return the fields that differ from their defaults, as JSON's types.
 
-        A member with an older release rejects the fields that it does not know.
+        A member with the previous release rejects the fields that it does not know.
         """
         unchanged = {
             name

@@ -46,7 +46,7 @@ def with_seed_drive(vm: Vm, *, present: bool) -> Vm:
     drives = [each for each in devices.findall("disk") if is_seed(each)]
     if present:
         source = ensure_child(drives[0] if drives else _add_seed_drive(devices), "source")
-        # A member with an older release writes no seed, and starts the VM without it.
+        # The VM also starts on a node that has not written the seed.
         source.attrib.update(file=str(get_seed_path(vm.uuid)), startupPolicy="optional")
     for drive in () if present else drives:
         devices.remove(drive)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Annotated, Literal, Self
 
@@ -18,7 +18,6 @@ from agent.core.model import Model
 from agent.guest_model import device_names
 from agent.guest_model.device_names import PCI_ADDRESS, MappingName, is_mapping
 from agent.guest_model.parts import DeviceKind, DeviceOrSetting
-from agent.runtime.dispatch.operations import DEVICE_MAPPINGS, list_members_without
 
 MappingKind = Literal["pci", "usb", "directory"]
 PARSERS = {
@@ -53,12 +52,6 @@ class DeviceMapping(Model):
 Mappings = dict[MappingName, DeviceMapping]
 
 
-def _check(old: Mappings, new: Mappings) -> Iterator[str]:
-    """After a failover, such a member would pass through whatever has the other node's address."""
-    for node in list_members_without(DEVICE_MAPPINGS) if new and not old else ():
-        yield f"{node} must be upgraded before the cluster can have mappings"
-
-
 def _apply(mappings: Mappings, node: str) -> None:
     write_if_changed(IN_USE, repr({name: x.nodes.get(node) for name, x in mappings.items()}))
 
@@ -75,7 +68,7 @@ def _take_over(mappings: Mappings, node: str) -> Mappings:
 
 
 SECTION: Section[dict[str, DeviceMapping]] = Section(
-    name="mappings", type=Mappings, default={}, apply=_apply, check=_check, take_over=_take_over
+    name="mappings", type=Mappings, default={}, apply=_apply, take_over=_take_over
 )
 
 

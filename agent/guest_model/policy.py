@@ -41,7 +41,7 @@ CARRY, RECREATE, OMIT, REFUSE, SHARED = DeviceAction
 # A restore omits whatever gives access to the node, because a backup is not trusted. A restore
 # under another name is a restore and then a clone. A LUN's data is restored as an ordinary disk.
 # Backups have media only up to a size limit, and of host files only those that the VM boots from.
-# Three callers accept some refused parts, as 0.2.0 did: a container's clone, a replication job, and
+# Three callers accept some refused parts: a container's clone, a replication job, and
 # a live migration that a user requests. A guest with a mapping moves only while it is stopped, and
 # only to the mapping's nodes. agent.guests.container.grants says which grants a restore gives back.
 _Row = tuple[DeviceAction, DeviceAction, DeviceAction, DeviceAction, DeviceAction, DeviceAction]

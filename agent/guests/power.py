@@ -34,7 +34,7 @@ def choose_power_node(name: str, kind: GuestKind | None) -> str:
     """Return the member that must start or stop a guest, or "" for this node.
 
     That is the guest's node, which has its lock. Any member can instruct Pacemaker, so an
-    HA-managed guest does not depend on a node that is offline or runs 0.2.0.
+    HA-managed guest does not depend on a node that is offline or does not respond.
     """
     node = owner.locate_guest(name, kind)
     if node in ("", local_node_name()):

@@ -131,7 +131,7 @@ def find_guest_claim(name: str) -> tuple[str, OwnershipClaim]:
 
 
 def locate_if_responding(name: str) -> str:
-    """Return a guest's node, or "" if that node is down or runs 0.2.0."""
+    """Return a guest's node, or "" if that node does not respond."""
     node = locate_guest(name)
     return node if node and node != local_node_name() and is_member_responding(node) else ""
 

@@ -7,7 +7,7 @@ import { h, patch } from "./core/dom.js";
 import { time } from "./core/format.js";
 import { queryRights, rights } from "./core/rights.js";
 import { clickWanted, currentLocation, href } from "./core/router.js";
-import { findMovedView, findRoute } from "./core/routes.js";
+import { findRoute } from "./core/routes.js";
 import { drawWith, pause, redraw, subscribe } from "./core/store.js";
 import { followTheme } from "./core/theme.js";
 import { closeSidebar, openSearch, searchDialog, sidebar } from "./frame/sidebar.js";
@@ -50,9 +50,6 @@ function drawView(route, { path, options }) {
 }
 
 function draw() {
-    const moved = findMovedView(currentLocation().path);
-    if (moved)
-        window.location.replace(href(moved));
     const location = currentLocation();
     const route = findRoute(location.path);
     const error = overview().error ?? queryRights().error;

@@ -95,7 +95,7 @@ def test_acknowledged_writes_survive_a_partition(lab, members, role):
     assert schedule(majority, f"kept-{role}").status == 0
     refused = schedule(isolated, f"refused-{role}")
     assert refused.status == 1 and "no quorum" in refused.stderr
-    # Unguarded writes, as from pcs or a node of 0.2.0, put the minority's epoch far ahead.
+    # Unguarded writes, as from pcs, put the minority's epoch far ahead.
     isolated.run(["cibadmin", "--modify", "--xml-text", '<cib epoch="epoch+=10000"/>'])
     wait_for_new_write(majority)
 

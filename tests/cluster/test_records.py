@@ -149,7 +149,7 @@ def test_a_routine_replication_result_causes_no_scheduler_run(lab, first):
 
         wait_until(has_time, 30, f"the result of {time}", where=first.name)
 
-    # The target has not announced its support yet, like a member of 0.2.0.
+    # The target has not announced its support yet.
     source.run(python(ANNOUNCE, source.name))
     save(1000)
     save(2000)

@@ -48,7 +48,7 @@ def submit(page: Cockpit, success: str, **values: str | bool) -> None:
 
 
 def test_a_repository_is_managed_and_its_backup_restored(node: Node, page: Cockpit) -> None:
-    page.go("storage/repositories")
+    page.go("backups/repositories")
     page.click("repositories-add")
     page.fill(name="vault", kind="directory", location="/srv/vault", keep_daily="7")
     page.click("dialog-submit")
@@ -61,7 +61,7 @@ def test_a_repository_is_managed_and_its_backup_restored(node: Node, page: Cockp
     submit(page, "Saved repository", keep_weekly="4")
     page.shows("repositories", "7 daily, 4 weekly", LIMIT)
 
-    page.go("cluster/backup")
+    page.go("backups/jobs")
     page.click("backup-jobs-add")
     submit(page, "Saved the backup job", name="nightly", target="vault")
     page.shows("backup-jobs", "as in the repository", LIMIT)
@@ -75,7 +75,7 @@ def test_a_repository_is_managed_and_its_backup_restored(node: Node, page: Cockp
     page.screenshot("repository-guest")
 
     type_in(node, "slipway vm delete web")
-    page.go("storage/repositories/vault")
+    page.go("backups/repositories/vault")
     page.act(f"backup-vault-vm-web-{time}", "restore")
     submit(page, "Restored web", name="web")
     assert "read 65536/65536" in (read := pattern(node, "web")) and "failed" not in read

@@ -81,7 +81,7 @@ def enrol_account(request: AccountRequest) -> NewSecondFactor:
         cluster = _catch_up()
         account = find_record(user).read(cluster.store.texts()) if cluster else None
         shared, before = account.shared if account else None, files.read_secrets().get(user)
-        # Up to 0.2.0, the command was run on each node, and that still gives each its own secret.
+        # Running the command on each node gives each its own secret.
         is_others = bool(account and shared and account.node != node)
         is_copy = shared and before and take_fingerprints(before).secret == shared.secret
         if (shared or before is not None) and not (is_others and (is_copy or before is None)):
@@ -178,7 +178,7 @@ def unenrol_account(request: AccountRequest) -> None:
                 warn(f"only the file on {node} was deleted; repeat the command with quorum")
             return
         account = find_record(user).read(cluster.store.texts())
-        # Up to 0.2.0, the command was run on each node, so it may be repeated on another.
+        # The command may be repeated on another node.
         is_recorded = account and (account.shared or account.node != node)
         if not (is_recorded or user in secrets or _may_be_enrolled_elsewhere(user)):
             raise _not_enrolled_error(user, "any member")

@@ -75,7 +75,6 @@ def restore_steps(
     if old is None:
         restore = RestoreRequest(guest=saved_name, name=name, number=vmid, **values)
         return name, [(restore_backup, restore), *labelling]
-    # A member with 0.3.0 accepts the request only without these.
     changed = {"source": saved_name, "name": name}
     changed = {key: each for key, each in changed.items() if each != old.name}
     return name, [(replace_guest, ReplaceRequest(guest=old.name, **values, **changed)), *labelling]

@@ -11,7 +11,6 @@ from agent.configuration import Section
 from agent.core.errors import SlipwayError
 from agent.core.field_types import Name
 from agent.core.progress import warn
-from agent.runtime.dispatch.operations import READ_ONLY_REPOSITORIES, list_members_without
 
 
 def check_repositories(old: Repositories, new: Repositories) -> Iterator[str]:
@@ -26,10 +25,6 @@ def check_repositories(old: Repositories, new: Repositories) -> Iterator[str]:
             yield f"{name} and its copy {each.copy_to} must have the same login"
         if (first := names.setdefault(each.location, name)) != name:
             yield f"the repositories {first} and {name} have the same location"
-    # Slipway 0.3.0 would reject the whole section, and make no backups.
-    if any(each.read_only for each in new.values()):
-        for node in list_members_without(READ_ONLY_REPOSITORIES):
-            yield f"{node} must be upgraded before a repository can be read-only"
     with suppress(SlipwayError):
         _warn_of_unknown_guests(old, new)
 

@@ -157,10 +157,7 @@ class Cib:
         return self.compare_and_swap(name, None, text)
 
     def compare_and_swap(self, name: str, expected: str | None, text: str) -> bool:
-        """Write a record only if its text is `expected`; None means that it must not exist.
-
-        The texts themselves are compared, because nodes of 0.2.0 maintain no revision numbers.
-        """
+        """Write a record only if its text is `expected`; None means that it must not exist."""
         return self.commit({name: text}, [Condition(name, expected)])
 
     def replace(self, name: str, text: str) -> None:

@@ -180,5 +180,4 @@ def open_console(options: argparse.Namespace) -> int:
         )
     virsh = ("virsh", "--connect", console.choose_uri(own))
     force = ("--force",) if options.force else ()
-    domain = console.domain or options.name
-    return run_in_foreground((*virsh, "console", "--domain", domain, *force))
+    return run_in_foreground((*virsh, "console", "--domain", console.domain, *force))

@@ -53,8 +53,8 @@ MAX_PASSWORD_BYTES = 256
 def choose_node_for(request: CreateRequest) -> str:
     """Return the best member, if the request allows another node than this one.
 
-    0.1.0 and 0.2.0 create a container on the calling node, and scripts then use it there. They know
-    neither shared storage nor rules, so a container with those is placed automatically.
+    Scripts create a container and then use it on the calling node, so only a container with shared
+    storage or rules is placed automatically.
     """
     if request.binds or request.devices:
         return ""

@@ -95,7 +95,7 @@ def _ask_standalone_node(nodes: Collection[str]) -> dict[str, NodeNumbers]:
 
 
 def _ask_members(nodes: Collection[str]) -> dict[str, NodeNumbers]:
-    """Members that are offline or run 0.2.0 are left out."""
+    """Members that are offline or do not respond are left out."""
     own = local_node_name()
     answers = {own: local.read_node_numbers()} if own in nodes else {}
     view = crm_mon.read_pacemaker() if set(nodes) - {own} else None

@@ -28,7 +28,7 @@ def choose_node(
 ) -> str:
     """Return the best member for a guest that uses these mappings, for an operation's `locate`.
 
-    Members that are offline, in maintenance or run 0.2.0 are skipped. Returns "", which means this
+    Members that are offline, silent or in maintenance are skipped. Returns "", which means this
     node, if it is standalone or no member is suitable; the operation then reports what is missing.
     """
     if not local_daemons.is_cluster_configured():
@@ -53,12 +53,11 @@ def select_roomiest(
     """Return the planner's choice, or "". Among equals, `own` is preferred. Pure."""
     known = partners or Layout((), (), {})
     hosts = [replace(each, closed="it is unsuitable") for each in known.hosts.values()]
-    largest = max([1, *(max(x.memory_bytes, x.free_memory_bytes) for x in rooms.values())])
     for node, room in rooms.items():
-        memory = room.memory_bytes or largest + EQUAL_WITHIN_BYTES
-        used = memory - room.free_memory_bytes + (EQUAL_WITHIN_BYTES + 1) * (node != own)
+        handicap = (EQUAL_WITHIN_BYTES + 1) * (node != own)
+        used = room.memory_bytes - room.free_memory_bytes + handicap
         if room.is_suitable:
-            hosts.append(Host(node, memory, room.cores, used, room.busy_cores))
+            hosts.append(Host(node, room.memory_bytes, room.cores, used, room.busy_cores))
     return select_node(known.revise(hosts, [guest]).rank([guest.key]))
 
 

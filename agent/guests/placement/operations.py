@@ -28,14 +28,13 @@ class NodeRoom(LenientModel):
     """Whether a node meets a guest's needs, and its RAM minus that of its guests.
 
     Stopped guests count, so that guests that are created one after another are spread out.
-    0.3.0 reports only the first two values.
     """
 
     is_suitable: bool
     free_memory_bytes: int
-    memory_bytes: int = 0
-    cores: int = 1
-    busy_cores: float = 0
+    memory_bytes: int
+    cores: int
+    busy_cores: float
 
 
 @operation("guest.room", role=Role.ADMINISTRATOR, changes=False)

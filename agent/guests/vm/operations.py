@@ -34,12 +34,12 @@ TRIM_SECONDS = 600
 class VmConsole(LenientModel):
     """The node of a running VM, and the URI at which other members reach that node's libvirt.
 
-    `domain` identifies the VM to virsh. A node with an older release does not report it.
+    `domain` identifies the VM to virsh.
     """
 
     node: str
     uri: str
-    domain: str = ""
+    domain: str
 
     def choose_uri(self, node: str) -> str:
         """Return the URI at which `node` reaches the VM."""

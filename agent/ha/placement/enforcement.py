@@ -20,7 +20,6 @@ from agent.ha.placement.planner import describe_obstacles, select_node
 from agent.ha.placement.section import read_rules
 from agent.ha.placement.state import Placement, read_state
 from agent.ha.query import read_cib, read_crm_mon
-from agent.runtime.dispatch.operations import CANDIDATE_NODES, have_all_members
 
 UPDATE_SECONDS = 120
 # The IDs are one argument of cibadmin. Each discarded probe costs a read of the whole CIB.
@@ -40,7 +39,6 @@ def _is_concerned() -> bool:
 def _must_narrow(state: Placement) -> bool:
     return bool(parse_candidates(state.constraints)) or (
         count_probes(state, state.constraints) > constraints.MANY_PROBES
-        and have_all_members(CANDIDATE_NODES)
     )
 
 
@@ -121,8 +119,7 @@ def plan_admission(key: str, group: HaGroup | None) -> tuple[Element, ...]:
         raise SlipwayError(
             f"Pacemaker would watch {probes} pairs of a guest and a node, but the limit is "
             f"{constraints.MAX_PROBES}",
-            hint="Each guest needs only a few nodes once all members are online and fully "
-            "upgraded; see docs/placement.md.",
+            hint="See docs/placement.md.",
             code=ErrorCode.CONFLICT,
         )
     # Another guest's bans come in the same write, so that no colocation is without them.

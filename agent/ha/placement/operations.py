@@ -25,7 +25,6 @@ from agent.ha.placement.section import SECTION, read_rules
 from agent.ha.placement.state import read_state
 from agent.ha.placement.status import PlacementStatus, assess, find_violations
 from agent.ha.query import read_cib
-from agent.runtime.dispatch.operations import PLACEMENT, have_all_members
 
 
 class RuleRequest(ChangeRequest):
@@ -82,12 +81,6 @@ def _read_violations() -> dict[str, str]:
 def create_rule(request: CreateRuleRequest) -> Change:
     """Keep guests on different nodes, or on one. They need not be HA-managed, or exist yet."""
     require_corosync_conf()
-    if not read_rules() and not have_all_members(PLACEMENT):
-        raise SlipwayError(
-            "for the first rule, all members must be online and run this release",
-            hint="See: slipway cluster status",
-            code=ErrorCode.CONFLICT,
-        )
 
     def edit(rules: dict[str, Rule]) -> None:
         if request.name in rules:

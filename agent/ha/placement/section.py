@@ -15,7 +15,6 @@ from agent.ha.placement.rules import PlacementConfig, Rule, find_contradictions
 from agent.ha.placement.state import read_state
 from agent.ownership.handler import Handler
 from agent.ownership.identity import GuestId
-from agent.runtime.dispatch.operations import PLACEMENT, list_members_without
 
 # It exists while the automatic mode is on.
 BALANCING = Path("/run/slipway/balancing")
@@ -23,8 +22,6 @@ BALANCING = Path("/run/slipway/balancing")
 
 def _check(old: PlacementConfig, new: PlacementConfig) -> Iterator[str]:
     """A change that only loosens rules is always possible, also after nodes were removed."""
-    for node in list_members_without(PLACEMENT) if old == PlacementConfig() else ():
-        yield f"{node} must be upgraded before the cluster can have placement settings"
     before, rules = old.active, new.active
     bound = {x for name, rule in rules.items() for x in _list_newly_bound(before.get(name), rule)}
     allowed = read_state({}).allowed if bound and local_daemons.is_cluster_configured() else {}

@@ -240,7 +240,7 @@ def require_runnable_job(
 
 
 def make_snapshot_name(what: GuestDisks, node: str, unique: str = THIS_RUN) -> str:
-    """Name a snapshot for a target as syncoid does: 0.2.0 prunes only such names."""
+    """Name a snapshot for a target as syncoid does: the target's guard expects that."""
     return f"{SYNC_SNAPSHOT_PREFIX}{node}_{what.claim.node}_{unique}{ATOMIC_SNAPSHOT_SUFFIX}"
 
 

@@ -10,7 +10,7 @@ import re
 from collections.abc import Collection, Sequence
 
 from agent.core.command_plan import command, run_plan
-from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.errors import CommandFailed
 from agent.core.process import run
 from agent.guest_model.lxc.model import SYNC_SNAPSHOT_PREFIX
 from agent.ha.replication.diverged_disks import list_snapshots
@@ -18,8 +18,8 @@ from agent.ha.replication.plan import make_ssh_command
 
 # More snapshots per command would exceed the limit on the length of an argument.
 DELETE_BATCH_SIZE = 100
-# The exit status of zfs for a missing dataset, and of the guard for a command that it rejects.
-STATUS_DATASET_MISSING, STATUS_COMMAND_REJECTED = 1, 126
+# The exit status of zfs for a missing dataset.
+STATUS_DATASET_MISSING = 1
 
 
 def prunable_replica_snapshots(there: Sequence[str], here: Collection[str]) -> tuple[str, ...]:
@@ -73,12 +73,8 @@ def delete_conflicting_snapshots(node: str, dataset: str) -> None:
     # Without a common snapshot it is another guest's disk.
     if not here.items() & there.items():
         return
-    reused = {name: guid for name, guid in there.items() if here.get(name, guid) != guid}
-    if not _remove_by_guid(node, dataset, list(reused.values())):
-        raise SlipwayError(
-            f"{node} has an older snapshot with the same name; upgrade {node}, or run there: "
-            f"zfs destroy {dataset}@{','.join(reused)}"
-        )
+    reused = [guid for name, guid in there.items() if here.get(name, guid) != guid]
+    _remove_by_guid(node, dataset, reused)
 
 
 def delete_partial_transfer(dataset: str) -> None:
@@ -121,17 +117,7 @@ def _prune_replica(node: str, dataset: str, here: Collection[str]) -> None:
     _remove_by_guid(node, dataset, [there[name] for name in others])
 
 
-def _remove_by_guid(node: str, dataset: str, guids: Sequence[str]) -> bool:
-    """Return False when the member cannot do this, because it runs version 0.2.0."""
-    try:
-        for first in range(0, len(guids), DELETE_BATCH_SIZE):
-            asked = f"prune '{dataset}' {','.join(guids[first : first + DELETE_BATCH_SIZE])}"
-            run(make_ssh_command(node, asked).argv)
-    except CommandFailed as error:
-        if (
-            error.status != STATUS_COMMAND_REJECTED
-            or "this key is for replication" not in error.output
-        ):
-            raise
-        return False
-    return True
+def _remove_by_guid(node: str, dataset: str, guids: Sequence[str]) -> None:
+    for first in range(0, len(guids), DELETE_BATCH_SIZE):
+        asked = f"prune '{dataset}' {','.join(guids[first : first + DELETE_BATCH_SIZE])}"
+        run(make_ssh_command(node, asked).argv)

@@ -92,8 +92,7 @@ def _choose_quotas(dataset: str) -> tuple[int, int]:
 def _set_quota(node: str, dataset: str, quota: int) -> int:
     """syncoid copies a container disk's size only with a first transfer that is not interrupted.
 
-    Return the exit status. zfs fails if the replica does not exist yet or holds more than that,
-    and a node that runs 0.3.0 or older rejects the command.
+    Return the exit status. zfs fails if the replica does not exist yet or holds more than that.
     """
     asked = plan.make_ssh_command(node, f"zfs set refquota={quota} '{dataset}'")
     return run(asked.argv, check=False).status if quota else 0
@@ -101,7 +100,7 @@ def _set_quota(node: str, dataset: str, quota: int) -> int:
 
 def _limit_replica(node: str, dataset: str, quota: int) -> None:
     """The same files can need more than the quota on the replica's pool, as on RAIDZ."""
-    if _set_quota(node, dataset, quota) not in (0, snapshots.STATUS_COMMAND_REJECTED):
+    if _set_quota(node, dataset, quota) != 0:
         asked = plan.make_ssh_command(node, f"zfs get -H -p referenced '{dataset}'")
         _, _, referenced, _ = run(asked.argv).stdout.split("\t")
         _set_quota(node, dataset, max(quota, int(referenced)))

@@ -25,6 +25,7 @@ from agent.core.progress import report_output
 from agent.core.request_fields import Option
 from agent.lifecycle.upgrade import checks, order, query, releases, rollback, steps, trigger
 from agent.lifecycle.upgrade.checks import CheckName, FailedCheck
+from agent.lifecycle.upgrade.installed import is_older
 from agent.lifecycle.upgrade.model import (
     PLAN,
     PROGRESS,
@@ -164,6 +165,7 @@ def begin_rollback(request: RollbackRequest) -> None:
     """Request the rollback of a node, which then drains and reboots automatically."""
     place = steps.open_upgrade_store()
     _check_node(request.node, _require_upgrade(place.texts()))
+    _check_upgraded(request.node)
     steps.publish_progress(request.node, "returning", place)
     trigger.start_upgrade_if_needed(local_node_name(), place.texts())
 
@@ -297,4 +299,17 @@ def _check_node(node: str, what: UpgradePlan) -> None:
             f"{node} is not in this upgrade",
             hint=f"its nodes are: {', '.join(what.order)}",
             code=ErrorCode.NOT_FOUND,
+        )
+
+
+def _check_upgraded(node: str) -> None:
+    """A node that is not upgraded yet may have the snapshot of a release that is too old."""
+    own = local_node_name()
+    found = query.read_member_versions_and_keys(own)
+    versions = {name: each.version.partition("+")[0] for name, each in found.items()}
+    if (version := versions.get(node)) and is_older(version, versions[own]):
+        raise SlipwayError(
+            f"{node} still runs {version}, and an older release cannot work beside {versions[own]}",
+            hint="see: slipway upgrade status",
+            code=ErrorCode.CONFLICT,
         )

@@ -85,7 +85,7 @@ def _check_guests(node: str, own: str, address: str) -> Iterator[FailedCheck]:
     part = answer.parts.get("table")
     if part is None or part.value is None:
         why = answer.error or (part.error if part else "its answer is empty")
-        todo = "install the package slipway of the new release there first, see docs/upgrade.md"
+        todo = "see: slipway cluster status"
         yield FailedCheck(
             name="guests", what=f"{node} does not report: {why}", todo=todo, node=node
         )
@@ -191,7 +191,7 @@ def run_release_checks(
 
 
 def read_member_versions_and_keys(own: str) -> dict[str, NodeVersionAndKey]:
-    """Ask each member what it has installed. An offline or 0.2.0 member reports nothing."""
+    """Ask each member what it has installed. An offline member reports nothing."""
     cluster = corosync_conf.read_corosync_conf()
     said = {
         node.name: get_section_value(fetch(node.addresses[0], "upgrade"), "installation")

@@ -149,13 +149,11 @@ class ZfsRoot:
 class BtrfsRoot:
     """A root on a btrfs subvolume. Its snapshot is a sibling, without nested subvolumes.
 
-    `device` is any device of the file system. `inside` is accepted for programs written against
-    0.2.0.
+    `device` is any device of the file system.
     """
 
     device: str
     subvolume: str
-    inside: tuple[str, ...] = ()
 
     TOP = "/run/slipway/btrfs"
 

@@ -13,10 +13,7 @@ NotifierRole = Literal["all", "own", "other", "wait"]
 
 
 def choose_notifier_role(
-    own: str,
-    view: PacemakerView | None,
-    quorate: Callable[[], bool],
-    tells: Callable[[str], bool],
+    own: str, view: PacemakerView | None, quorate: Callable[[], bool]
 ) -> NotifierRole:
     """Return this member's role in sending notifications.
 
@@ -24,10 +21,7 @@ def choose_notifier_role(
         own: This node's name.
         view: Pacemaker's status, or None if it is unavailable.
         quorate: Returns whether Corosync has quorum; used while Pacemaker has no controller.
-        tells: Returns whether a member can send notifications, which older versions cannot.
     """
     if view is None or not view.quorate:
         return "wait" if quorate() else "own"
-    order = (view.controller, *sorted(view.online))
-    first = next((name for name in order if name == own or tells(name)), own)
-    return "all" if first == own else "other"
+    return "all" if view.controller == own else "other"

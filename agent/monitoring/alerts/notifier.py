@@ -36,7 +36,6 @@ from agent.monitoring.alerts.plan import (
 )
 from agent.monitoring.alerts.settings import AlertSettings
 from agent.monitoring.health.model import HealthReport, NotificationDeliveryHealth
-from agent.monitoring.overview.client import fetch
 from agent.monitoring.overview.model import Overview, Problem
 from agent.monitoring.overview.problems import get_section_value
 from agent.monitoring.overview.problems.health import evaluate_health
@@ -78,8 +77,6 @@ class Notifier:
     metrics: Path = prometheus.TEXTFILE_PATH
     sleep: Callable[[float], None] = time.sleep
     begun: float = field(default_factory=time.monotonic)
-    _tells: dict[str, bool] = field(default_factory=dict)
-    _members: tuple[str, ...] = ()
     _configured: AlertSettings | None = None
     # Alerts that were sent but not recorded, because of a full disk or a lost quorum.
     _unrecorded: Mapping[str, ActiveAlert] | None = None
@@ -123,20 +120,10 @@ class Notifier:
         """Return this node's current role in sending notifications."""
         if not local_daemons.is_cluster_configured():
             return "own"
-        view = crm_mon.read_pacemaker()
-        if view is not None and view.online != self._members:
-            self._members, self._tells = view.online, {}
-        current_role = choose_notifier_role(self.own, view, has_quorum, self._can_notify)
+        current_role = choose_notifier_role(self.own, crm_mon.read_pacemaker(), has_quorum)
         if current_role == "own" and time.monotonic() - self.begun < STARTUP_GRACE_SECONDS:
             return "wait"
         return current_role
-
-    def _can_notify(self, member: str) -> bool:
-        """Versions without notifications are recognized by their missing health report."""
-        if member not in self._tells:
-            report = fetch(member, "node")
-            self._tells[member] = bool(report.error) or "health" in report.parts
-        return self._tells[member]
 
     def speak(
         self, place: RecordStore, texts: Mapping[str, str], chosen: AlertSettings, now: float

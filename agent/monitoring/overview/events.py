@@ -24,7 +24,7 @@ def fetch_events() -> dict[str, NodeReport]:
 def merge_events(answers: Mapping[str, NodeReport]) -> list[dict[str, Any]]:
     """Merge the nodes' events, oldest first, and add the node's name to each.
 
-    A node that reports no event log, such as one with an older release, contributes nothing.
+    A node that reports no event log contributes nothing.
     """
     logs = ((node, answer.parts.get("events")) for node, answer in answers.items())
     rows: Iterable[dict[str, Any]] = (

@@ -1,6 +1,6 @@
 """The sections of each report, and the operation that supplies each of them.
 
-Members with older releases and the dashboard read the sections, so their JSON must stay compatible.
+Other members and the dashboard read the sections, so their JSON must stay compatible.
 """
 
 from __future__ import annotations

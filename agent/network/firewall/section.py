@@ -12,12 +12,7 @@ from agent.network.firewall.confirmation import CONFIRM_SECONDS, could_lock_out
 from agent.network.firewall.enforcement import apply_firewall
 from agent.network.firewall.incoming_policy import complete_policies, spell_out_policies
 from agent.network.firewall.model import FirewallConfig
-from agent.runtime.dispatch.operations import (
-    FIREWALL_EXCEPTIONS,
-    POOL_FIREWALLS,
-    have_all_members,
-    list_members_without,
-)
+from agent.runtime.dispatch.operations import FIREWALL_EXCEPTIONS, have_all_members
 
 
 def can_have_exceptions(config: FirewallConfig) -> bool:
@@ -26,9 +21,6 @@ def can_have_exceptions(config: FirewallConfig) -> bool:
 
 
 def _check_members(old: FirewallConfig, new: FirewallConfig) -> Iterator[str]:
-    """Slipway 0.3.0 would reject the whole section."""
-    for node in list_members_without(POOL_FIREWALLS) if new.pool and not old.pool else ():
-        yield f"{node} must be upgraded before a pool can have a firewall"
     if new.has_exceptions and not can_have_exceptions(old):
         yield (
             "dhcp and unfiltered-nics can be set once all members are online and upgraded, and "

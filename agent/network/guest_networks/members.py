@@ -19,7 +19,7 @@ from agent.runtime.dispatch import router
 
 
 def read_member_networks(nodes: Collection[str]) -> dict[str, NodeNetworks]:
-    """Return the networks of the members that respond. One that runs 0.2.0 does not."""
+    """Return the networks of the members that respond."""
     found = {}
     for node, answer in router.call_in_parallel(read_node_networks, Request(), nodes).items():
         with suppress(SlipwayError, OSError):

@@ -13,13 +13,6 @@ export const SECTIONS = [
     { name: "tasks", title: "Tasks", directory: "tasks" },
 ];
 
-/* The URLs of 0.3.0 that have changed. */
-const MOVED = { "cluster/backup": ["backups", "jobs"], "storage/repositories": ["backups", "repositories"] };
-
-export function findMovedView([section, tab, ...rest]) {
-    return MOVED[`${section}/${tab}`]?.concat(rest);
-}
-
 /* Returns { section, directory } for a URL's path, or undefined if the user has no such view. */
 export function findRoute([name = "", ...rest]) {
     if (name === "create")

@@ -19,7 +19,7 @@ const TITLES = {
 function listChanges(settings) {
     if (!("changes" in settings))
         return settings.pending;
-    // A member with 0.3.0 names only the settings.
+    // Some pending settings have only a name.
     const named = settings.pending.filter(name => name.startsWith("disk ") || !settings.changes.length);
     return [...settings.changes, ...named.map(setting => ({ setting, current: "as before", next: "as listed", undo: null }))];
 }

@@ -55,8 +55,7 @@ export function disksTab(node) {
     const health = reportPart(node, "health");
     if (!health?.time)
         return failure(node.report.parts.health?.error, "warning") ?? card({}, emptyState("The node has not checked its health yet"));
-    // A member with release 0.2.0 reports no LUNs.
-    const { disks, pools, spaces, luns = [], failed } = health;
+    const { disks, pools, spaces, luns, failed } = health;
     return [
         Object.entries(failed).map(([check, error]) => failure(`The check "${check}" failed\n${error}`, "warning")),
         disksCard(disks), pools.length > 0 && poolsCard(pools), luns.length > 0 && lunsCard(luns),

@@ -88,9 +88,7 @@ function stream(file, partial, { node, signal, onMessage }) {
  * @param {CallOptions} options Those of a form's `run`. */
 export async function upload({ node, destination, file, checksum }, { onMessage, onTask, signal }) {
     const start = btoa(Array.from(await read(file.slice(0, START_BYTES)), code => String.fromCharCode(code)).join(""));
-    const partial = await call("storage.upload.begin", { destination, size_bytes: file.size, start }, { node, signal }).catch(error => {
-        throw error.field === "start" ? new ServiceError({ message: `${node} runs an older release.`, hint: "Upgrade it, or log in there to upload." }) : error;
-    });
+    const partial = await call("storage.upload.begin", { destination, size_bytes: file.size, start }, { node, signal });
     try {
         await stream(file, partial, { node, signal, onMessage });
         onMessage?.({ kind: "note", text: `Verifying ${destination.name}`, done: 0, total: 0 });

@@ -60,8 +60,7 @@ def connect_to_member(
         reason = "it has no node certificate"
     raise ServiceUnreachable(
         f"the service of {node} does not respond: {reason}",
-        hint=f"Check the node with `slipway cluster status`, or run the command on {node}. "
-        "A node with Slipway 0.2.0 or older does not have this service.",
+        hint=f"Check the node with `slipway cluster status`, or run the command on {node}.",
     )
 
 

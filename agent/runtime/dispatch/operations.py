@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from agent.cluster.pacemaker import corosync_conf
 from agent.core.caller import Role
-from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.errors import SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.node.config import ROLLBACK_SNAPSHOT_MARKER
@@ -17,18 +17,14 @@ from agent.runtime.tasks.operations import (
     select_tasks,
 )
 
-READ_ONLY_REPOSITORIES = "read-only-repositories"
-POOL_FIREWALLS = "pool-firewalls"
-GROWING_GROUPS = "growing-groups"
-LARGE_SECTIONS = "large-sections"
-BMC_FENCING = "bmc-fencing"
-DEVICE_MAPPINGS = "device-mappings"
 TASK_WARNINGS = "task-warnings"
 FIREWALL_EXCEPTIONS = "firewall-exceptions"
 JOBS_IN_CONFIGURATION = "jobs-in-configuration"
-PLACEMENT, CANDIDATE_NODES = "placement", "candidate-nodes"
-# Each storage type that 0.3.0 lacks is a feature of that name.
-NEW_STORAGE_TYPES = ("cephfs", "drbd")
+# 0.4.0 refuses a setting if a member does not list its feature.
+_ASKED_BY_PREVIOUS_RELEASE = (
+    *("read-only-repositories", "pool-firewalls", "growing-groups", "large-sections"),
+    *("bmc-fencing", "device-mappings", "placement", "candidate-nodes", "cephfs", "drbd"),
+)
 
 
 class TaskList(LenientModel):
@@ -54,23 +50,11 @@ def list_tasks(request: TaskListRequest) -> TaskList:
 
 @operation("node.features", role=Role.VIEWER, changes=False)
 def list_features(_request: Request) -> tuple[str, ...]:
-    """List the shared settings that this release can read, and that an earlier one cannot."""
+    """List the shared settings that this release can read, for the other members."""
     # These are used without being asked for, so a rollback must no longer be possible.
-    automatic = LARGE_SECTIONS, CANDIDATE_NODES, FIREWALL_EXCEPTIONS, JOBS_IN_CONFIGURATION
+    automatic = FIREWALL_EXCEPTIONS, JOBS_IN_CONFIGURATION
     lasting = () if ROLLBACK_SNAPSHOT_MARKER.exists() else automatic
-    requested = READ_ONLY_REPOSITORIES, POOL_FIREWALLS, GROWING_GROUPS, BMC_FENCING, DEVICE_MAPPINGS
-    return *requested, PLACEMENT, TASK_WARNINGS, *NEW_STORAGE_TYPES, *lasting
-
-
-def list_members_without(feature: str) -> list[str]:
-    """Return the responding members whose release lacks a feature."""
-    nodes, lacking = corosync_conf.list_node_names(), []
-    for node, answer in call_in_parallel(list_features, Request(), nodes).items():
-        try:
-            lacking += [] if feature in answer.result() else [node]
-        except SlipwayError as error:
-            lacking += [node] if error.code is ErrorCode.NOT_FOUND else []
-    return sorted(lacking)
+    return *_ASKED_BY_PREVIOUS_RELEASE, TASK_WARNINGS, *lasting
 
 
 def have_all_members(feature: str) -> bool:

@@ -112,8 +112,6 @@ def _plan_monitors(members: Members, wanted: tuple[str, ...]) -> Iterator[Step]:
         raise _refuse("name 3, 5 or 7 different nodes", "monitors")
     if lacking := sorted(set(wanted) - set(members.list_online_servers())):
         raise _refuse(f"{lacking[0]} is no online member with Ceph's packages", "monitors")
-    if outdated := members.list_outdated():
-        raise _refuse(f"{outdated[0]} is not ready", "monitors", "Upgrade all members first.")
     # Those that are down leave with the first step, which would otherwise wait for them.
     voting = {each.name for each in availability.read_status().monitors if each.in_quorum}
     current = [name for name in members.require_cluster().monitors if name in voting]

@@ -62,7 +62,7 @@ def coordinate(ceph: Ceph, members: Members) -> list[str]:
         alert = render("agent/ceph/alert.xml")
         run(["cibadmin", "--modify", "--allow-create", "--scope=configuration", "-X", alert])
         update_cluster(lambda _: {"is_ready": True})
-    if members.settings.cephfs and not members.list_outdated():
+    if members.settings.cephfs:
         waiting += file_system.create_file_system(ceph)
     # Each new disk's first start may allow a third copy or another pool, and changes no record.
     started = {each.uuid for each in query.read_osds(ceph) if each.has_run}
@@ -94,8 +94,7 @@ def _place_monitors(ceph: Ceph, members: Members) -> list[str]:
         chosen = plan.choose_monitors(
             old.monitors, current.nodes, current.online, dead=dead, placed=current.settings.monitors
         )
-        # A member with 0.3.0 would delete the times.
-        return {"monitors": chosen, "absent": {} if members.list_outdated() else absent}
+        return {"monitors": chosen, "absent": absent}
 
     wanted = update_cluster(place).monitors
     monitors = query.read_monitors(ceph)
@@ -155,10 +154,9 @@ def _configure_pools(ceph: Ceph, members: Members, cluster: CephCluster) -> None
         log.info("configuring the pools with %d copies", copies)
         pools.set_copies(ceph, copies)
         update_cluster(lambda _: {"copies": copies})
-    if not members.list_outdated():
-        if not all(each.device_class for each in known):
-            pools.classify_in_place(ceph, found)
-        pools.add_class_pools(ceph, found, copies)
+    if not all(each.device_class for each in known):
+        pools.classify_in_place(ceph, found)
+    pools.add_class_pools(ceph, found, copies)
 
 
 def check_storage_name() -> bool:

@@ -15,7 +15,7 @@ from agent.storage.model import CephFs, Rbd
 POOL = "slipway-cluster"
 # A cluster has the second number of monitors once it has as many servers.
 MONITOR_COUNT, LARGE_MONITOR_COUNT = 3, 5
-# A member with 0.3.0 publishes 0. It knows one pool, three monitors and no CephSettings.
+# 0.4.0 uses only one pool and three monitors while a member publishes less.
 REVISION = 1
 # The name of the monitor on the quorum device's host. No node can have it.
 EXTERNAL_MONITOR = "quorum_device"
@@ -127,11 +127,6 @@ class Members:
     def settings(self) -> CephSettings:
         """What the administrator has asked for."""
         return SETTINGS.read(self.texts) or CephSettings()
-
-    def list_outdated(self) -> list[str]:
-        """Return the members that run 0.3.0, or have not published anything yet."""
-        current = {name for name, node in self.nodes.items() if node.revision >= REVISION}
-        return sorted(self.links.keys() - current)
 
     def require_cluster(self) -> CephCluster:
         """Return Ceph's record. Raises SlipwayError until it is set up."""

@@ -23,11 +23,8 @@ MANAGED = "# Managed by Slipway."
 PINNED = Path("/run/slipway/ceph/pinned")
 
 
-def render_config(cluster: CephCluster, name: str, address: str, memory: object = None) -> str:
-    """Return ceph.conf for a node or for the external monitor. Pure.
-
-    `memory` is for callers of 0.3.0, and is ignored: the monitors' database has the OSDs' RAM.
-    """
+def render_config(cluster: CephCluster, name: str, address: str) -> str:
+    """Return ceph.conf for a node or for the external monitor. Pure."""
     return render(
         "agent/ceph/ceph.conf",
         fsid=cluster.fsid,

@@ -70,8 +70,7 @@ def choose_monitors(
     host, stays until a server can replace it. `placed` is the administrator's choice.
     """
     servers = {name: node for name, node in nodes.items() if node.is_server}
-    may_be_large = len(current) >= LARGE_MONITOR_COUNT or all(x.revision for x in servers.values())
-    is_large = len(servers) >= LARGE_MONITOR_COUNT and may_be_large
+    is_large = len(servers) >= LARGE_MONITOR_COUNT
     count = len(placed) or (LARGE_MONITOR_COUNT if is_large else MONITOR_COUNT)
     staying = placed or sorted((x for x in current if x not in dead), key=lambda x: x not in online)
     kept = {name: servers[name].address for name in staying if name in servers}

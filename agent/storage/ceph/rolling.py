@@ -86,12 +86,12 @@ def explain_unsettled_monitors() -> str:
 
 
 def check_all_are_ready(members: Members) -> None:
-    """Raise SlipwayError unless every member is online, and runs a release that can take part."""
+    """Raise SlipwayError unless every member is online, and has published its address."""
     if absent := sorted(members.links.keys() - members.online):
         raise SlipwayError(f"{absent[0]} is offline", code=ErrorCode.CONFLICT)
-    if outdated := members.list_outdated():
-        hint = "Upgrade all members first."
-        raise SlipwayError(f"{outdated[0]} is not ready", hint=hint, code=ErrorCode.CONFLICT)
+    if silent := sorted(members.links.keys() - members.nodes.keys()):
+        hint = "See: slipway problems"
+        raise SlipwayError(f"{silent[0]} is not ready", hint=hint, code=ErrorCode.CONFLICT)
 
 
 @operation("ceph.member.address", role=Role.ADMINISTRATOR, changes=False)

@@ -8,7 +8,6 @@ from contextlib import suppress
 from agent.core.command_plan import run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.wait import wait_until
-from agent.runtime.dispatch.operations import GROWING_GROUPS, list_members_without
 from agent.storage import connection, luns
 from agent.storage.management.new_disks import read_new_disk
 from agent.storage.model import SharedLvm, Storage
@@ -21,10 +20,6 @@ def try_extension(name: str, old: Storage | None, new: Storage | None) -> None:
             f"this node does not have the storage {name}",
             hint="Run the command on a member that has it.",
             code=ErrorCode.NOT_FOUND,
-        )
-    if older := list_members_without(GROWING_GROUPS):
-        raise SlipwayError(
-            f"upgrade these members first: {', '.join(older)}", code=ErrorCode.CONFLICT
         )
     wwids, portals = _subtract(new.wwids, old.wwids), _subtract(new.portals, old.portals)
     added = new.model_copy(update={"wwids": wwids, "portals": portals})

@@ -27,7 +27,7 @@ def plan_add(
 ) -> StorageEntries:
     """Plan an addition on `node` that names no nodes.
 
-    A new name is for all nodes. Otherwise only `node` changes, because scripts for release 0.2.0
+    A new name is for all nodes. Otherwise only `node` changes, because a script may
     add a storage on each node in turn, possibly with different settings.
     """
     is_new = not select_by_name(remove_nodes(entries, name, [node], members), name)

@@ -16,7 +16,6 @@ from agent.core.node_entries import (
     select_for_node,
     take_over_entry,
 )
-from agent.runtime.dispatch.operations import NEW_STORAGE_TYPES, list_members_without
 from agent.storage import registry
 from agent.storage.entries import STORAGE_TABLES, StorageEntries, StorageEntry, make_entry
 from agent.storage.management import local
@@ -41,19 +40,7 @@ def take_over_storages(entries: StorageEntries, node: str) -> StorageEntries:
 def check_storages(old: StorageEntries, new: StorageEntries) -> list[str]:
     """Refuse a missing secret, conflicting storages, and changes that take a guest's disks away."""
     conflicts = dict.fromkeys(check_shared_groups(old, new))
-    return [
-        *_check_secrets(old, new),
-        *conflicts,
-        *_check_guests(old, new),
-        *_check_types(old, new),
-    ]
-
-
-def _check_types(old: StorageEntries, new: StorageEntries) -> Iterator[str]:
-    before, after = ({x.to_storage().kind for x in each.values()} for each in (old, new))
-    for kind in sorted((after - before).intersection(NEW_STORAGE_TYPES)):
-        for node in list_members_without(kind):
-            yield f"{node} must be upgraded before a storage can have the type {kind}"
+    return [*_check_secrets(old, new), *conflicts, *_check_guests(old, new)]
 
 
 def _check_secrets(old: StorageEntries, new: StorageEntries) -> Iterator[str]:

@@ -398,7 +398,7 @@ def old_systems(folder: Path) -> Iterator[Path]:
     roots = (
         LvmRoot("slipway", "root", "xfs"),
         ZfsRoot("rpool/ROOT/slipway"),
-        BtrfsRoot("1-2", "@", ("var/lib/slipway/guests",)),
+        BtrfsRoot("1-2", "@"),
     )
     told = {"address": "http://[2001:db8::1]:2227/.releases/1", "release": "0.2.0-3f9a1c"}
     sources = render("agent/upgrade/slipway.sources", key="/etc/apt/site.asc", **told)

@@ -95,7 +95,7 @@ def plan_upload(vm: str, volume: LocalVolume, node: str, route: Route) -> tuple[
             call=partial(_send_with_rsync, vm, volume, node, route),
         )
     flush = plan_described_call(partial(_flush, volume, node), f"flush {volume.path} on {node}")
-    # The first call finds another path, or a member with an older release, before the long copy.
+    # The first call finds another path before the long copy.
     return flush, meter_reading(upload, f"Copying {volume.name} to {node}", volume.path), flush
 
 

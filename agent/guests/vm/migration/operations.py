@@ -33,7 +33,7 @@ class MigrateRequest(ChangeRequest):
 
 
 def _locate(request: MigrateRequest) -> str:
-    """If an HA-managed VM's node runs 0.2.0, this node asks Pacemaker to move the VM."""
+    """If an HA-managed VM's node does not respond, this node asks Pacemaker to move the VM."""
     node = locate_guest(request.guest)
     is_managed = bool(node) and read_placement(make_guest_key("vm", request.guest)) is not None
     return locate_if_responding(request.guest) if is_managed else node

@@ -80,7 +80,7 @@ class ClusterStep(Step):
         if joined_node_name(self.folder) is None:
             self._become_member()
         else:
-            # A node that was upgraded from an older version lacks this certificate.
+            # A member may lack this certificate until a signer has issued it.
             server_certificate.fall_back_to_node_certificate(self.folder)
             units.start_transport_units(self.systemd)
         peer_config.refresh_peer_config(self.systemd)

@@ -93,7 +93,6 @@ def _evaluate_notes(own: str, state: dict[str, Any]) -> Iterator[Problem]:
     for title in state["guests"]["stale"]:
         what = f"{own}: the copy of {title} is out of date, so the guest cannot start here"
         yield Problem(name=f"{own}/copy/{title}", level="info", what=what, node=own)
-    # Members that run 0.2.0 do not report this.
     if oversized := state["guests"].get("oversized"):
         names = ", ".join(oversized[:5]) + (", ..." if oversized[5:] else "")
         yield Problem(

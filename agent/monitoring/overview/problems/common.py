@@ -39,7 +39,7 @@ def get_section_value(answer: NodeReport, name: str) -> Any:
 def parse_structured_error(
     told: ProblemWithRemedy | dict[str, str] | None, line: str
 ) -> ProblemWithRemedy:
-    """Return the structured error `told`, or build one from `line`, which older versions send."""
+    """Return the structured error `told`, or build one from `line` if there is none."""
     return ProblemWithRemedy.model_validate(told) if told else ProblemWithRemedy(what=line)
 
 

@@ -233,7 +233,7 @@ def test_a_member_that_dies_in_the_middle_is_noticed(tmp_path: Path, monkeypatch
         (400, OperatorRequiredError, "different versions"),
         (401, OperatorRequiredError, "different versions"),
         (413, OperatorRequiredError, "different versions"),
-        (404, enrolment_client.UnsupportedRequestError, "different versions"),
+        (404, OperatorRequiredError, "different versions"),
         (409, OperatorRequiredError, "virsh domrename"),
     ],
 )

@@ -92,8 +92,7 @@ def test_the_old_cluster_goes_when_the_new_one_has_taken_the_node_in(
 
     async def ask(message):
         if isinstance(message, CheckGuestNamesCommand):
-            # As of an earlier version.
-            return EnrolmentResponse(status=404)
+            return EnrolmentResponse()
         key, now = load_pem_public_key(message.key.encode()), datetime.datetime.now(datetime.UTC)
         signed = member.authority.sign(key, message.node, message.addresses, now)
         return EnrolmentResponse(certificate=authority.to_pem(signed))

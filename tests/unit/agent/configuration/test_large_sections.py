@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from agent.configuration import change_section, commit, confirm_section, plan, read_section
+from agent.configuration import change_section, confirm_section, plan, read_section
 from agent.configuration.history import find_values_at
 from agent.configuration.records import ENTRIES, SECTIONS, read_history
 from agent.configuration.store import read_stored
@@ -30,7 +30,6 @@ def change(**values):
 
 @pytest.fixture
 def cib(tmp_path, monkeypatch):
-    monkeypatch.setattr(commit, "have_all_members", lambda _: True)
     return Members(tmp_path, monkeypatch).cib
 
 
@@ -48,17 +47,12 @@ def test_a_change_stores_only_its_difference(cib):
     assert FirewallConfig(**find_values_at(after, 1)["firewall"]) == FirewallConfig(guest=guests)
 
 
-def test_a_section_is_split_only_when_all_members_can_read_that(cib, monkeypatch):
-    for size, is_known, version in ((100, False, "1."), (101, True, "2."), (1, True, "1.")):
-        monkeypatch.setattr(commit, "have_all_members", lambda _, answer=is_known: answer)
+def test_a_section_is_split_only_while_it_is_large(cib):
+    for size, version in ((1, "1."), (101, "2."), (1, "1.")):
         change(guest=(guests := {f"guest{n}": make_guest(n) for n in range(size)}))
         assert cib.texts()[SECTIONS["firewall"].name].startswith(version)
         assert len(ENTRIES.list_keys(cib.texts())) == (size if version == "2." else 0)
         assert read_section(SECTION).guest == guests
-    monkeypatch.setattr(commit, "have_all_members", lambda _: False)
-    for size in (100, 101):
-        change(guest={f"guest{n}": make_guest(n) for n in range(size)})
-        assert not max(read_history(cib.texts()), key=lambda each: each.number).digests
 
 
 def test_a_missing_entry_does_not_leave_its_guest_unfiltered(cib):

@@ -18,7 +18,9 @@ GIB = 1 << 30
 
 
 def room(free, suitable=True):
-    return NodeRoom(is_suitable=suitable, free_memory_bytes=free)
+    return NodeRoom(
+        is_suitable=suitable, free_memory_bytes=free, memory_bytes=16 * GIB, cores=1, busy_cores=0
+    )
 
 
 @pytest.mark.parametrize(
@@ -36,11 +38,11 @@ def test_the_suitable_node_with_most_free_memory_is_chosen(rooms, chosen):
 
 def test_members_in_maintenance_or_without_an_answer_are_skipped(monkeypatch):
     def call(_operation, _request, node):
-        if node == "old":
+        if node == "silent":
             raise SlipwayError("no service")
         return room({"a": GIB, "b": 2 * GIB, "busy": 9 * GIB}[node])
 
-    view = SimpleNamespace(online=("a", "b", "busy", "old"))
+    view = SimpleNamespace(online=("a", "b", "busy", "silent"))
     monkeypatch.setattr(choice.local_daemons, "is_cluster_configured", lambda: True)
     monkeypatch.setattr(choice.crm_mon, "read_pacemaker", lambda: view)
     monkeypatch.setattr(choice.Cib, "texts", lambda _self: {"maintenance-busy": "1"})

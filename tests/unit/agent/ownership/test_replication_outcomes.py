@@ -100,7 +100,7 @@ def test_a_repeated_failure_is_not_written_again_but_the_recovery_is(cluster, mo
     assert (cluster.store.kept[NAME], cluster.read()) == (str(SECOND), SECOND)
 
 
-def test_a_member_of_0_2_0_sees_every_result(cluster):
+def test_a_member_that_has_not_announced_itself_sees_every_result(cluster):
     cluster.online.add("node4")
     cluster.save(SECOND)
     assert cluster.store.kept[NAME] == str(SECOND)

@@ -80,7 +80,7 @@ def lab(cluster, monkeypatch):  # noqa: F811
             ended.wait()
             raise TransientError("it does not respond")
         if operation.name == "node.network.list":
-            raise TransientError("a member of 0.3.0 has no such operation")
+            raise TransientError("the member does not respond")
         cluster.told.append((operation.name, node))
         usage = NodeUsage(host=read_host(), active=cluster.active.get(node, {}), storages=[storage])
         return {

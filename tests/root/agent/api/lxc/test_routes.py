@@ -1,8 +1,6 @@
 """The routes for containers, with real containers, as Ansible and Terraform call them."""
 
 import re
-import time
-from contextlib import ExitStack
 from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
@@ -10,12 +8,11 @@ from types import SimpleNamespace
 import pytest
 
 from agent.__main__ import main
-from agent.api import tasks, volume_ids
+from agent.api import volume_ids
 from agent.api.lifecycle import guest
 from agent.api.lxc import config_routes
 from agent.backup import local_guests
 from agent.configuration import read_section
-from agent.core import wait
 from agent.core.caller import Caller, Role
 from agent.core.command_plan import plan_call
 from agent.core.process import run
@@ -23,7 +20,6 @@ from agent.guest_model.lxc import query
 from agent.guest_model.lxc.model import container_dir
 from agent.guests import power
 from agent.guests.container import definition
-from agent.guests.numbers.holding import reserving_number
 from agent.ha.replication import jobs
 from agent.network.firewall.section import SECTION as FIREWALL
 from agent.node import hypervisor
@@ -335,16 +331,9 @@ def test_a_clone_has_the_clients_name_of_its_storage(api):
 def test_the_vmid_is_taken_when_the_creation_is_answered(api, monkeypatch, tmp_path):
     monkeypatch.setattr(runner, "SYSTEMD_MARKER", tmp_path)
     monkeypatch.setattr(runner, "run", lambda _argv: None)
-    monkeypatch.setattr(tasks, "PATIENCE_SECONDS", 60)
     vmid = api.get("/cluster/nextid").data
-    with ExitStack() as held:
-
-        def reserve(_seconds):
-            held.enter_context(reserving_number(int(vmid), "container", f"ct-{vmid}"))
-
-        monkeypatch.setattr(wait, "time", SimpleNamespace(monotonic=time.monotonic, sleep=reserve))
-        assert api.post(LXC, vmid=vmid, ostemplate=TEMPLATE).data.startswith("UPID:")
-        assert api.get("/cluster/nextid").data != vmid
+    assert api.post(LXC, vmid=vmid, ostemplate=TEMPLATE).data.startswith("UPID:")
+    assert api.get("/cluster/nextid").data != vmid
 
 
 def test_the_administrator_of_a_pool_manages_only_its_containers(api, accounts):  # noqa: F811

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from agent.backup import disaster_recovery
-from agent.backup.repository import access, section
+from agent.backup.repository import access
 from agent.configuration import paths
 from agent.core.process import run
 from agent.node.storage import Directory
@@ -152,9 +152,3 @@ def test_a_recovery_keeps_the_new_location(slipway, key, tmp_path, monkeypatch):
     assert access.open_repository("vault").query("snapshots")
     (found / "repositories.original.toml").replace(found / "repositories.toml")
     assert f"\n# slipway {apply}" in slipway(*recover)
-
-
-def test_no_repository_becomes_read_only_while_a_member_could_not_read_that(slipway, monkeypatch):
-    slipway.add("vault")
-    monkeypatch.setattr(section, "list_members_without", lambda _feature: ["node2"])
-    assert "node2 must be upgraded" in slipway.repository("set", "vault", "--read-only", status=1)

@@ -1,7 +1,6 @@
 """A VM with two disks is replicated by the real syncoid, and starts from one instant."""
 
 import os
-import shutil
 import sys
 import time
 from dataclasses import replace
@@ -25,15 +24,13 @@ from agent.node.storage import Zfs
 from agent.ownership import start_guard
 from agent.ownership.replication_records import parse_replica_nodes
 from agent.storage.volumes.model import VolumeInfo
-from tests.places import DATA
-from tests.root.agent.ha.replication.samples import GUARD, HERE, MACHINE, THERE, cib
+from tests.root.agent.ha.replication.samples import HERE, MACHINE, THERE, cib
 from tests.unit.agent.own_node import PROGRAMS, stand_in
 
 __all__ = ["cib"]
 
 DISKS = ("web", "log")
 LOG = "<disk type='block'><source dev='/dev/zvol/tank/log'/><target dev='vdb'/></disk></devices>"
-OLD_GUARD = DATA / "released/programs/replication-target-0.2.0"
 SYNCOID = "/usr/sbin/syncoid"
 
 
@@ -154,9 +151,8 @@ def test_the_hook_aligns_once_and_never_after_a_migration(cib):
         assert calls.read_text() == "replicate align vm-web\n"
 
 
-def test_a_replica_of_the_last_release_continues_past_its_guard(job):
+def test_a_replica_with_syncoids_own_snapshots_continues(job):
     add_second_disk()
-    shutil.copy(OLD_GUARD, GUARD)
     for each in plan.plan_send(jobs.read_guest_disks("web"), "node2"):
         run([word.replace("--no-sync-snap", "--identifier=node2") for word in each.argv])
     stand_in("syncoid", f'{SYNCOID} "$@" | tee -a /etc/said')
@@ -168,17 +164,7 @@ def test_a_replica_of_the_last_release_continues_past_its_guard(job):
     assert list_snapshots(HERE) == {only} and only.endswith(plan.ATOMIC_SNAPSHOT_SUFFIX)
 
 
-def test_an_old_member_that_rejects_the_quota_is_not_asked_for_its_usage(job):
-    calls = Path("/var/tmp/guard")
-    GUARD.write_text(f'#!/bin/sh\necho "$SSH_ORIGINAL_COMMAND" >>{calls}\n{OLD_GUARD.read_text()}')
-    run(["zfs", "set", "refquota=1000000", "tank/web"])
-    replicate()
-    assert (THERE / "web/data").read_text() == "first"
-    assert "refquota=1000000" in calls.read_text() and "referenced" not in calls.read_text()
-
-
 def test_removed_snapshots_leave_the_replica_and_names_can_be_used_again(job):
-    current = GUARD.read_text()
     for name in ("nightly", "removed"):
         run(["zfs", "snapshot", f"tank/web@{name}"])
     replicate()
@@ -186,10 +172,6 @@ def test_removed_snapshots_leave_the_replica_and_names_can_be_used_again(job):
         run(["zfs", "destroy", f"tank/web@{name}"])
     (HERE / "web/data").write_text("second")
     run(["zfs", "snapshot", "tank/web@nightly"])
-    shutil.copy(OLD_GUARD, GUARD)
-    with pytest.raises(SlipwayError, match="upgrade node2, or run there: zfs destroy tank/web@nig"):
-        replicate()
-    GUARD.write_text(current)
     replicate()
     assert (THERE / "web/@nightly/data").read_text() == "second"
     assert list_snapshots(THERE) == list_snapshots(HERE) and "removed" not in list_snapshots(THERE)

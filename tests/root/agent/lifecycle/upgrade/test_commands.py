@@ -16,7 +16,7 @@ from agent.cluster.pacemaker import corosync_conf
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.lifecycle.upgrade import operations, query, releases, steps, trigger
 from agent.lifecycle.upgrade.checks import FailedCheck
-from agent.lifecycle.upgrade.model import parse_upgrade_plan
+from agent.lifecycle.upgrade.model import parse_upgrade_plan, parse_upgrade_progress
 
 RELEASE = {"name": "9.0.0-abc", "version": "9.0.0", "date": "2027-01-02T03:04:05"}
 START = ["upgrade", "start", "--from", "medium"]
@@ -97,6 +97,19 @@ def test_a_failed_node_is_retried_skipped_or_rolled_back(words, step, capsys):
     steps.publish_progress("node1", "failed", steps.OWN)
     assert dispatch(["upgrade", *words.split()]) == 0
     assert read_status(capsys)["nodes"]["node1"]["step"] == step
+
+
+@pytest.mark.parametrize(
+    "version, step", [("8.0.0+9", "waiting"), ("9.0.0+1", "returning"), ("", "returning")]
+)
+def test_no_node_is_rolled_back_two_releases_behind_another(version, step, monkeypatch):
+    dispatch(START)
+    versions = {"node1": version, "node2": "9.0.0+2"}
+    found = {node: releases.NodeVersionAndKey(version=each) for node, each in versions.items()}
+    monkeypatch.setattr(query, "read_member_versions_and_keys", lambda _own: found)
+    monkeypatch.setattr(operations, "local_node_name", lambda: "node2")
+    assert main(["upgrade", "rollback", "node1"]) == (step == "waiting")
+    assert parse_upgrade_progress(steps.OWN.texts(), "node1").step == step
 
 
 @pytest.mark.parametrize(

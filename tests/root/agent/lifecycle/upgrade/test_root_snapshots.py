@@ -34,7 +34,7 @@ def root(tmp_path: Path) -> Iterator[BtrfsRoot]:
     with own_folders(memory):
         disk = run(["losetup", "--find", "--show", image]).stdout.strip()
         try:
-            made = BtrfsRoot(disk, "@", (GUESTS,))
+            made = BtrfsRoot(disk, "@")
             TOP.mkdir()
             run(["mount", disk, TOP])
             run(["btrfs", "subvolume", "create", TOP / "@"])

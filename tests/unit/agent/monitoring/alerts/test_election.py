@@ -16,17 +16,9 @@ VIEW = replace(LOST, quorate=True, controller="node2", nodes=NODES)
 
 
 def test_the_leader_speaks_and_nobody_else() -> None:
-    said = {name: choose_notifier_role(name, VIEW, bool, lambda _: True) for name in VIEW.online}
+    said = {name: choose_notifier_role(name, VIEW, bool) for name in VIEW.online}
     assert {name for name, doing in said.items() if doing == "all"} == {"node2"}
     assert set(said.values()) == {"all", "other"}
-
-
-def test_while_an_older_member_leads_the_first_that_can_speaks() -> None:
-    able = {name for name in VIEW.online if name != VIEW.controller}
-    said = {
-        name for name in able if choose_notifier_role(name, VIEW, bool, able.__contains__) == "all"
-    }
-    assert said == {min(able)}
 
 
 @pytest.mark.parametrize(
@@ -36,4 +28,4 @@ def test_while_an_older_member_leads_the_first_that_can_speaks() -> None:
 def test_without_quorum_each_speaks_for_itself(
     view: PacemakerView | None, quorate: bool, expected: NotifierRole
 ) -> None:
-    assert choose_notifier_role("node1", view, lambda: quorate, lambda _: True) == expected
+    assert choose_notifier_role("node1", view, lambda: quorate) == expected

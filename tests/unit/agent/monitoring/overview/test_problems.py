@@ -206,7 +206,6 @@ def test_what_an_agent_waits_for_and_what_it_goes_on_with(tmp_path: Path) -> Non
     no_disk = ProblemWithRemedy(what="no disk", todo="slipway disk replace")
     steps = {
         "network": StepProgress("done", "a note"),
-        # As a member of an older version says it.
         "time": StepProgress("failed", "chrony.service is inactive"),
         "storage": StepProgress("waiting", str(no_disk), retry_at=None, obstacle=no_disk),
         "cluster": StepProgress(),

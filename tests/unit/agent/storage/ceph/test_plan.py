@@ -9,7 +9,7 @@ import pytest
 from agent.core.errors import SlipwayError
 from agent.node.ceph import GIB, MIB, CephConfig, check_memory, plan_memory
 from agent.storage.ceph import plan
-from agent.storage.ceph.model import EXTERNAL_MONITOR, REVISION, CephNode, Osd, PlacementGroup
+from agent.storage.ceph.model import EXTERNAL_MONITOR, CephNode, Osd, PlacementGroup
 from tests.unit.agent.storage.ceph.samples import make_monitors, make_osd
 
 
@@ -150,24 +150,18 @@ def test_a_disk_that_is_down_is_needed_unless_all_data_is_served_without_it(grou
     assert reason in found and bool(found) == bool(reason)
 
 
-def make_servers(names, revision=REVISION):
-    nodes = make_nodes(**dict.fromkeys(names, 8))
-    return {name: each.model_copy(update={"revision": revision}) for name, each in nodes.items()}
-
-
 @pytest.mark.parametrize(
-    ("servers", "revision", "options", "wanted"),
+    ("servers", "options", "wanted"),
     [
-        ("abcd", REVISION, {}, "abc"),
-        ("abcdef", REVISION, {}, "abcde"),
-        ("abcdef", 0, {}, "abc"),
-        ("abcd", REVISION, {"dead": "c"}, "dab"),
-        ("abc", REVISION, {"dead": "c"}, "abc"),
-        ("abcdef", REVISION, {"placed": "def"}, "def"),
+        ("abcd", {}, "abc"),
+        ("abcdef", {}, "abcde"),
+        ("abcd", {"dead": "c"}, "dab"),
+        ("abc", {"dead": "c"}, "abc"),
+        ("abcdef", {"placed": "def"}, "def"),
     ],
 )
-def test_the_monitors_follow_the_servers_and_the_administrator(servers, revision, options, wanted):
-    nodes = make_servers(servers, revision)
+def test_the_monitors_follow_the_servers_and_the_administrator(servers, options, wanted):
+    nodes = make_nodes(**dict.fromkeys(servers, 8))
     chosen = plan.choose_monitors(list_addresses(*"abc"), nodes, servers, **options)
     assert chosen == list_addresses(*wanted)
 
