@@ -14,6 +14,7 @@ from agent import __version__
 from agent.core.cli_options import CommandParser
 from agent.core.entry_point import run_program
 from agent.core.errors import SlipwayError
+from agent.core.process import use_sh
 from image.admin.parser import add_build_parser, add_report_parsers
 from image.tryout import cli as tryout
 
@@ -68,6 +69,7 @@ def make_parser(prog: str = PROG) -> argparse.ArgumentParser:
 def main(argv: Sequence[str] | None = None, prog: str = PROG) -> int:
     """Run one command and return its exit status. `prog` is the program's name in help texts."""
     options = make_parser(prog).parse_args(argv)
+    use_sh()
     try:
         return int(options.function(options))
     except SlipwayError as error:

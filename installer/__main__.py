@@ -19,6 +19,7 @@ from agent.core.cli_help import add_command
 from agent.core.cli_options import CommandParser
 from agent.core.entry_point import run_program
 from agent.core.errors import SlipwayError
+from agent.core.process import use_sh
 from installer.answers.problems import AnswerError
 
 if TYPE_CHECKING:
@@ -38,6 +39,7 @@ class _SiteFileError(SlipwayError):
 def main(argv: Sequence[str] | None = None, prog: str = PROG) -> int:
     """Run one command and return its exit status. `prog` is the program's name in help texts."""
     options = make_parser(prog).parse_args(argv)
+    use_sh()
     try:
         return int(options.command(options))
     except (AnswerError, _SiteFileError) as error:

@@ -10,7 +10,6 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from agent.core import process
-from agent.core.spawning import Spawning
 from tests.places import INTEGRATION_FOLDERS
 
 SCENARIOS = ("console", "container", "firewall", "storage", "vm")
@@ -57,7 +56,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    """Tests replace the starter of programs, or change it, so each gets a new one."""
+    """Tests and entry points replace the executor of programs, so it is restored."""
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(process, "sh", Spawning())
+        patched.setattr(process, "execute", process.execute)
         return (yield)

@@ -82,7 +82,7 @@ def test_only_one_module_imports_sh() -> None:
         for path in (TOP / folder).rglob("*.py")
         if any(line.split()[:2] in (["import", "sh"], ["from", "sh"]) for line in _lines(path))
     }
-    assert importing == {"agent/core/spawning.py"}
+    assert importing == {"agent/core/executors.py"}
 
 
 def _lines(path: Path) -> list[str]:

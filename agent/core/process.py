@@ -1,8 +1,4 @@
-"""Run external programs. Only this module and its helper use `sh`, which a test enforces.
-
-sh's defaults suit interactive use: output goes to a pseudo terminal, error text is truncated,
-decoding is strict, and standard input stays open. `run` overrides all of them.
-"""
+"""Run external programs in a clean environment, and report their failures."""
 
 from __future__ import annotations
 
@@ -19,19 +15,17 @@ from dataclasses import dataclass
 from io import BufferedIOBase, BufferedReader
 from pathlib import Path
 from tempfile import TemporaryFile
-from threading import Event, Timer
-from typing import IO, Any, cast
+from typing import IO, cast
 
 from agent.core import recent_queries
 from agent.core.cancellation import choose_interrupt_signal
-from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError, ToolMissing
-from agent.core.spawning import Spawning
+from agent.core.errors import CommandFailed, SlipwayError, ToolMissing
+from agent.core.executors import Executor, Invocation, execute_with_sh, execute_with_subprocess
 from agent.core.urls import mask_secrets
 
-sh: Any = Spawning()
 log = logging.getLogger(__name__)
-# sh would log a program's standard input, which carries secrets.
-logging.getLogger("sh").setLevel(logging.WARNING)
+# Tests replace this to simulate programs and to inject faults.
+execute: Executor = execute_with_subprocess
 
 Argument = str | Path
 # Programs get only this environment. Their messages are in English, so they can be parsed.
@@ -44,16 +38,6 @@ ENVIRONMENT = {
 # An error includes this much of the end of a failed program's output.
 ERROR_CHARACTERS = 2000
 ERROR_LINES = 40
-# See the module's docstring; 64 KiB reads make capturing as fast as subprocess does it.
-QUIRKS: dict[str, object] = {
-    "_tty_out": False,
-    "_truncate_exc": False,
-    "_decode_errors": "replace",
-    "_return_cmd": True,
-    "_out_bufsize": 65536,
-}
-# The caller waits for the program. With True instead of 1, sh would make it ignore SIGHUP.
-BACKGROUND: dict[str, object] = {"_bg": 1, "_bg_exc": False}
 # The largest pipe that Linux allows by default; a larger one needs fewer context switches.
 PIPE_BYTES = 1 << 20
 # The time that a program in the background has to clean up before it is killed.
@@ -69,6 +53,12 @@ class ProcessResult:
     status: int
     stdout: str
     stderr: str
+
+
+def use_sh() -> None:
+    """Make `run` start every program with `sh`, as the builder and the installer do."""
+    global execute
+    execute = execute_with_sh
 
 
 @contextmanager
@@ -118,26 +108,12 @@ def run(
         if on_line:
             on_line(line.rstrip("\n"))
 
-    streaming: dict[str, object] = {"_out": collect, "_err": collect, "_out_bufsize": 1}
-    with open(os.devnull, "rb") as devnull, recent_queries.possible_change():
-        try:
-            done = sh.Command(words[0])(
-                *words[1:],
-                _in=devnull if input is None else input,
-                _env={**ENVIRONMENT, **_exported.get({}), **(env or {})},
-                _cwd=os.fspath(cwd) if cwd else None,
-                **(QUIRKS | streaming if on_line else QUIRKS),
-                **(BACKGROUND if timeout else {}),
-            )
-            if timeout:
-                _wait(done, timeout)
-        except sh.CommandNotFound as error:
-            raise ToolMissing(words[0]) from error
-        except TimeoutError as error:
-            raise CommandTimeout(words, timeout or 0) from error
-        except sh.ErrorReturnCode as error:
-            done = error
-    result = ProcessResult(words, done.exit_code, _text(done.stdout), _text(done.stderr))
+    data = input.encode() if isinstance(input, str) else input
+    variables = {**ENVIRONMENT, **_exported.get({}), **(env or {})}
+    call = Invocation(words, data, variables, cwd, timeout, collect if on_line else None)
+    with recent_queries.possible_change():
+        status, stdout, stderr = execute(call)
+    result = ProcessResult(words, status, _text(stdout), _text(stderr))
     if check and result.status != 0:
         output = "".join(tail) if on_line else (result.stderr.strip() or result.stdout)
         raise CommandFailed(words, result.status, output.strip()[-ERROR_CHARACTERS:])
@@ -238,30 +214,6 @@ def start_program(
                 with suppress(subprocess.TimeoutExpired):
                     process.communicate(timeout=STOP_SECONDS)
                 process.kill()
-
-
-def _wait(program: Any, seconds: float) -> None:
-    """Wait for the program, or kill it after the timeout. sh's own timeout adds 0.1 s per call.
-
-    Raises TimeoutError or sh.ErrorReturnCode.
-    """
-    timed_out = Event()
-
-    def kill() -> None:
-        timed_out.set()
-        with suppress(ProcessLookupError):
-            program.kill()
-
-    timer = Timer(seconds, kill)
-    timer.start()
-    try:
-        program.wait()
-    except sh.ErrorReturnCode as error:
-        if timed_out.is_set():
-            raise TimeoutError from error
-        raise
-    finally:
-        timer.cancel()
 
 
 def _text(data: bytes) -> str:

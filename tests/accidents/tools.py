@@ -14,12 +14,11 @@ from mmap import mmap
 from pathlib import Path
 from signal import SIGKILL
 from tempfile import TemporaryDirectory
-from types import SimpleNamespace
-from typing import Any, Literal
+from typing import Literal
 
 from agent.__main__ import main
 from agent.core import process
-from agent.core.process import sh
+from agent.core.executors import Executor, Invocation, Outcome
 from agent.runtime.tasks import runner
 
 # These change nothing, so there is nothing to lose beside them.
@@ -44,7 +43,7 @@ class Accident:
 
 @dataclass
 class Programs:
-    """Stands in for `sh` where Slipway starts programs. happened: its first byte tells that; cut:
+    """An executor that injects the accident. happened: its first byte tells that; cut:
     ends this process, or does as if.
     """
 
@@ -52,31 +51,22 @@ class Programs:
     happened: mmap | bytearray
     cut: Callable[[], object]
     begun: int = 0
-    starter: Any = field(default_factory=lambda: process.sh)
+    execute: Executor = field(default_factory=lambda: process.execute)
 
-    def __getattr__(self, name: str) -> Any:
-        return getattr(sh, name)
-
-    def Command(self, program: str) -> Callable[..., object]:
-        return partial(self._run, program)
-
-    def _run(self, program: str, *arguments: str, **options: object) -> object:
-        def run() -> sh.RunningCommand:
-            return self.starter.Command(program)(*arguments, **options).wait()
-
-        if ASKING.match(" ".join([program, *arguments])):
-            return run()
+    def __call__(self, call: Invocation) -> Outcome:
+        if ASKING.match(" ".join(call.argv)):
+            return self.execute(call)
         self.begun += 1
         if self.begun != self.accident.number + 1:
-            return run()
+            return self.execute(call)
         self.happened[0] = 1
         if self.accident.how == "cut before":
             self.cut()
         if self.accident.how != "fails":
-            run()
+            self.execute(call)
         if self.accident.how == "cut after":
             self.cut()
-        return SimpleNamespace(exit_code=1, stdout=b"", stderr=b"an accident", wait=int)
+        return 1, b"", b"an accident"
 
 
 @dataclass(frozen=True)
@@ -99,7 +89,9 @@ def slipway(words: Iterable[str], accident: Accident | None = None) -> Ended:
             # The fault is injected into this process, so a task must not get its own unit.
             runner.SYSTEMD_MARKER = Path(folder, "no-systemd")
             if accident:
-                process.sh = Programs(accident, happened, partial(os.kill, os.getpid(), SIGKILL))
+                process.execute = Programs(
+                    accident, happened, partial(os.kill, os.getpid(), SIGKILL)
+                )
             _run(tuple(words), said)
         _, status = os.waitpid(child, 0)
         ended = Ended(status, os.WIFSIGNALED(status), happened[0] == 1, said.read_text())

@@ -7,13 +7,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
 
 from agent.cluster.pacemaker import corosync_conf, sbd
-from agent.core.process import sh
+from agent.core.executors import Invocation, Outcome
 from agent.node.systemd import Unit
 from tests.places import DATA
 from tests.unit.agent.cluster.shared import Memory
@@ -23,7 +20,7 @@ VOTES = "         0          1            Qdevice\n"
 
 
 class Daemons:
-    """Stands in for `sh`, for systemd's word about sbd, and for pcsd. on_stop: is told."""
+    """Stands in for programs, for systemd's word about sbd, and for pcsd. on_stop: is told."""
 
     def __init__(self) -> None:
         self.made = json.loads((DATA / "cluster/config.json").read_text())
@@ -39,16 +36,9 @@ class Daemons:
     def write(self) -> None:
         corosync_conf.PATH.write_text(json.dumps(self.made))
 
-    def __getattr__(self, name: str) -> Any:
-        return getattr(sh, name)
-
-    def Command(self, program: str) -> Callable[..., object]:
-        return partial(self._run, program)
-
-    def _run(self, *argv: str, **_options: object) -> object:
-        said = self._answer(argv)
-        output = (said or "").encode()
-        return SimpleNamespace(exit_code=int(said is None), stdout=output, stderr=b"", wait=int)
+    def __call__(self, call: Invocation) -> Outcome:
+        output = self._answer(call.argv)
+        return int(output is None), (output or "").encode(), b""
 
     def _answer(self, argv: tuple[str, ...]) -> str | None:
         """None: the program fails."""

@@ -29,7 +29,7 @@ NEW = ("10.77.0.2", "10.77.1.22")
 def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Daemons]:
     with own_folders(tmp_path):
         made = Daemons()
-        monkeypatch.setattr(process, "sh", made)
+        monkeypatch.setattr(process, "execute", made)
         monkeypatch.setattr(sbd, "_SYSTEMD", made)
         monkeypatch.setattr(cib, "read_properties", lambda: made.properties)
         monkeypatch.setattr(fencing, "find_watchdog", lambda: HARDWARE)

@@ -35,4 +35,4 @@ def node_in_memory(_folders, monkeypatch):
     """No machines, and a network for containers; see disks_in_memory.new_node."""
     monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
     monkeypatch.setattr(query, "check_bridge", lambda _: None)
-    monkeypatch.setattr(process, "sh", None)
+    monkeypatch.setattr(process, "execute", None)

@@ -1,6 +1,6 @@
 """A node's disks of containers on btrfs, LVM and ZFS, in memory, for Slipway's own commands.
 
-It stands in for `sh` where programs are started. What is in files is in files.
+It stands in for the executor of programs. What is in files is in files.
 """
 
 from __future__ import annotations
@@ -8,16 +8,12 @@ from __future__ import annotations
 import json
 import os
 import shutil
-from collections.abc import Callable
 from dataclasses import dataclass, field
-from functools import partial
 from itertools import count
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
 
 from agent.core import process
-from agent.core.process import sh
+from agent.core.executors import Invocation, Outcome
 from agent.guest_model.lxc.model import LXC_DIR
 from agent.node import config
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
@@ -67,19 +63,13 @@ class Disks:
     mounted: dict[str, str] = field(default_factory=dict)
     numbers: count[int] = field(default_factory=count)
 
-    def __getattr__(self, name: str) -> Any:
-        return getattr(sh, name)
-
-    def Command(self, program: str) -> Callable[..., object]:
-        return partial(self._run, program)
-
-    def _run(self, *words: str, _in: Any = None, **_options: object) -> object:
+    def __call__(self, call: Invocation) -> Outcome:
         try:
-            said = self.do(*words, given=_in if isinstance(_in, str) else "") or ""
+            output = self.do(*call.argv, given=(call.input or b"").decode()) or ""
         except Failed as error:
-            return SimpleNamespace(exit_code=1, stdout=b"", stderr=str(error).encode())
+            return 1, b"", str(error).encode()
         self.show()
-        return SimpleNamespace(exit_code=0, stdout=said.encode(), stderr=b"")
+        return 0, output.encode(), b""
 
     def show(self) -> None:
         """Subvolumes are seen as folders, too."""
@@ -312,5 +302,5 @@ def new_node(storage: GuestStorage) -> Disks:
     values = storage.model_dump(mode="json").items()
     lines = "\n".join(f"{name} = {json.dumps(value)}" for name, value in values)
     config.PATH.write_text(SETTINGS.format(lines))
-    disks = process.sh = Disks({})
+    disks = process.execute = Disks({})
     return disks

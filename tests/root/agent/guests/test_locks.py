@@ -220,6 +220,6 @@ def test_the_lock_comes_first(name, monkeypatch, tmp_path):
         return open_lock(guest, folder)
 
     monkeypatch.setattr(guest_lock, "_open_lock", stop_at_web)
-    monkeypatch.setattr(process.sh, "Command", lambda program: pytest.fail(f"{program} ran"))
+    monkeypatch.setattr(process, "execute", lambda call: pytest.fail(f"{call.argv} ran"))
     with pytest.raises(Locked):
         dispatch(f"{name} {CHANGING[name]}".split())

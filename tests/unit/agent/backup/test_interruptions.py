@@ -9,7 +9,6 @@ import re
 import shutil
 from functools import partial
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -18,7 +17,6 @@ from agent.backup.restore import executor as restoring
 from agent.backup.restore import vms as restored_vms
 from agent.core import process
 from agent.core.errors import SlipwayError
-from agent.core.process import sh
 from agent.node.hypervisor import Pool
 from agent.ownership import names
 from agent.storage.volumes.files import FileVolume
@@ -52,7 +50,7 @@ class Node:
             (backup / name).write_text(text)
         (self.images / "mail-vda.qcow2").write_text("mail")
         self.machines, self.said = {"mail"}, {}
-        monkeypatch.setattr(process, "sh", self)
+        monkeypatch.setattr(process, "execute", self)
         monkeypatch.setattr(names, "is_name_on_this_node", lambda name: name in self.machines)
         pools = {"local": Pool("local", "dir", True, str(self.images), 0, 0)}
         monkeypatch.setattr(restored_vms, "read_storages", lambda: NodeStorages(pools, {}))
@@ -60,19 +58,14 @@ class Node:
         monkeypatch.setattr(FileVolume, "inspect", lambda x: x.path.exists() or None)
         monkeypatch.setattr(restoring.local_daemons, "is_cluster_configured", lambda: False)
 
-    def __getattr__(self, name):
-        return getattr(sh, name)
-
-    def Command(self, program):
-        return partial(self.run, program)
-
-    def run(self, *words, _in=None, **_options):
+    def __call__(self, call):
+        words = call.argv
         try:
-            failed = self.do(*words, given=_in)
+            failed = self.do(*words, given=(call.input or b"").decode())
         except OSError:
             failed = True
         xml = self.said.get(words[-1], "") if words[1] == "domblklist" else ""
-        return SimpleNamespace(exit_code=int(bool(failed)), stdout=xml.encode(), stderr=b"")
+        return int(bool(failed)), xml.encode(), b""
 
     def do(self, *words, given):
         """Whether it fails."""

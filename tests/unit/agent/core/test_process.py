@@ -9,12 +9,17 @@ import sys
 
 import pytest
 
-from agent.core import recent_queries
+from agent.core import executors, process, recent_queries
 from agent.core.cancellation import list_descendants, stop_programs
 from agent.core.errors import CommandFailed, CommandTimeout, ToolMissing
 from agent.core.lock import file_lock
 from agent.core.process import run, start_program
 from agent.core.wait import poll_until
+
+
+@pytest.fixture(autouse=True, params=["subprocess", "sh"])
+def _executor(request, monkeypatch):
+    monkeypatch.setattr(process, "execute", getattr(executors, f"execute_with_{request.param}"))
 
 
 def test_output_and_status() -> None:
@@ -24,6 +29,7 @@ def test_output_and_status() -> None:
 
 def test_standard_input_is_empty_unless_given() -> None:
     assert run(["cat"]).stdout == ""
+    assert run(["cat"], input="").stdout == ""
     assert run(["cat"], input="text").stdout == "text"
     assert run(["cat"], input=b"\xff").stdout == "\ufffd"
 
@@ -62,6 +68,11 @@ def test_time_limit() -> None:
         run(["sleep", "60"], timeout=0.2)
 
 
+def test_the_time_limit_also_applies_after_the_output_is_closed() -> None:
+    with pytest.raises(CommandTimeout):
+        run(["sh", "-c", "exec sleep 60 >&- 2>&-"], timeout=0.2)
+
+
 def test_with_a_limit_a_program_ends_with_its_terminal_all_the_same() -> None:
     # Below nohup everything ignores it.
     before = signal.signal(signal.SIGHUP, signal.SIG_DFL)
@@ -84,7 +95,7 @@ def test_input_is_not_logged(caplog: pytest.LogCaptureFixture) -> None:
 
 
 def test_a_daemon_that_keeps_the_output_open_does_not_keep_the_caller(monkeypatch):
-    monkeypatch.setattr("agent.core.spawning.LINGER_MILLISECONDS", 50)
+    monkeypatch.setattr("agent.core.executors.LINGER_MILLISECONDS", 50)
     pid = int(run(["sh", "-c", "sleep 600 & echo $!"]).stdout)
     assert os.path.exists(f"/proc/{pid}")
     os.kill(pid, signal.SIGKILL)
@@ -118,7 +129,7 @@ def test_an_answer_is_shared_only_until_something_may_have_changed_it(monkeypatc
 
 
 def test_output_is_kept_when_the_program_ends_just_after_a_quiet_period(monkeypatch):
-    monkeypatch.setattr("agent.core.spawning.LINGER_MILLISECONDS", 0)
+    monkeypatch.setattr("agent.core.executors.LINGER_MILLISECONDS", 0)
     # The caller's thread is held up between its wait for output and its check for the exit.
     monkeypatch.setattr("subprocess.Popen.poll", lambda program: program.wait())
     assert run(["sh", "-c", "sleep 0.1; echo late"]).stdout == "late\n"

@@ -30,6 +30,7 @@ from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import process
 from agent.core.command_plan import command
 from agent.core.errors import SlipwayError
+from agent.core.executors import Invocation, Outcome
 from agent.guest_model.disk_locations import list_vm_disks
 from agent.guest_model.lxc import query as containers
 from agent.ha.model import HaPlacement
@@ -87,7 +88,7 @@ class Years(World):
 
     def patch(self, patch: pytest.MonkeyPatch) -> None:
         """Every program that the product starts runs here, and it looks here."""
-        patch.setattr(process.sh, "Command", self.program)
+        patch.setattr(process, "execute", self.execute)
         patch.setattr(time, "time", lambda: self.time + self.nodes[self.here].ahead)
         patch.setattr(backup, "datetime", Clock)
         patch.setattr(backup.labels, "make_label", lambda *_: backup.labels.BackupLabel(job=""))
@@ -130,17 +131,12 @@ class Years(World):
             hypervisor.DomainDefinition(name, False, False, MACHINE.format(name)) for name in names
         ]
 
-    def program(self, name: str) -> Callable[..., SimpleNamespace]:
-        """As sh.Command."""
-
-        def run(*argv: str, **_: object) -> SimpleNamespace:
-            try:
-                said, status = self.run_program(name, *argv), 0
-            except (KeyError, FileNotFoundError, Failed) as error:
-                said, status = str(error), 255 if str(error).startswith("ssh:") else 1
-            return SimpleNamespace(exit_code=status, stdout=said.encode(), stderr=b"", wait=int)
-
-        return run
+    def execute(self, call: Invocation) -> Outcome:
+        try:
+            output, status = self.run_program(*call.argv), 0
+        except (KeyError, FileNotFoundError, Failed) as error:
+            output, status = str(error), 255 if str(error).startswith("ssh:") else 1
+        return status, output.encode(), b""
 
     def run_program(self, *argv: str) -> str:
         """What a program of this node prints. Raises Failed, KeyError, FileNotFoundError."""

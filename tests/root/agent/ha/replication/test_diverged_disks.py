@@ -26,7 +26,7 @@ def node(tmp_path, monkeypatch):
             disks.disks["tank/web"].text = text
             disks.do("zfs", "snapshot", f"tank/web@{text}")
         disks.disks["tank/web"].text = "newest"
-        monkeypatch.setattr(process, "sh", disks)
+        monkeypatch.setattr(process, "execute", disks)
         return disks
 
     return make

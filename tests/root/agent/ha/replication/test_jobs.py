@@ -324,7 +324,7 @@ def test_nothing_is_lost_by_random_runs(cib: Memory, monkeypatch: pytest.MonkeyP
             how = chance.choice(HOWS)
             accident = Accident(chance.randrange(12), how) if how else Accident(99, "fails")
             with monkeypatch.context() as patched:
-                patched.setattr(process, "sh", Programs(accident, bytearray(1), cut))
+                patched.setattr(process, "execute", Programs(accident, bytearray(1), cut))
                 try:
                     jobs.replicate_guest("web")
                     even = replica() == newest
