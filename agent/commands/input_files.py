@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import sys
-from codecs import BOM_UTF8
 from pathlib import Path
 
 from agent.core.bounded import TooLarge, read_bounded
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.text_encoding import (
-    BYTE_ORDER_MARKS,
     decode_file,
     decode_pem,
     decode_text,
@@ -36,7 +34,8 @@ def read_input_line() -> str:
     """Return the first line of standard input that is not blank. Raises SlipwayError."""
     # A program may write one line and keep the pipe open.
     content = sys.stdin.buffer.readline(MAX_FILE_BYTES)
-    if not content.removeprefix(BOM_UTF8).strip() or content.startswith(tuple(BYTE_ORDER_MARKS)):
+    line = decode_text(content, "replace")
+    if not line.strip() or not line.endswith("\n"):
         content += sys.stdin.buffer.read(MAX_FILE_BYTES)
     return decode_file(content, "-").strip().partition("\n")[0].strip()
 

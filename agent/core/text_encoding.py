@@ -2,30 +2,20 @@
 
 from __future__ import annotations
 
-import codecs
+import json
 import re
+from contextlib import suppress
 from pathlib import Path
 
 from agent.core.errors import ErrorCode, SlipwayError
 
-# The UTF-32 marks come first, because one of them begins with a UTF-16 mark.
-BYTE_ORDER_MARKS = {
-    codecs.BOM_UTF32_LE: "utf-32",
-    codecs.BOM_UTF32_BE: "utf-32",
-    codecs.BOM_UTF16_LE: "utf-16",
-    codecs.BOM_UTF16_BE: "utf-16",
-}
-
 
 def decode_text(content: bytes, errors: str = "strict") -> str:
-    """Decode UTF-8, or the encoding of a byte-order mark, and convert line endings to LF.
+    """Decode UTF-8, UTF-16 or UTF-32, and convert line endings to LF.
 
     Raises UnicodeDecodeError.
     """
-    encoding = next(
-        (name for mark, name in BYTE_ORDER_MARKS.items() if content.startswith(mark)), "utf-8-sig"
-    )
-    return re.sub("\r\n?", "\n", content.decode(encoding, errors))
+    return re.sub("\r\n?", "\n", content.decode(json.detect_encoding(content), errors))
 
 
 def normalize_script(content: bytes) -> bytes:
@@ -34,15 +24,14 @@ def normalize_script(content: bytes) -> bytes:
     The kernel requires "#!" as the first bytes, and treats a carriage return as part of the
     interpreter's name.
     """
-    first = content.removeprefix(codecs.BOM_UTF8).split(b"\n", 1)[0]
-    if content.startswith(b"#!") and not first.endswith(b"\r"):
+    if content.startswith(b"#!") and not content.partition(b"\n")[0].endswith(b"\r"):
         return content
-    try:
-        text = decode_text(content)
-    except UnicodeDecodeError:
-        # The script uses a legacy code page. Its line endings can still be converted.
-        return content.replace(b"\r\n", b"\n") if first.startswith(b"#!") else content
-    return text.encode() if text.startswith("#!") else content
+    with suppress(UnicodeError):
+        # The bytes of a legacy code page pass through unchanged.
+        text = decode_text(content, "surrogateescape")
+        if text.startswith("#!"):
+            return text.encode(errors="surrogateescape")
+    return content
 
 
 def decode_file(content: bytes, name: str | Path) -> str:
@@ -65,11 +54,7 @@ def strip_lines(text: str) -> str:
 
 def decode_pem(content: bytes) -> str:
     """Decode certificates or keys. The comments around them may have any encoding."""
-    try:
-        content = decode_text(content).encode()
-    except UnicodeDecodeError:
-        content = content.replace(b"\r\n", b"\n")
-    return strip_lines(content.decode("ascii", errors="ignore"))
+    return strip_lines(decode_text(content, "ignore").encode("ascii", "ignore").decode())
 
 
 def drop_blank_lines(text: str) -> str:

@@ -18,7 +18,7 @@ from agent.core.progress import Meter, metering
 from agent.guests.images.compression import CHUNK_BYTES
 from agent.guests.templates.free_space import reserve_space
 from agent.importing.model import SourceError
-from agent.importing.settings import MAX_TEXT_BYTES, decode_text, split_lines
+from agent.importing.settings import MAX_TEXT_BYTES, decode_configuration, split_lines
 from agent.importing.streams import MissingEndError, open_decompressed, read_members
 
 MAX_MEMBERS = 10_000
@@ -100,7 +100,7 @@ class Bundle:
     def verify_manifest(self, name: str) -> None:
         """Verify the files that a manifest lists, if it and they exist. Raises SourceError."""
         manifest = self.search(name)
-        lines = split_lines(decode_text(manifest.read_start())) if manifest else []
+        lines = split_lines(decode_configuration(manifest.read_start())) if manifest else []
         computed: dict[tuple[str, str], str] = {}
         for line in lines:
             if not (match := re.fullmatch(MANIFEST_LINE, line, re.IGNORECASE)):

@@ -25,7 +25,7 @@ from agent.importing.model import (
 )
 from agent.importing.settings import (
     Settings,
-    decode_text,
+    decode_configuration,
     keep_one_line,
     keep_printable,
     parse_number,
@@ -77,7 +77,7 @@ def parse_xml(data: bytes) -> Element:
     parser.StartElementHandler, parser.EndElementHandler = start, end
     parser.CharacterDataHandler, parser.StartDoctypeDeclHandler = builder.data, reject_doctype
     try:
-        parser.Parse(decode_text(data).strip().rstrip("\0"), True)
+        parser.Parse(decode_configuration(data).strip().rstrip("\0"), True)
     except (expat.ExpatError, ValueError) as error:
         raise SourceError(f"the OVF file is truncated or damaged: {error}") from None
     root = builder.close()

@@ -6,12 +6,12 @@ import math
 import re
 from urllib.parse import unquote
 
-from agent.core.sizes import count_bytes
+from agent.core.sizes import DECIMAL, parse_proxmox_size
 from agent.guests.metadata import MAX_DESCRIPTION_CHARACTERS, MAX_TAGS, TAG
 from agent.importing.model import ForeignGuest, Nic, SourceError, parse_mac
 from agent.importing.settings import (
     Settings,
-    decode_text,
+    decode_configuration,
     keep_one_line,
     keep_printable,
     split_lines,
@@ -19,7 +19,6 @@ from agent.importing.settings import (
 
 # vzdump's own comments.
 BACKUP_COMMENTS = ("#qmdump#", "#vzdump#")
-DECIMAL = r"[0-9]{1,15}(?:\.[0-9]{1,15})?"
 MAX_RATE_MBIT = 32000
 # The state of Proxmox VE's own operations.
 BOOKKEEPING = "digest|lock|parent|snaptime|snapstate|meta|vmstatestorage"
@@ -28,7 +27,7 @@ BOOKKEEPING = "digest|lock|parent|snaptime|snapstate|meta|vmstatestorage"
 def parse_config(data: bytes, guest: ForeignGuest) -> Settings:
     """Return the current settings, and fill in the guest's metadata. Raises SourceError."""
     values, comments, sections = {}, [], []
-    for line in split_lines(decode_text(data)):
+    for line in split_lines(decode_configuration(data)):
         if line.startswith("["):
             sections.append(keep_one_line(line)[:100])
         elif sections or line.startswith(BACKUP_COMMENTS):
@@ -92,5 +91,4 @@ def read_nic(name: str, options: Settings, mac: str) -> Nic:
 
 def take_size(options: Settings) -> int:
     """Take a volume's size in bytes; 0 if it has none."""
-    match = re.fullmatch(f"({DECIMAL})([KMGT]?)", options.take("size"))
-    return count_bytes(match[1], match[2]) if match else 0
+    return parse_proxmox_size(options.take("size")) or 0

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from urllib.parse import unquote
 
 from agent.importing.model import Bus, Controller, Drive, ForeignVm, PciSlot
-from agent.importing.settings import Settings, decode_text
+from agent.importing.settings import Settings, decode_configuration
 
 DRIVES_PER_BUS: dict[Bus, int] = {"ide": 4, "scsi": 31, "virtio": 16, "sata": 6}
 SCSI_MODELS = {
@@ -28,7 +28,9 @@ STORAGE_OPTIONS = "file|volume|size|format|media|backup|replicate"
 
 def map_devices(config: bytes, devices: Mapping[str, int]) -> dict[str, str]:
     """Return the name of the archive's device for each key, such as "scsi0"."""
-    lines = re.findall(r"^#qmdump#map:([^:\s]+):([^:\s]+):", decode_text(config), re.MULTILINE)
+    lines = re.findall(
+        r"^#qmdump#map:([^:\s]+):([^:\s]+):", decode_configuration(config), re.MULTILINE
+    )
     keys = {name: name.removeprefix("drive-").removesuffix("-backup") for name in devices}
     keys |= {name: key for key, name in lines if name in devices}
     return {key: name for name, key in keys.items()}

@@ -14,7 +14,7 @@ from ipaddress import ip_address, ip_network
 from typing import Any
 
 from agent.importing.model import ForeignGuest, SourceError
-from agent.importing.settings import Settings, decode_text, keep_one_line, split_lines
+from agent.importing.settings import Settings, decode_configuration, keep_one_line, split_lines
 from agent.network.firewall.macros import MACROS
 from agent.network.firewall.model import (
     MAX_COMMENT_CHARACTERS,
@@ -51,7 +51,7 @@ def translate_firewall(
         cluster: Has the security groups and address sets that the rules can use.
     """
     sections, title = defaultdict[str, list[str]](list), ""
-    for line in split_lines(decode_text(data)):
+    for line in split_lines(decode_configuration(data)):
         if header := re.match(r"\[(.*?)\]", line):
             title = " ".join(header[1].lower().split())
             sections[title] = []

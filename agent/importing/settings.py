@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import codecs
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from typing import TypeVar
 
+from agent.core.text_encoding import decode_text
 from agent.importing.model import SourceError
 
 MAX_TEXT_BYTES = 4 << 20
@@ -14,16 +15,19 @@ TRUE, FALSE = ("1", "true", "yes", "on"), ("0", "false", "no", "off")
 T = TypeVar("T")
 
 
-def decode_text(data: bytes) -> str:
-    """Decode a configuration, whichever editor has saved it. Raises SourceError if too long."""
+def decode_configuration(data: bytes, code_page: str = "") -> str:
+    """Decode another hypervisor's file, which may declare a code page. Raises SourceError.
+
+    VMware on Windows writes code pages, and an editor may save the file as Unicode without changing
+    the declaration.
+    """
     if len(data) > MAX_TEXT_BYTES:
         raise SourceError(f"the configuration is larger than {MAX_TEXT_BYTES >> 20} MiB")
-    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return data.decode("utf-16", errors="replace")
-    try:
-        return data.decode("utf-8-sig")
-    except UnicodeDecodeError:
-        return data.decode("windows-1252", errors="replace")
+    with suppress(UnicodeError):
+        return decode_text(data)
+    with suppress(UnicodeError, LookupError):
+        return data.decode(code_page)
+    return data.decode("windows-1252", errors="replace")
 
 
 def split_lines(text: str) -> list[str]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from agent.core.text_encoding import decode_text
 from agent.guests.images.compression import find_decompressor
 from agent.guests.images.formats import is_iso, is_vmdk_descriptor, require_regular_file
 from agent.importing import image_source, vma
@@ -12,7 +13,6 @@ from agent.importing.bundle import Bundle, Scratch, describe_file, open_ova
 from agent.importing.container_source import ContainerSource, read_container_archive
 from agent.importing.image_source import Choices, ImageSource
 from agent.importing.model import SourceError, make_guest_name
-from agent.importing.settings import decode_text
 from agent.importing.streams import open_decompressed
 from agent.importing.vma_source import VmaSource
 
@@ -43,7 +43,7 @@ def open_source(path: Path, scratch: Scratch, choices: Choices) -> VmSource | Co
     if is_tar:
         bundle, descriptor = open_ova(file.path)
         return image_source.open_ovf(descriptor, bundle, scratch, choices)
-    bundle, text = Bundle(path.parent), decode_text(head).rstrip("\0")
+    bundle, text = Bundle(path.parent), decode_text(head, "replace").rstrip("\0")
     if "\0" not in text and not is_vmdk_descriptor(head):
         if text.lstrip().startswith("<"):
             return image_source.open_ovf(file, bundle, scratch, choices)

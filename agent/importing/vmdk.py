@@ -14,7 +14,7 @@ from agent.guests.images.formats import (
 )
 from agent.importing.bundle import Bundle, Member, Scratch
 from agent.importing.model import SourceError
-from agent.importing.settings import decode_text, split_lines
+from agent.importing.settings import decode_configuration, split_lines
 
 MAX_EXTENTS = 1000
 # Access, sectors, type, file name, offset in sectors.
@@ -55,7 +55,7 @@ def parse_descriptor(data: bytes) -> list[tuple[int, str, str, int]]:
     Raises SourceError.
     """
     extents = []
-    for line in split_lines(decode_text(data).replace("\0", "")):
+    for line in split_lines(decode_configuration(data).replace("\0", "")):
         if re.match(r"parentFileNameHint|parentCID *= *(?! |ffffffff)", line, re.IGNORECASE):
             raise SourceError(
                 "the disk is a snapshot or a linked clone, so it has a backing file",

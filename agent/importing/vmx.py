@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import codecs
 import re
-from contextlib import suppress
 from uuid import UUID
 
 from agent.guests.metadata import MAX_DESCRIPTION_CHARACTERS
@@ -18,7 +16,7 @@ from agent.importing.model import (
     SourceError,
     make_guest_name,
 )
-from agent.importing.settings import Settings, decode_text, keep_printable, split_lines
+from agent.importing.settings import Settings, decode_configuration, keep_printable, split_lines
 
 LINE = r"([\w.:-]+)\s*=(.*)"
 DRIVE_KEY = r"(scsi|nvme|sata|ide)([0-9]{1,2}):([0-9]{1,3})\.present"
@@ -55,16 +53,8 @@ def parse_settings(data: bytes) -> Settings:
 
 
 def _decode(data: bytes) -> str:
-    text = decode_text(data)
-    declared = re.search(r'^\.encoding *= *"([\w-]{1,20})"', text, re.MULTILINE | re.ASCII)
-    # An editor may have saved the file in UTF-8 or UTF-16 without changing the declaration.
-    if declared and not data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        try:
-            data.decode()
-        except UnicodeDecodeError:
-            with suppress(LookupError, UnicodeError):
-                return data.decode(declared[1])
-    return text
+    declared = re.search(rb'(?m)^\.encoding *= *"([\w-]{1,20})"', data)
+    return decode_configuration(data, declared[1].decode() if declared else "")
 
 
 def describe_vm(data: bytes, bus: str = "", firmware: str = "") -> ForeignVm:

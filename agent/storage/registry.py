@@ -11,7 +11,7 @@ from agent.core import schema_version
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.template import render
-from agent.core.text_encoding import decode_file, decode_text, drop_blank_lines
+from agent.core.text_encoding import decode_file, drop_blank_lines
 from agent.core.toml_errors import explain_invalid_file
 from agent.storage.model import Storage, parse_storage
 
@@ -39,9 +39,10 @@ def _read(path: Path) -> Storage:
 
 
 def read_secret(name: str, folder: Path = FOLDER) -> str:
-    """Return the storage's password or key; empty if it has none. Raises OSError."""
+    """Return the storage's password or key; empty if it has none. Raises OSError, SlipwayError."""
+    path = secret_path(name, folder)
     try:
-        return drop_blank_lines(decode_text(secret_path(name, folder).read_bytes(), "replace"))
+        return drop_blank_lines(decode_file(path.read_bytes(), path))
     except FileNotFoundError:
         return ""
 

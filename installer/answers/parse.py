@@ -107,8 +107,7 @@ def _decode(content: bytes, name: str) -> str:
         # normalization, a password would not match.
         return unicodedata.normalize("NFC", decode_text(content))
     except UnicodeDecodeError as error:
-        before = content[: error.start].decode("utf-8-sig", errors="replace")
-        before = before.replace("\r\n", "\n")
+        before = decode_text(error.object[: error.start], "replace")
         place = offset_to_line_and_column(before, len(before))
         message = "this is not UTF-8 text; save the file as UTF-8"
         raise AnswerError(name, [_line(name, place, message)], 1) from None

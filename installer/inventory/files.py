@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import re
-from contextlib import suppress
 from pathlib import Path
 
 from pydantic import ValidationError
 
 from agent.core.bounded import read_bounded
 from agent.core.errors import SlipwayError
-from agent.core.text_encoding import decode_text
+from agent.core.text_encoding import decode_file
 from agent.core.toml_errors import explain_problem, explain_syntax
 from installer.inventory.model import Inventory
 
@@ -19,16 +18,13 @@ MAXIMUM_INVENTORY_BYTES = 16 << 20
 
 def read_inventory_file(path: Path) -> Inventory:
     """Read the output of `slipway inventory`. Raises SlipwayError."""
-    content = read_bounded(path, MAXIMUM_INVENTORY_BYTES)
-    # The JSON parser refuses invalid bytes, and reports their position.
-    with suppress(UnicodeDecodeError):
-        content = decode_text(content).encode()
+    text = decode_file(read_bounded(path, MAXIMUM_INVENTORY_BYTES), path)
     try:
-        return Inventory.model_validate_json(content)
+        return Inventory.model_validate_json(text)
     except ValidationError as error:
         reason = error.errors()[0]
         location = ".".join(map(str, reason["loc"])) or "the file"
-        cause = _explain_json(reason["msg"], content)
+        cause = _explain_json(reason["msg"], text)
         raise SlipwayError(
             f"this is not an inventory: {location}: {explain_problem(reason)}{cause}",
             where=str(path),
@@ -37,8 +33,6 @@ def read_inventory_file(path: Path) -> Inventory:
         ) from None
 
 
-def _explain_json(message: str, content: bytes) -> str:
-    if "invalid unicode code point" in message:
-        return "; save the file as UTF-8"
+def _explain_json(message: str, text: str) -> str:
     line = re.search(r"at line ([1-9]\d*) column", message)
-    return explain_syntax(content.decode(errors="replace"), int(line[1])) if line else ""
+    return explain_syntax(text, int(line[1])) if line else ""

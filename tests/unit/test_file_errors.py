@@ -29,7 +29,7 @@ def test_a_text(read, text, cause):
         (b"```json\n{}\n```\n", "Markdown code fence"),
         (b"{\n// a server\n}\n", "no such comments"),
         (b'{"schema_version": "1"}', "without quotes"),
-        (b'{"cpu_model": "\xe9"}', "save the file as UTF-8"),
+        (b'{"cpu_model": "\xe9"}', "Save it as UTF-8"),
     ],
 )
 def test_an_inventory(tmp_path, content, cause):

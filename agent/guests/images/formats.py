@@ -17,6 +17,7 @@ from uuid import UUID
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
+from agent.core.text_encoding import decode_text
 
 SECTOR_BYTES = 512
 MAX_DISK_BYTES = 64 << 40
@@ -45,7 +46,6 @@ UNSUPPORTED = {
 # The exit statuses of `qemu-img check`: consistent, leaked clusters, and a format without checks.
 CHECK_PASSED = (0, 3, 63)
 VHD_DIFFERENCING = 4
-UTF16_MARKS = (b"\xff\xfe", b"\xfe\xff")
 # Two types of GPT partition, and the attribute of the partition that SYSLINUX boots.
 ESP = UUID("c12a7328-f81f-11d2-ba4b-00a0c93ec93b").bytes_le
 BIOS_BOOT = UUID("21686148-6449-6e6f-744e-656564454649").bytes_le
@@ -160,8 +160,7 @@ def is_vmdk_descriptor(head: bytes) -> bool:
     if head.startswith(MAGIC_NUMBERS["vmdk"][1]):
         # QEMU takes a sparse VMDK without a capacity for a descriptor.
         return not any(head[12:20])
-    text = head.decode("utf-16" if head[:2] in UTF16_MARKS else "utf-8-sig", errors="replace")
-    return text.lstrip().startswith("# Disk DescriptorFile")
+    return decode_text(head, "replace").lstrip().startswith("# Disk DescriptorFile")
 
 
 def needs_uefi(image: DiskImage) -> bool:

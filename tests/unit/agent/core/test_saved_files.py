@@ -16,7 +16,7 @@ from agent.node import config
 from agent.storage import registry
 from image.serve import certificate
 
-ENCODINGS = pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+ENCODINGS = pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-32"])
 
 
 @pytest.fixture
@@ -29,6 +29,22 @@ def pipe(monkeypatch):
 def test_a_secret_on_standard_input(pipe, encoding, text):
     pipe(text.encode(encoding))
     assert read_input_line() == "grün"
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"])
+def test_a_character_that_contains_the_byte_of_a_line_break(pipe, encoding):
+    pipe("\ufeff\u4e2d\u4e0a!\r\nmore\r\n".encode(encoding))
+    assert read_input_line() == "\u4e2d\u4e0a!"
+
+
+def test_a_password_in_a_code_page_is_not_guessed(pipe, tmp_path):
+    content = "grün\n".encode("cp1252")
+    (tmp_path / "nas.secret").write_bytes(content)
+    readers = read_input_line, lambda: read_password("-")
+    for read in (*readers, lambda: registry.read_secret("nas", tmp_path)):
+        pipe(content)
+        with pytest.raises(SlipwayError, match="Save it as UTF-8"):
+            read()
 
 
 @ENCODINGS

@@ -56,6 +56,22 @@ def test_result_does_not_depend_on_the_editor(name, encoding):
     assert parse(("\n" + text.decode()).replace("\n", " \r\n").encode(encoding)) == parse(text)
 
 
+@pytest.mark.parametrize(
+    "name, declared, actual",
+    [
+        ("サーバ", "Shift_JIS", "shift_jis"),
+        ("Büro", "windows-1252", "cp1252"),
+        ("Büro", "windows-1252", "utf-8"),
+        ("Büro", "windows-1252", "utf-16"),
+        ("Büro", "UTF-8", "cp1252"),
+        ("Büro", "unknown", "cp1252"),
+    ],
+)
+def test_a_vmx_file_declares_its_code_page(name, declared, actual):
+    text = f'.encoding = "{declared}"\r\ndisplayName = "{name}"\r\n'
+    assert vmx.parse_settings(text.encode(actual)).take("displayname") == name
+
+
 def test_proxmox_vm_keeps_its_settings_and_names_the_others():
     vm = describe(PROXMOX_VM, "scsi0")
     assert (vm.cores, vm.memory_mib, vm.smbios) == (2, 512, {"serial": "ABC 123"})
