@@ -2,7 +2,7 @@
 
 Three idle members with HA run in namespaces, with 10 and with 1,000 defined VMs. Each command is
 timed inside a node, in a scope of its own as in a login session, and each figure is a median. The
-CPU time of `vm create` is compared with that on a cluster of the previous release, which is formed first.
+CPU time of `vm create` is compared with that on a cluster of the previous release.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Data in the stored formats of the previous release, and the checks that an upgrade has preserved it."""
+"""Data that the previous release stores, and the checks that an upgrade has preserved it."""
 
 import tomllib
 
@@ -117,7 +117,7 @@ def is_kept(old, new):
 
 
 def store_everything(members):
-    """Store the data with the commands of the previous release, and return what `check_everything` needs."""
+    """Store the data, and return what `check_everything` needs."""
     first = members[0]
     first.run(["slipway", "config", "apply", "-"], input=SETTINGS)
     for step in STEPS:

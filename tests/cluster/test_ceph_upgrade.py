@@ -1,4 +1,4 @@
-"""A cluster of the previous release with Ceph is upgraded, while a VM numbers its writes to the pool."""
+"""A cluster of the previous release with Ceph is upgraded, while a VM writes to the pool."""
 
 import json
 
