@@ -5,16 +5,15 @@ from __future__ import annotations
 import re
 
 from agent.api.errors import invalid
-from agent.core.sizes import SIZE_UNITS, count_bytes
+from agent.core.sizes import DECIMAL, SIZE_UNITS, count_bytes, parse_proxmox_size
 
 UNITS = {**dict(reversed(SIZE_UNITS.items())), "": 1}
-DECIMAL = r"[0-9]{1,16}(?:\.[0-9]{1,16})?"
 
 
 def parse_size(name: str, text: str) -> int:
     """Return the bytes of a size such as 6G or 1.5T. A size without a unit is in bytes."""
-    if match := re.fullmatch(f"({DECIMAL})(?:([KMGT])(?:iB)?)?", text):
-        return count_bytes(match[1], match[2] or "")
+    if (size := parse_proxmox_size(text)) is not None:
+        return size
     raise invalid(name, "expected a size such as 512M or 8G")
 
 

@@ -14,7 +14,7 @@ from agent.core.cli_help import add_command
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Operation, Plan, Request
-from agent.core.progress import format_bytes
+from agent.core.sizes import format_bytes
 from agent.storage.drbd import creation, fencing, operations
 from agent.storage.drbd.peers import MirrorRequest
 

@@ -21,7 +21,8 @@ from agent.core.cli_help import add_command
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import TaskStarted, run_handler
 from agent.core.errors import SlipwayError
-from agent.core.progress import format_bytes, warn
+from agent.core.progress import warn
+from agent.core.sizes import format_bytes
 from agent.monitoring.inventory.search import GuestFilter, GuestSummary, search_guests
 from agent.ownership.keys import GuestKind
 from agent.runtime.dispatch import router

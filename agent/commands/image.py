@@ -21,8 +21,8 @@ from agent.commands.template import print_available
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
+from agent.core.sizes import format_megabytes
 from agent.guests.images import operations
-from agent.guests.templates.node_fetcher import format_megabytes
 
 
 def add_parser(commands: Subcommands) -> None:

@@ -17,7 +17,7 @@ from agent.core.cli_help import add_command
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import is_terminal, set_handler
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.progress import format_bytes
+from agent.core.sizes import format_bytes
 
 T = TypeVar("T")
 Handler = Callable[[argparse.Namespace], int]

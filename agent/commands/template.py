@@ -18,10 +18,10 @@ from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
+from agent.core.sizes import format_megabytes
 from agent.core.socket_activation import take_sockets
 from agent.guests.images import uploads
 from agent.guests.templates import operations, server
-from agent.guests.templates.node_fetcher import format_megabytes
 from agent.guests.templates.store import STORE_DIR
 from agent.node import config
 

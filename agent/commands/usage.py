@@ -10,7 +10,8 @@ from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add
 from agent.core.cli_help import add_command
 from agent.core.cli_table import format_table
 from agent.core.cli_terminal import set_handler
-from agent.core.progress import format_bytes, warn
+from agent.core.progress import warn
+from agent.core.sizes import format_bytes
 from agent.monitoring.usage import operations
 from agent.monitoring.usage.model import RESOLUTIONS, History, Point
 from agent.monitoring.usage.recorder import record_forever

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
+from agent.core.sizes import format_binary_size
 
 
 class TooLarge(SlipwayError):
@@ -22,12 +23,5 @@ def read_bounded(path: Path, limit: int) -> bytes:
     except OSError as error:
         raise SlipwayError(f"cannot be read: {error.strerror}", where=str(path)) from None
     if len(content) > limit:
-        raise TooLarge(f"the file is larger than {_format_size(limit)}", where=str(path))
+        raise TooLarge(f"the file is larger than {format_binary_size(limit)}", where=str(path))
     return content
-
-
-def _format_size(size: int) -> str:
-    for unit, name in ((2**20, "MiB"), (2**10, "KiB")):
-        if size % unit == 0:
-            return f"{size // unit} {name}"
-    return f"{size} bytes"

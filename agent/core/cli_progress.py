@@ -11,7 +11,8 @@ from contextlib import contextmanager
 from datetime import timedelta
 
 from agent.core.cli_terminal import is_terminal
-from agent.core.progress import Message, format_bytes, listening
+from agent.core.progress import Message, listening
+from agent.core.sizes import format_bytes
 
 BAR_CHARACTERS = 20
 ERASE_LINE = "\r\x1b[K"

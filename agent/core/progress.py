@@ -73,11 +73,6 @@ def report_note(text: str) -> None:
     current_listener()(Message("note", mask_secrets(text)))
 
 
-def format_bytes(size: int) -> str:
-    """Format a size in GiB or MiB."""
-    return f"{size / 2**30:.1f} GiB" if size >= 2**30 else f"{size / 2**20:.1f} MiB"
-
-
 def warn(text: str) -> None:
     """Report a problem that does not stop the operation."""
     printable = "".join(x if x.isprintable() else "?" for x in mask_secrets(text))

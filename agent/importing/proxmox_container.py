@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Container, Mapping
 from contextlib import suppress
 
+from agent.core.sizes import DECIMAL
 from agent.guest_model.lxc.model import MAX_VOLUMES, MIN_DISK_BYTES, check_mount_path
 from agent.guests.images.formats import MAX_DISK_BYTES
 from agent.importing.model import (
@@ -18,7 +19,7 @@ from agent.importing.model import (
     SourceError,
     make_guest_name,
 )
-from agent.importing.proxmox_config import DECIMAL, parse_config, read_nic, take_size
+from agent.importing.proxmox_config import parse_config, read_nic, take_size
 from agent.importing.settings import Settings
 
 MAX_MOUNT_POINTS = 256

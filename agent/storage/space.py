@@ -22,7 +22,7 @@ from agent.core.cancellation import list_descendants, stop_programs
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
-from agent.core.progress import format_bytes
+from agent.core.sizes import format_bytes
 from agent.node import hypervisor
 from agent.storage import mounts, registry, thin
 from agent.storage.model import Rbd

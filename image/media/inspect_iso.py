@@ -11,6 +11,7 @@ import tomlkit
 
 from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
+from agent.core.sizes import format_megabytes
 from agent.core.text_encoding import decode_text
 from image.media.iso_reader import IsoImage, read_iso
 from installer.answers.load import load_answer
@@ -53,7 +54,7 @@ def _run(options: argparse.Namespace) -> int:
 
 def describe_iso(iso: IsoImage, show_secrets: bool) -> Iterator[str]:
     """Yield the lines of the report on an ISO image."""
-    yield f"{iso.path.name}: Slipway {iso.version}, {_format_size(iso.path.stat().st_size)}"
+    yield f"{iso.path.name}: Slipway {iso.version}, {format_megabytes(iso.path.stat().st_size)}"
     cd, usb = _format_firmware(iso.cd), _format_firmware(iso.usb)
     yield f"boots from a CD in {cd}, from a USB drive in {usb}"
     yield ""
@@ -62,7 +63,8 @@ def describe_iso(iso: IsoImage, show_secrets: bool) -> Iterator[str]:
     yield ""
     yield "files:"
     yield from (
-        f"  {_format_size(size):>10}  {name}" for name, size in summarize_sizes(iso.files).items()
+        f"  {format_megabytes(size):>10}  {name}"
+        for name, size in summarize_sizes(iso.files).items()
     )
     yield ""
     yield from _describe_preparation(iso, show_secrets)
@@ -114,10 +116,6 @@ def _describe_answer(content: bytes, name: str, show_secrets: bool) -> Iterator[
     yield f"  answer file{'' if show_secrets else ', with its secrets hidden'}:"
     yield ""
     yield from (f"    {line}".rstrip() for line in text.splitlines())
-
-
-def _format_size(size: int) -> str:
-    return f"{size / 1e6:.1f} MB" if size >= 100_000 else f"{size} bytes"
 
 
 def _format_firmware(firmware: frozenset[str]) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from agent.core.sizes import format_binary_size
 from installer.plan.model import InstallationPlan, PlanAction, PlannedDisk
 
 # The title of each action type, formatted with the action's fields. The titles are also step names
@@ -106,14 +107,3 @@ def _disk_lines(disk: PlannedDisk) -> Iterator[str]:
     for part in disk.partitions:
         size = format_binary_size((part.last_sector - part.first_sector + 1) * sector)
         yield f"    new: {part.device}  {size}  {part.type}"
-
-
-def format_binary_size(size_bytes: int) -> str:
-    """Format a size in binary units with three significant digits, such as "1.82 TiB"."""
-    size = float(size_bytes)
-    for unit in ("B", "KiB", "MiB", "GiB"):
-        if size < 1024:
-            # The format "g" would use an exponent for four digits.
-            return f"{size:.3g} {unit}" if size < 999.5 else f"{size:.0f} {unit}"
-        size /= 1024
-    return f"{size:.3g} TiB"

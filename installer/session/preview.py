@@ -7,12 +7,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from agent.core.errors import SlipwayError
+from agent.core.sizes import format_binary_size
 from agent.network.node.planning.planner import plan_network
 from agent.node.address import web_url
 from installer.answers.problems import KeyValidationProblem
 from installer.answers.schema import Answer
 from installer.inventory.model import Inventory
-from installer.plan.formatting import format_action, format_binary_size, format_installation_plan
+from installer.plan.formatting import format_action, format_installation_plan
 from installer.plan.model import InstallationPlan, PlannedDisk, UnpackImage
 from installer.plan.planner import make_plan
 from installer.plan.storage import plan_storage

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from installer.plan.formatting import format_binary_size
+from agent.core.sizes import format_binary_size
 from installer.plan.model import PlannedDisk
 from installer.plan.storage_actions import Partition
 from installer.ui.i18n import _

@@ -15,8 +15,9 @@ from agent.api.errors import ApiError, invalid
 from agent.api.guest_config import assign_unused_keys, blaming
 from agent.api.lxc.grants import is_bind
 from agent.api.properties import format_properties, parse_flag_property, parse_properties
-from agent.api.sizes import DECIMAL, format_size, parse_allocation, parse_size
+from agent.api.sizes import format_size, parse_allocation, parse_size
 from agent.api.volume_ids import LVM_ALIAS, STORAGE_NAME, format_disk_id, parse_volume_id
+from agent.core.sizes import DECIMAL
 from agent.guest_model.lxc.model import MIN_DISK_BYTES, ROOT_PATH, MountPath
 from agent.guest_model.lxc.query import LOCAL_STORAGE
 from agent.guests.container.model import ContainerDetails, DiskDetails

@@ -9,7 +9,7 @@ from urllib.parse import quote, unquote
 from agent.api.guest_config import parse_integer
 from agent.api.parameters import parse_flag
 from agent.api.qemu.keys import choose, name_choice
-from agent.api.sizes import DECIMAL
+from agent.core.sizes import DECIMAL
 from agent.guest_model.drives import DriveOptions
 
 MEBIBYTE = 1 << 20

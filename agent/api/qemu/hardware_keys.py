@@ -10,8 +10,8 @@ from agent.api.guest_config import parse_integer
 from agent.api.parameters import parse_flag, split_words
 from agent.api.properties import format_properties, parse_properties
 from agent.api.qemu.keys import Facts, Fields, Key, choose, make_flag, make_neutral, name_choice
-from agent.api.sizes import DECIMAL
 from agent.api.volume_ids import STORAGE_NAME, format_disk_id
+from agent.core.sizes import DECIMAL
 from agent.guest_model.devices import SMBIOS_ENTRIES
 from agent.guest_model.hardware_change import PORTABLE_CPU
 from agent.importing.proxmox_vm import CPU_TYPES

@@ -12,7 +12,7 @@ from agent.api.guest_config import parse_integer
 from agent.api.parameters import parse_flag
 from agent.api.properties import format_properties, parse_properties
 from agent.api.qemu.keys import choose
-from agent.api.sizes import DECIMAL
+from agent.core.sizes import DECIMAL
 from agent.guest_model.nics import KILOBYTES_PER_MEGABIT, Nic
 from agent.guests.vm.configuration import VmConfiguration
 from agent.guests.vm.model import NicSettings

@@ -26,11 +26,11 @@ from agent.api.qemu.ineffective import report_copy_format
 from agent.api.qemu.options import VM_PATH, VmOptions, VmParameters
 from agent.api.qemu.query import list_local_disks, read_vm
 from agent.api.routing import route
-from agent.api.sizes import DECIMAL
 from agent.api.steps import Step
 from agent.api.tasks import start_task
 from agent.api.volume_ids import resolve_disk_storage
 from agent.core.caller import Role
+from agent.core.sizes import DECIMAL
 from agent.guest_model.drives import SLOT
 from agent.guests.vm.clones.operations import CloneRequest, TemplateRequest, clone_vm, set_template
 from agent.guests.vm.configuration import VmConfiguration

@@ -25,7 +25,8 @@ from agent.backup.transfer.layout import SEGMENT_BYTES
 from agent.backup.transfer.view import File, View, mount_view
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import ERROR_CHARACTERS, Argument, start_program
-from agent.core.progress import Meter, format_bytes, metering, warn
+from agent.core.progress import Meter, metering, warn
+from agent.core.sizes import format_bytes
 from agent.guest_model.lxc.query import read_metadata
 from agent.guests.container.rootfs import SPARE_ID
 

@@ -14,7 +14,7 @@ from agent.commands.output import (
 from agent.commands.parsers import Subcommands, add_command_group
 from agent.commands.request_options import add_request_options, read_request
 from agent.core.cli_terminal import set_handler
-from agent.core.progress import format_bytes
+from agent.core.sizes import format_bytes
 from agent.guests.container import disks
 from agent.guests.container.model import ContainerRequest
 

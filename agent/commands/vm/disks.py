@@ -14,8 +14,7 @@ from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
-from agent.core.progress import format_bytes
-from agent.core.sizes import parse_size
+from agent.core.sizes import format_bytes, parse_size
 from agent.guest_model.drives import DriveOptions
 from agent.guests.vm.disks import model, operations
 from agent.guests.vm.model import SetRequest, VmQuery

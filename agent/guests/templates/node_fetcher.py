@@ -7,6 +7,7 @@ import time
 
 from agent.core.errors import ErrorCode
 from agent.core.progress import METER_SECONDS, report_output, report_progress
+from agent.core.sizes import format_megabytes
 from agent.guests.templates.applied_sources import select_sources
 from agent.guests.templates.catalogue import TemplateError
 from agent.guests.templates.fetch import TemplateFetcher
@@ -59,8 +60,3 @@ class DownloadReporter:
                 self._due = time.monotonic() + METER_SECONDS
                 received, sizes = zip(*self._bytes.values())
                 report_progress("Downloading", sum(received), sum(sizes) if all(sizes) else 0)
-
-
-def format_megabytes(size: int) -> str:
-    """Format a number of bytes as decimal megabytes."""
-    return f"{size / 1e6:.1f} MB"

@@ -8,7 +8,7 @@ from typing import Any
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
-from agent.core.progress import format_bytes
+from agent.core.sizes import format_bytes
 from agent.node import ceph as node_ceph
 from agent.node.disk import query as disk_query
 from agent.node.disk.devices import wait_for_devices

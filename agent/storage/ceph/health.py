@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, Literal
 
 from agent.cluster.store.registry import CEPH_ERRORS
-from agent.core.progress import format_bytes
+from agent.core.sizes import format_bytes
 from agent.node.ceph import LOW_OSD_BYTES, STORAGE
 from agent.storage.ceph.model import EXTERNAL_MONITOR, CephPool, CephProblem, Members, Monitor, Osd
 from agent.storage.ceph.plan import TWO_NODES, find_irreplaceable_disk

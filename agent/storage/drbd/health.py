@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from agent.core.model import LenientModel
-from agent.core.progress import format_bytes
+from agent.core.sizes import format_bytes
 from agent.storage.drbd.state import DISKLESS, UNCONFIGURED, UP_TO_DATE, CopyState
 
 LINK_HINT = "Start the other node, and check the replication link."

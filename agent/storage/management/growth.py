@@ -14,7 +14,7 @@ from pathlib import Path
 from agent.core.command_plan import Command, command, destructive_command, plan_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
-from agent.core.progress import format_bytes
+from agent.core.sizes import format_bytes
 from agent.node import config
 from agent.node.disk import arrays
 from agent.node.disk.query import disk_path

@@ -24,8 +24,9 @@ from agent.core.field_types import PLAIN_NAME, Host
 from agent.core.lock import file_lock
 from agent.core.node_entries import remove_nodes, select_by_name, select_for_node
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
-from agent.core.progress import format_bytes, report_note, warn
+from agent.core.progress import report_note, warn
 from agent.core.request_fields import Option
+from agent.core.sizes import format_bytes
 from agent.node.storage import MOUNTS, Zfs
 from agent.node.systemd import Systemd
 from agent.runtime.dispatch import router

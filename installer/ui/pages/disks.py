@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
+from agent.core.sizes import format_binary_size
 from installer.inventory.model import Disk, Inventory
 from installer.plan.disk_checks import find_unusable_reason
 from installer.plan.disk_match import disk_matches_name
 from installer.plan.disk_selection import disk_sort_key
-from installer.plan.formatting import format_binary_size
 from installer.plan.storage.layout import stable_disk_path
 from installer.session.defaults import usable_disks
 from installer.ui.disk_diagram import draw_disks

@@ -10,7 +10,7 @@ def test_a_file_at_the_limit_is_read_and_one_more_byte_is_rejected(tmp_path):
     path = tmp_path / "file"
     path.write_bytes(b"x" * 1024)
     assert read_bounded(path, 1024) == b"x" * 1024
-    with pytest.raises(TooLarge, match="larger than 1023 bytes"):
+    with pytest.raises(TooLarge, match="larger than 1023 B"):
         read_bounded(path, 1023)
 
 

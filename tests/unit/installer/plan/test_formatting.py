@@ -6,10 +6,10 @@ from typing import get_args
 
 import pytest
 
+from agent.core.sizes import format_binary_size
 from installer.plan.formatting import (
     ACTION_TITLES,
     format_action,
-    format_binary_size,
     format_installation_plan,
 )
 from installer.plan.model import CopyLog, PlanAction
