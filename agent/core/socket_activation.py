@@ -1,4 +1,8 @@
-"""What a service exchanges with systemd: its listening sockets, and its readiness."""
+"""The listening sockets that systemd passes to a service.
+
+`systemd.daemon.listen_fds` returns none unless systemd has started the calling process itself. The
+thin client, however, hands its command and its files to a worker of the node's service.
+"""
 
 from __future__ import annotations
 
@@ -16,10 +20,3 @@ def take_sockets(unit: str) -> list[socket.socket]:
     if not count:
         raise SlipwayError("systemd passed no listening socket", hint=f"systemctl start {unit}")
     return [socket.socket(fileno=FIRST_DESCRIPTOR + index) for index in range(count)]
-
-
-def report_readiness() -> None:
-    """Tell systemd that a service of the type `notify` has started; see sd_notify(3)."""
-    if address := os.environ.pop("NOTIFY_SOCKET", ""):
-        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
-            manager.sendto(b"READY=1", address.replace("@", "\0", 1))

@@ -17,9 +17,11 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+from systemd import daemon
+
 from agent.core.errors import SlipwayError
 from agent.core.forking import die_when_readable, start_child
-from agent.core.socket_activation import report_readiness, take_sockets
+from agent.core.socket_activation import take_sockets
 from agent.service.command_worker import serve_command
 from agent.service.launcher import thin_client
 from agent.service.preloading import preload
@@ -66,7 +68,7 @@ def run_service(main: Callable[[], int]) -> None:
     server = _start_server(sockets)
     commands = CommandSocket(Path(thin_client.SOCKET), version, main)
     scheduler, signals = Scheduler(RECONCILERS), _listen_for_signals()
-    report_readiness()
+    daemon.notify("READY=1", unset_environment=True)
     try:
         while True:
             sources = (signals, commands.listener, scheduler)

@@ -16,11 +16,12 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from systemd.journal import JournalHandler
+
 from agent.core import hints
 from agent.core.errors import SlipwayError
 from agent.core.forking import start_child
 from agent.core.inotify import PathWatcher
-from agent.core.journal import log_as_unit
 from agent.core.process import run
 from agent.service.reconcile.model import Reconciler
 from agent.service.reconcile.runs import read_difference, run_once
@@ -124,6 +125,13 @@ def _signal_run(pid: int, number: int) -> None:
     for target in (-pid, pid) if pid else ():
         with suppress(ProcessLookupError):
             os.kill(target, number)
+
+
+def log_as_unit(unit: str) -> None:
+    """Send this process's log where `journalctl -u UNIT` finds it. Only root may do that."""
+    name = unit.removesuffix(".service")
+    handler = JournalHandler(OBJECT_SYSTEMD_UNIT=unit, SYSLOG_IDENTIFIER=name)
+    logging.basicConfig(level=logging.INFO, format="%(message)s", handlers=[handler], force=True)
 
 
 def _run(reconciler: Reconciler) -> int:
