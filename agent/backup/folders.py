@@ -15,26 +15,28 @@ from agent.storage.reachability import check_share_answers
 BACKUP_DIR_NAME = "backup"
 
 
-def resolve_backup_target(word: str) -> Path:
+def resolve_backup_target(target: str) -> Path:
     """Return the directory of a backup target: a path or a storage name. Raises SlipwayError."""
-    if word.startswith("/"):
-        check_share_answers(word)
-        check_mounted(Path(word))
-        if not Path(word).is_dir():
+    if target.startswith("/"):
+        check_share_answers(target)
+        check_mounted(Path(target))
+        if not Path(target).is_dir():
             raise SlipwayError(
-                "the backup directory does not exist", where=word, code=ErrorCode.NOT_FOUND
+                "the backup directory does not exist", where=target, code=ErrorCode.NOT_FOUND
             )
-        return Path(word)
-    storage = registry.load().get(word)
-    root = storage.folder(word) if storage else _find_pool_folder(word)
+        return Path(target)
+    storage = registry.load().get(target)
+    root = storage.folder(target) if storage else _find_pool_folder(target)
     if root is None:
         raise SlipwayError(
-            "this storage cannot hold backup files", where=f"storage {word}", code=ErrorCode.INVALID
+            "this storage cannot hold backup files",
+            where=f"storage {target}",
+            code=ErrorCode.INVALID,
         )
     check_share_answers(root)
     if storage and storage.MOUNTED and not root.is_mount():
         raise SlipwayError(
-            "the storage is not mounted", where=f"storage {word}", code=ErrorCode.UNAVAILABLE
+            "the storage is not mounted", where=f"storage {target}", code=ErrorCode.UNAVAILABLE
         )
     check_mounted(root)
     files.check_inside_target(root / BACKUP_DIR_NAME, root)

@@ -88,7 +88,7 @@ class EnrolmentClient:
 
         Raises:
             TransientError: No member handled the request. The message lists their reasons.
-            NoQuorum: A member reported that the cluster has no quorum.
+            ClusterWithoutQuorumError: A member reported that the cluster has no quorum.
             Unknown: A member does not support the request.
             OperatorRequiredError: A member rejected the request permanently.
         """

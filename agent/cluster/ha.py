@@ -29,11 +29,11 @@ log = logging.getLogger(__name__)
 class EnableHaInputs:
     """The inputs for enabling HA.
 
-    `told` is sbd's state. `quorate`, `offline` and `resources` come from Pacemaker; the other
+    `quorate`, `offline` and `resources` come from Pacemaker; the other
     fields come from corosync.conf.
     """
 
-    told: SbdState
+    sbd_state: SbdState
     nodes: int
     quorate: bool
     offline: tuple[str, ...]
@@ -51,7 +51,7 @@ def plan_enable_ha(situation: EnableHaInputs) -> tuple[FencingAction, ...]:
     and TransientError while a member is offline.
     """
     _check_safe(situation)
-    state = situation.told
+    state = situation.sbd_state
     if state.enabled and state.running:
         return () if state.fencing_seconds else ("tell the members",)
     restart.check_can_restart(
@@ -93,7 +93,7 @@ def read_enable_ha_inputs(own: str) -> EnableHaInputs:
     """Read the inputs of `plan_enable_ha`. Raises SlipwayError on a standalone node."""
     state, view = status.read_cluster(own)
     return EnableHaInputs(
-        told=sbd.read_sbd_state(),
+        sbd_state=sbd.read_sbd_state(),
         nodes=state.quorum.nodes,
         quorate=state.quorum.quorate,
         offline=status.list_offline_members(state),

@@ -64,9 +64,11 @@ class ClusterKit(BaseModel):
     @classmethod
     def decode(cls, text: str) -> ClusterKit:
         """Decode a kit, ignoring whitespace. Raises SlipwayError."""
-        word = "".join(text.split())[:MAXIMUM_CHARACTERS]
+        encoded = "".join(text.split())[:MAXIMUM_CHARACTERS]
         try:
-            data = base64.b64decode(word + "=" * (-len(word) % 4), altchars=b"-_", validate=True)
+            data = base64.b64decode(
+                encoded + "=" * (-len(encoded) % 4), altchars=b"-_", validate=True
+            )
             kit = cls.model_validate_json(data)
         except ValueError:
             # The error would show parts of the key.

@@ -94,7 +94,7 @@ def check_issued_for_cluster(given: DeviceCredentials, cluster: str) -> None:
 def redirect_pcs_requests(pcsd: Pcsd, host: str) -> None:
     """Redirect pcs's requests for the server's pcsd to the local enrolment endpoint.
 
-    The member that adds the device or a node needs this. Raises PcsFailed.
+    The member that adds the device or a node needs this. Raises PcsError.
     """
     # The responses are public, but pcs requires a token.
     pcsd.know_host(host, LOOPBACK, pcs.new_token(), ports.ENROLMENT)

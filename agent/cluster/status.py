@@ -117,14 +117,14 @@ def count_votes(
 
 
 def explain_ha_disabled(
-    made: CorosyncConf, view: PacemakerView | None, told: SbdState, watchdog: Watchdog | None
+    made: CorosyncConf, view: PacemakerView | None, sbd_state: SbdState, watchdog: Watchdog | None
 ) -> str:
     """Return why HA is disabled and what to do, in one line; "" if it is enabled."""
-    return str(find_ha_obstacle(made, view, told, watchdog) or "")
+    return str(find_ha_obstacle(made, view, sbd_state, watchdog) or "")
 
 
 def find_ha_obstacle(
-    made: CorosyncConf, view: PacemakerView | None, told: SbdState, watchdog: Watchdog | None
+    made: CorosyncConf, view: PacemakerView | None, sbd_state: SbdState, watchdog: Watchdog | None
 ) -> ProblemWithRemedy | None:
     """Return why HA is disabled, or None if it is enabled."""
     if view is None:
@@ -134,13 +134,13 @@ def find_ha_obstacle(
         )
     if not view.quorate:
         return _no_quorum(made, view)
-    if not told.enabled:
+    if not sbd_state.enabled:
         return ProblemWithRemedy(what="fencing is off", todo=ENABLE)
     if watchdog is None:
         return ProblemWithRemedy(what="this node has no watchdog, so it cannot be fenced")
-    if not told.running:
+    if not sbd_state.running:
         return ProblemWithRemedy(what="fencing is set up and sbd does not run", todo=ENABLE)
-    if not told.fencing_seconds:
+    if not sbd_state.fencing_seconds:
         return ProblemWithRemedy(
             what="the fencing timeout (stonith-watchdog-timeout) is not set", todo=ENABLE
         )
@@ -167,7 +167,7 @@ def _no_quorum(made: CorosyncConf, view: PacemakerView) -> ProblemWithRemedy:
 def build_cluster_state(
     made: CorosyncConf,
     view: PacemakerView | None,
-    told: SbdState,
+    sbd_state: SbdState,
     watchdog: Watchdog | None,
     own: str,
     lost: Mapping[int, tuple[int, ...]] = MappingProxyType({}),
@@ -176,7 +176,7 @@ def build_cluster_state(
 ) -> ClusterState:
     """Build the state from what this node has read. `lost` has the failed links by node id."""
     counted = count_votes(made, view, device_votes=device_votes)
-    off = find_ha_obstacle(made, view, told, watchdog)
+    off = find_ha_obstacle(made, view, sbd_state, watchdog)
     return ClusterState(
         name=made.cluster_name,
         node=own,
@@ -194,11 +194,11 @@ def build_cluster_state(
             device_votes=device_votes,
         ),
         fencing=FencingStatus(
-            running=told.running,
+            running=sbd_state.running,
             watchdog=str(watchdog or ""),
             hardware=watchdog is not None and watchdog.hardware,
-            watchdog_seconds=told.watchdog_seconds,
-            fencing_seconds=told.fencing_seconds,
+            watchdog_seconds=sbd_state.watchdog_seconds,
+            fencing_seconds=sbd_state.fencing_seconds,
         ),
         ha=off is None,
         why_off=str(off or ""),
@@ -263,8 +263,8 @@ def format_cluster_state(state: ClusterState, guests: Sequence[str] = ()) -> str
     if counted.quorate:
         lines.append(f"        {_may_fail(state)}")
     if counted.server:
-        says = "votes" if counted.device_votes else "GIVES NO VOTE"
-        lines.append(f"quorum device: {counted.server} ({counted.device}), {says}")
+        vote = "votes" if counted.device_votes else "GIVES NO VOTE"
+        lines.append(f"quorum device: {counted.server} ({counted.device}), {vote}")
     lines.append(f"fencing: {_fencing(state.fencing)}")
     lines.append("HA: on" if state.ha else f"HA: off, {state.why_off}")
     lines += expiry.format_expiry_dates(state.credentials)

@@ -36,7 +36,7 @@ def parsing_definition(name: str) -> Iterator[None]:
 
 
 def parse(text: str, tag: str) -> Element:
-    """Return the root element, which must have this tag. Raises InvalidDefinition.
+    """Return the root element, which must have this tag. Raises InvalidDefinitionError.
 
     Namespaces are not resolved: "qemu:commandline" is a tag, and "xmlns:qemu" an attribute.
     """

@@ -46,7 +46,7 @@ def get_seed_path(uuid: str) -> Path:
 
 @dataclass(frozen=True)
 class Vm:
-    """A domain's XML, stored or running. The constructor raises `InvalidDefinition` for bad XML."""
+    """A domain's XML, stored or running. Bad XML raises `InvalidDefinitionError`."""
 
     xml: str
 

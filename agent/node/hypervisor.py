@@ -317,10 +317,12 @@ def list_vm_snapshots_and_saved_state(name: str, uri: str = SYSTEM_URI) -> tuple
     """
     with connect(uri) as connection:
         domain = connection.lookupByName(name)
-        said = [f"it has the snapshot {each}" for each in domain.snapshotListNames()]
-        said += [f"it has the checkpoint {each.getName()}" for each in domain.listAllCheckpoints()]
-        said += [SAVED_MEMORY] if domain.hasManagedSaveImage() else []
-        return tuple(said)
+        reasons = [f"it has the snapshot {each}" for each in domain.snapshotListNames()]
+        reasons += [
+            f"it has the checkpoint {each.getName()}" for each in domain.listAllCheckpoints()
+        ]
+        reasons += [SAVED_MEMORY] if domain.hasManagedSaveImage() else []
+        return tuple(reasons)
 
 
 def read_snapshot_definitions(name: str) -> list[str]:

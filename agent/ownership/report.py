@@ -67,11 +67,11 @@ def build_definitions_report(state: DefinitionsState) -> DefinitionsReport:
 
 def format_definitions_report(found: DefinitionsReport) -> list[str]:
     """Format the report, one line per problem."""
-    said = [f"{each}: the copy here is stale, so it does not start here" for each in found.stale]
-    said += [f"{each}: defined here, and belongs to another member" for each in found.elsewhere]
-    said += [f"{each}: belongs to this node and is not defined here" for each in found.missing]
-    said += [
+    lines = [f"{each}: the copy here is stale, so it does not start here" for each in found.stale]
+    lines += [f"{each}: defined here, and belongs to another member" for each in found.elsewhere]
+    lines += [f"{each}: belongs to this node and is not defined here" for each in found.missing]
+    lines += [
         f"{each}: starts on no other member, because the cluster stores at most {LIMITS}"
         for each in found.oversized
     ]
-    return said
+    return lines

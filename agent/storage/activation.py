@@ -70,9 +70,9 @@ def deactivate_unused() -> None:
 def read_unzeroed_offset(storage: SharedGroup, volume: str) -> int | None:
     """Return the start of the space that a resize has not zeroed, if any. Raises SlipwayError."""
     fields = ("--noheadings", "--units", "b", "--nosuffix", "--options", "lv_size,lv_tags")
-    said = run(storage.lvm_argv("lvs", *fields, f"{storage.volume_group}/{volume}")).stdout
-    offsets = [int(each) for each in re.findall(rf"{UNZEROED_TAG}(\d+)", said)]
-    return min((each for each in offsets if each < int(said.split()[0])), default=None)
+    output = run(storage.lvm_argv("lvs", *fields, f"{storage.volume_group}/{volume}")).stdout
+    offsets = [int(each) for each in re.findall(rf"{UNZEROED_TAG}(\d+)", output)]
+    return min((each for each in offsets if each < int(output.split()[0])), default=None)
 
 
 def _check_zeroed(storage: SharedGroup, volume: str) -> None:

@@ -104,8 +104,8 @@ def read_group_sizes(storage: SharedGroup) -> tuple[int, int]:
 
 def has_sessions(storage: SharedLvm) -> bool:
     """Return whether the node has logged in to the target through each of the portals."""
-    said = run(["iscsiadm", "--mode", "session"], check=False).stdout if storage.portals else ""
-    rows = (line.split() for line in said.splitlines())
+    output = run(["iscsiadm", "--mode", "session"], check=False).stdout if storage.portals else ""
+    rows = (line.split() for line in output.splitlines())
     found = {row[2].rpartition(",")[0] for row in rows if row[3:4] == [storage.target]}
     return all(found & _list_endpoints(portal, storage.port) for portal in storage.portals)
 

@@ -94,8 +94,8 @@ def find_unmounted_point(path: Path, table: Path = TABLE) -> Path | None:
 
 def _list_declared_points() -> Iterator[Path]:
     """Yield the mount points in fstab and in the administrator's mount units."""
-    said = run(["findmnt", "--fstab", "--json", "--output", "TARGET"], check=False).stdout
-    words = [row["target"] or "" for row in json.loads(said or "{}").get("filesystems", ())]
+    output = run(["findmnt", "--fstab", "--json", "--output", "TARGET"], check=False).stdout
+    words = [row["target"] or "" for row in json.loads(output or "{}").get("filesystems", ())]
     for unit in filter(Path.is_file, UNIT_DIR.glob("*.mount")):
         words += re.findall(r"(?m)^\s*Where\s*=\s*(.*\S)", unit.read_text(errors="replace"))
     yield from (Path(word) for word in words if word.startswith("/"))

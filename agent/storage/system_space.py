@@ -23,6 +23,6 @@ def has_reservation(dataset: str) -> bool:
 
 def reserve_space(dataset: str) -> None:
     """Set the dataset's reservation, taking at most half of the free space."""
-    said = run(["zfs", "list", "-H", "-p", "-o", "used,available", dataset]).stdout
-    used, available = map(int, said.split())
+    output = run(["zfs", "list", "-H", "-p", "-o", "used,available", dataset]).stdout
+    used, available = map(int, output.split())
     run(["zfs", "set", f"reservation={used + min(RESERVED_BYTES, available // 2)}", dataset])

@@ -39,8 +39,8 @@ def serve_answer(
 
     It returns None if the disks hold a node whose erasure was not confirmed; the machine then boots
     from disk. `hook` is the URL and certificate fingerprint for its reports. A machine may ask
-    again until its installation has started, because a response can get lost. Raises WrongToken,
-    Denied, Waiting, AnswerProblem, match.Ambiguous.
+    again until its installation has started, because a response can get lost. Raises
+    InvalidTokenError, Denied, Waiting, AnswerRenderError, match.Ambiguous.
     """
     token = tokens.check_token(db, bearer, "answer")
     machine = _identify(db, machines.read_machine(db, token.machine), facts)

@@ -63,7 +63,7 @@ def render_answer(
     webhook: Webhook | None,
     bmc: Mapping[str, str] | None = None,
 ) -> RenderedAnswer:
-    """Render the machine's answer file. Allocated numbers stay allocated. Raises AnswerProblem.
+    """Render the machine's answer file. Allocated numbers stay allocated. Raises AnswerRenderError.
 
     `bmc` is the table with which the machine's cluster fences it.
     """
@@ -92,7 +92,7 @@ def render_answer(
     except AnswerError as error:
         raise AnswerRenderError(
             f"the site file gives {machine.name} an answer that is not valid",
-            hint="\n".join(_lines(loaded, matched, error)) or error.hint,
+            hint="\n".join(_format_errors(loaded, matched, error)) or error.hint,
         ) from None
     except SlipwayError as error:
         raise AnswerRenderError(error.message, where=error.where, hint=error.hint) from None
@@ -105,7 +105,9 @@ def validate_rendered_answer(text: bytes, name: str) -> RenderedAnswer:
     return RenderedAnswer(text, answer)
 
 
-def _lines(loaded: LoadedSite, matched: MatchedSiteEntries, error: AnswerError) -> list[str]:
+def _format_errors(
+    loaded: LoadedSite, matched: MatchedSiteEntries, error: AnswerError
+) -> list[str]:
     """Format an answer's errors with their positions in the site file."""
     tree = layers.merge_layers(list_applicable_answer_tables(loaded, matched))
     return loaded.document.lines(tuple(layers.map_problems_to_site_keys(error.problems, tree, ())))
@@ -119,7 +121,7 @@ def render_unvalidated_answer(
     facts: MachineFacts,
 ) -> dict[str, Any]:
     """Render the site file's tables for a machine, unvalidated. Raises TemplateProblem,
-    NotANode.
+    NotAClusterNodeError.
     """
     tree = layers.merge_layers(list_applicable_answer_tables(loaded, matched))
     fqdn, values = _bind_values(db, loaded, matched, machine, facts, tree)
@@ -209,7 +211,7 @@ def record_served_answer(
     rendered: RenderedAnswer,
     client: str,
 ) -> None:
-    """Record a served answer. Raises AnswerProblem if another machine has its name or address."""
+    """Record a served answer. Raises AnswerRenderError if its name or address is taken."""
     table = matched.machine.name if matched.machine else None
     fqdn = rendered.answer.global_.fqdn
     name = fqdn if isinstance(fqdn, str) else None

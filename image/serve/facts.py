@@ -72,7 +72,7 @@ def _disks_with_nodes(identity: Mapping[str, Any] | None) -> Iterator[Mapping[st
 
 
 def parse_boot_query(query: Mapping[str, str]) -> MachineFacts:
-    """Parse a boot loader's query. Raises BadFacts if it has no MAC address."""
+    """Parse a boot loader's query. Raises InvalidFactsError if it has no MAC address."""
     return MachineFacts(
         (_mac(query.get("mac", "")),),
         clean_serial(query.get("serial")),
@@ -81,7 +81,7 @@ def parse_boot_query(query: Mapping[str, str]) -> MachineFacts:
 
 
 def parse_installer_host_facts(identity: object) -> MachineFacts:
-    """Parse the identity that an installer posted. Raises BadFacts if it is malformed."""
+    """Parse the identity that an installer posted. Raises InvalidFactsError if it is malformed."""
     if not isinstance(identity, dict):
         raise InvalidFactsError("the identity is not a JSON object")
     nics = identity.get("network_interfaces")

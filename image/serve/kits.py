@@ -131,8 +131,8 @@ def _must_replace(db: sqlite3.Connection, group: Group, node: str, choice: KitCh
         return False
     part = parts.get(node) or next(iter(parts.values()))
     expired = _expires_within(part, EXPIRY_WARNING_PERIOD)
-    if word := tomllib.loads(part)["cluster"].get("kit"):
-        kit = ClusterKit.decode(word)
+    if kit_text := tomllib.loads(part)["cluster"].get("kit"):
+        kit = ClusterKit.decode(kit_text)
         outdated = kit.nodes != group.addresses or choice != KitChoice("", kit.ha)
         return (expired or outdated) and not _is_any_installed(db, group, parts.keys() - {node})
     first = {x for x, text in parts.items() if "authority" in tomllib.loads(text)["cluster"]}

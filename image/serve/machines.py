@@ -119,7 +119,7 @@ def format_node_count(count: int) -> str:
 
 
 def read_machine(db: sqlite3.Connection, number: int) -> Machine:
-    """One machine. Raises NoMachine."""
+    """One machine. Raises MachineNotFoundError."""
     row = db.execute(f"{COLUMNS} WHERE id = ?", (number,)).fetchone()
     if row is None:
         raise MachineNotFoundError("there is no such machine")

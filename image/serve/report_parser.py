@@ -61,7 +61,7 @@ class MachineReport:
 
 
 def parse_report(document: object) -> MachineReport:
-    """Parse one report. Raises BadNews."""
+    """Parse one report. Raises InvalidReportError."""
     if not isinstance(document, dict):
         raise InvalidReportError("a report is a JSON object")
     if "phase" in document:

@@ -26,7 +26,7 @@ ALL_LOGS_BYTES = 1 << 30
 
 
 def parse_reports(body: bytes) -> list[MachineReport]:
-    """Parse a request body with one JSON document, or one on each line. Raises BadNews."""
+    """Parse a body with one JSON document, or one on each line. Raises InvalidReportError."""
     try:
         documents = _documents(body.decode())
     except ValueError:
@@ -49,7 +49,7 @@ def apply_reports(
     all_news: Sequence[MachineReport],
     clusters: Mapping[str, str] = MappingProxyType({}),
 ) -> None:
-    """Record the reports. Those of an earlier attempt do not change the state. Raises WrongToken.
+    """Record the reports. Those of an earlier attempt change no state. Raises InvalidTokenError.
 
     `clusters` maps the site's group names to cluster names.
     """
@@ -95,7 +95,7 @@ def _apply(db: sqlite3.Connection, machine: Machine, item: MachineReport) -> Non
 
 
 def add_log(db: sqlite3.Connection, bearer: str, source: str, text: str) -> None:
-    """Keep a log that a machine uploads. Raises WrongToken, Denied."""
+    """Keep a log that a machine uploads. Raises InvalidTokenError, Denied."""
     machine = machines.read_machine(db, tokens.check_token(db, bearer, "events").machine)
     if not machines.was_approved(db, machine):
         raise RequestDeniedError(

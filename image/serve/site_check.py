@@ -94,7 +94,7 @@ def _try(
         problems = (x for x in error.problems if trial.whole or not x.is_omission)
         yield from map_problems_to_site_keys(problems, tree, trial.path or ("answer",))
     except SlipwayError as error:
-        # Only the names and addresses of real nodes have to be those of their cluster.
+        # A trial with an invented machine has no name or address that its cluster knows.
         if trial.whole or not isinstance(error, NotAClusterNodeError | KitAddressError):
             yield KeyValidationProblem(trial.path, error.message)
 

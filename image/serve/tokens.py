@@ -50,7 +50,7 @@ def issue_token(db: sqlite3.Connection, machine: Machine, kind: Kind) -> str:
 
 
 def check_token(db: sqlite3.Connection, token: str, kind: Kind) -> Token:
-    """Look up and validate a token. Raises WrongToken."""
+    """Look up and validate a token. Raises InvalidTokenError."""
     row = db.execute(
         "SELECT digest, machine, attempt, used_at, made_at, closed FROM tokens "
         "WHERE digest = ? AND kind = ?",

@@ -77,7 +77,7 @@ async def read_body(request: Request, limit_bytes: int) -> bytes:
 
 
 def read_bearer_token(request: Request) -> str:
-    """The bearer token. Raises WrongToken without one."""
+    """The bearer token. Raises InvalidTokenError without one."""
     found = BEARER.fullmatch(request.headers.get("authorization", ""))
     if not found:
         raise InvalidTokenError("there is no bearer token", hint="Authorization: Bearer TOKEN")

@@ -36,7 +36,7 @@ def poll_until_ready(node: InstalledNode, machine: QemuVm) -> dict[str, float]:
     """Poll over SSH until the node is ready, and return the seconds since power-on by milestone.
 
     Raises:
-        LabError: The agent has stopped trying, or the timeout has expired.
+        EmulationError: The agent has stopped trying, or the timeout has expired.
     """
 
     def is_ready() -> bool | None:

@@ -210,7 +210,7 @@ class EmulatedMember:
         return wait_until(attempt, limit * slowness, what, where=self.name, interval=interval)
 
     def wait_for_reset(self) -> None:
-        """Wait until the watchdog resets the isolated node. Raises LabError."""
+        """Wait until the watchdog resets the isolated node. Raises EmulationError."""
         self.machine.qmp.wait_event("WATCHDOG", RESET_TIMEOUT * self.installed.spec.slowness)
 
 
@@ -245,7 +245,7 @@ def install_and_boot_fleet(
     """Install servers in parallel, boot them from disk, and yield them once all are ready.
 
     Their `seconds` are host time since power-on. VMs without `outlive` are powered off at the end
-    of the block. Raises LabError.
+    of the block. Raises EmulationError.
     """
     dilation = create_slowed_vm_clock(accelerator, DILATION_FACTOR)
     with ExitStack() as running, ThreadPoolExecutor(len(specs)) as pool:

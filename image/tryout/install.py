@@ -121,7 +121,7 @@ def wait_for_milestones(
     """Wait for each milestone in turn, and return its seconds since power-on by name.
 
     Args:
-        failed: A pattern for console lines that mean failure; such a line raises LabError.
+        failed: A pattern for console lines that mean failure; such a line raises EmulationError.
         patience: The factor for all timeouts, for a VM with time dilation.
     """
     seconds = {}

@@ -54,7 +54,7 @@ class QemuVm:
             on_line: Called with each console line.
 
         Raises:
-            LabError: QEMU does not start.
+            EmulationError: QEMU does not start.
         """
         self.spec = spec
         self.paths = VmPaths(home, logs, Path(tempfile.mkdtemp(prefix="lab-")))
@@ -108,7 +108,7 @@ class QemuVm:
         """Wait until the VM reboots. `limit` is in seconds of VM time.
 
         Raises:
-            LabError: The VM powered off instead, or the timeout expired.
+            EmulationError: The VM powered off instead, or the timeout expired.
         """
         limit *= self.spec.slowness
         if not self.spec.stop_at_reboot:
@@ -162,7 +162,7 @@ class QemuVm:
         """Pause the VM and save its state, without the disks, for a spec's `incoming`.
 
         Raises:
-            LabError: Saving failed or timed out.
+            EmulationError: Saving failed or timed out.
         """
         self.qmp.execute("stop")
         self.qmp.execute("migrate", uri=f"file:{path}")

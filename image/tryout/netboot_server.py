@@ -36,7 +36,7 @@ def run_netboot_server(folder: Path, site: str) -> Iterator[Path]:
     """Serve the given site file for the duration of the block, and yield the path of the log.
 
     Raises:
-        LabError: The server exits or does not become healthy.
+        EmulationError: The server exits or does not become healthy.
     """
     folder.mkdir(parents=True)
     (folder / "site.toml").write_text(site)

@@ -40,7 +40,7 @@ class QmpClient:
         """Run a command and return its result. Write "_" for "-" in argument names.
 
         Raises:
-            LabError: QEMU reports an error, or does not respond in time.
+            EmulationError: QEMU reports an error, or does not respond in time.
         """
         named = {name.replace("_", "-"): value for name, value in arguments.items()}
         self._socket.sendall(json.dumps({"execute": command, "arguments": named}).encode() + b"\n")
@@ -53,7 +53,7 @@ class QmpClient:
             self._events.append(message)
 
     def monitor(self, line: str) -> None:
-        """Run a human monitor command that is silent on success; any output raises LabError."""
+        """Run a human monitor command that is silent on success; output raises EmulationError."""
         if output := str(self.execute("human-monitor-command", command_line=line)).strip():
             raise EmulationError(f"{line}: {output}", where=self._where)
 

@@ -85,7 +85,7 @@ class SerialConsole:
         Args:
             limit: The timeout in seconds, after which LabTimeout is raised.
             what: Describes the expected text in error messages.
-            unless: A pattern that means failure; a match raises LabError.
+            unless: A pattern that means failure; a match raises EmulationError.
         """
         wanted = re.compile(pattern)
         unwanted = re.compile(unless) if unless else None

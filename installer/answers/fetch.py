@@ -43,7 +43,7 @@ def fetch_answer(
     """Request the answer file for the host that `identity` describes.
 
     Transient failures are retried, and each is passed to `report`. Raises SourceError or
-    StartFromDisk.
+    BootFromDiskRequested.
     """
 
     def retrying(reason: TransientHttpError, wait: float) -> None:

@@ -135,7 +135,7 @@ def find_answer(
     Raises:
         SourceError: A location names an answer file but does not provide it.
         AnswerError: The first file found is invalid.
-        StartFromDisk: The answer server tells this host to boot from its disk.
+        BootFromDiskRequested: The answer server tells this host to boot from its disk.
     """
     command_line = surroundings.command_line.read_text(errors="replace")
     search = _Search(parse_answer_parameters(command_line), report, surroundings)

@@ -81,11 +81,11 @@ def retry_request(
     """Call `ask` until it returns a result.
 
     Args:
-        ask: Raises TryAgain to request a retry. Other exceptions propagate.
+        ask: Raises TransientHttpError to request a retry. Other exceptions propagate.
         retrying: Called with the reason and the delay in seconds before each retry.
 
     Raises:
-        WebError: The total timeout has expired.
+        HttpError: The total timeout has expired.
     """
     end = patience.monotonic() + patience.total
 
@@ -134,7 +134,7 @@ def send_request(
 ) -> HttpResponse:
     """Send one request and read the reply, at most one byte more than the limit.
 
-    document: sent as JSON. Redirects are not followed. Raises TryAgain, WebError.
+    document: sent as JSON. Redirects are not followed. Raises TransientHttpError, HttpError.
     """
     bearer = server.token.get_secret_value() if server.token else ""
     authorization = {"Authorization": f"Bearer {bearer}"} if bearer else {}
@@ -177,7 +177,7 @@ def _read(response: requests.Response, limit_bytes: int) -> bytes:
 def check_status(
     reply: HttpResponse, server: HttpEndpoint, success: Container[int] = SUCCESS_STATUSES
 ) -> None:
-    """Raise TryAgain for a transient error status, and WebError for any other failure."""
+    """Raise TransientHttpError for a transient error status, and HttpError for other failures."""
     status = reply.status
     if status in success:
         return

@@ -190,7 +190,7 @@ def _dynamic_interfaces(network: NetworkPlan) -> set[str]:
 
 
 def _check_links(places: tuple[str, ...], network: NetworkPlan) -> None:
-    """Raise ClusterError unless each cluster link has a static address or may get one by DHCP."""
+    """Raise ClusterPlanError unless each cluster link has a static address or may use DHCP."""
     static = _static_addresses(network)
     known = [str(interface) for link in static.values() for interface in link]
     for place in places:

@@ -62,10 +62,10 @@ def format_action(action: PlanAction) -> str:
 
 def format_installation_plan(plan: InstallationPlan) -> str:
     """Format the whole plan. The disks come first, because their data is at risk."""
-    return "\n".join(_lines(plan)) + "\n"
+    return "\n".join(_format_plan_lines(plan)) + "\n"
 
 
-def _lines(plan: InstallationPlan) -> Iterator[str]:
+def _format_plan_lines(plan: InstallationPlan) -> Iterator[str]:
     yield f"Plan for {plan.fqdn}"
     yield from (f"  {line}" for line in plan.summary.splitlines())
     yield from (f"  warning: {warning}" for warning in plan.warnings)

@@ -183,7 +183,7 @@ def _first_line(path: Path) -> str:
 def _pretty_name(place: Path) -> str:
     # /etc/os-release is often an absolute symlink, which would resolve in the live system.
     for name in ("usr/lib/os-release", "etc/os-release"):
-        lines = _lines(place / name)
+        lines = _read_lines(place / name)
         for line in lines:
             key, _equals, value = line.partition("=")
             if key == "PRETTY_NAME":
@@ -191,7 +191,7 @@ def _pretty_name(place: Path) -> str:
     return "?"
 
 
-def _lines(path: Path) -> list[str]:
+def _read_lines(path: Path) -> list[str]:
     try:
         return path.read_text(errors="replace").splitlines()
     except OSError:

@@ -56,13 +56,13 @@ class Node:
         self.commands += 1
         self.accidents += ended.happened
         accident = how if ended.happened else "no accident"
-        self.log.append(f"{' '.join(words)}  [{accident}: {ended.status}]\n{ended.said}")
+        self.log.append(f"{' '.join(words)}  [{accident}: {ended.status}]\n{ended.output}")
         return ended.status == 0
 
     def surely(self, *words: str) -> None:
         """Run a command that must end well."""
         ended = self.run(words, None)
-        assert ended.status == 0, ended.said
+        assert ended.status == 0, ended.output
 
     def run(self, words: Sequence[str], accident: Accident | None) -> Ended:
         return slipway(words, accident)

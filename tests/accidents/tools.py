@@ -71,19 +71,19 @@ class Programs:
 
 @dataclass(frozen=True)
 class Ended:
-    """How a command ended. cut: with the power; happened: the accident; said: what it printed."""
+    """How a command ended. cut: with the power; happened: the accident; output: what it printed."""
 
     status: int
     cut: bool
     happened: bool
-    said: str
+    output: str
 
 
 def slipway(words: Iterable[str], accident: Accident | None = None) -> Ended:
     """Run a command of `slipway`. Raises AssertionError when it ends with a traceback."""
     with TemporaryDirectory() as folder, mmap(-1, 1) as happened:
-        said = Path(folder, "said")
-        said.touch()
+        output = Path(folder, "output")
+        output.touch()
         child = os.fork()
         if child == 0:
             # The fault is injected into this process, so a task must not get its own unit.
@@ -92,17 +92,17 @@ def slipway(words: Iterable[str], accident: Accident | None = None) -> Ended:
                 process.execute = Programs(
                     accident, happened, partial(os.kill, os.getpid(), SIGKILL)
                 )
-            _run(tuple(words), said)
+            _run(tuple(words), output)
         _, status = os.waitpid(child, 0)
-        ended = Ended(status, os.WIFSIGNALED(status), happened[0] == 1, said.read_text())
-    assert ended.cut or os.WEXITSTATUS(status) in (0, 1), ended.said
+        ended = Ended(status, os.WIFSIGNALED(status), happened[0] == 1, output.read_text())
+    assert ended.cut or os.WEXITSTATUS(status) in (0, 1), ended.output
     return ended
 
 
-def _run(words: tuple[str, ...], said: Path) -> None:
+def _run(words: tuple[str, ...], output: Path) -> None:
     status = 3
     try:
-        with said.open("w", buffering=1) as sys.stdout:
+        with output.open("w", buffering=1) as sys.stdout:
             sys.stderr = sys.stdout
             try:
                 status = main(words)

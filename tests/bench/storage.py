@@ -26,8 +26,8 @@ def measure_bare(node: Node, load: Load) -> float:
     """Return the writes per second of `rbd bench`, each of which waits for all copies."""
     sizes = (f"--io-size={load.size}", f"--io-total={load.size * load.count}")
     argv = ["rbd", "bench", "--rbd-cache=false", "--io-type=write", f"--io-threads={load.depth}"]
-    said = node.run([*argv, *sizes, f"{POOL}/bare"]).stdout
-    return float(re.findall(r"ops/sec:\s+([\d.]+)", said)[-1])
+    output = node.run([*argv, *sizes, f"{POOL}/bare"]).stdout
+    return float(re.findall(r"ops/sec:\s+([\d.]+)", output)[-1])
 
 
 def read_memory(node: Node, daemon: str) -> str:

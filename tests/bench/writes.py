@@ -33,7 +33,7 @@ def measure(run, target: str, load: Load) -> float:
     sizes = ("-s", str(load.size), "-c", str(load.count), "-d", str(load.depth))
     pattern = str(load.size // KIB % 251)
     argv = ["qemu-img", "bench", "-w", "-f", "raw", "-t", "none", f"--pattern={pattern}"]
-    said = run([*argv, *sizes, f"--flush-interval={load.flush_interval}", target]).stdout
+    output = run([*argv, *sizes, f"--flush-interval={load.flush_interval}", target]).stdout
     check = f"read -P {pattern} {load.size * (load.count - 1)} {load.size}"
     run(["qemu-io", "-r", "-f", "raw", "-c", check, target])
-    return load.count / float(re.findall(r"completed in ([\d.]+) seconds", said)[0])
+    return load.count / float(re.findall(r"completed in ([\d.]+) seconds", output)[0])

@@ -231,7 +231,9 @@ class Cockpit:
         entries = get_log("browser")
         severe = [entry["message"] for entry in entries if entry["level"] == "SEVERE"]
         return [
-            said for said in severe if not any(part in said for part in (*OF_COCKPIT, OF_NOVNC))
+            message
+            for message in severe
+            if not any(part in message for part in (*OF_COCKPIT, OF_NOVNC))
         ]
 
 

@@ -42,8 +42,8 @@ def quorum_kept(member: Node) -> Iterator[None]:
     def look() -> None:
         nonlocal looks
         looks += 1
-        if (said := why_not_quorate(member)) is not None:
-            lost.append(said)
+        if (reason := why_not_quorate(member)) is not None:
+            lost.append(reason)
 
     with repeated(look, 0.5):
         yield

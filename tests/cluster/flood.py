@@ -21,11 +21,11 @@ async def ask(host: str, source: str, request: bytes, context: ssl.SSLContext) -
                 host, 2226, ssl=context, local_addr=(source, 0)
             )
             writer.write(request)
-            said = (await reader.read()).decode()
+            output = (await reader.read()).decode()
             writer.close()
     except (OSError, TimeoutError, ssl.SSLError):
         return 0, ""
-    head, _, body = said.partition("\r\n\r\n")
+    head, _, body = output.partition("\r\n\r\n")
     return int(head.split()[1]) if head else 0, body
 
 

@@ -171,8 +171,8 @@ def leader(member: Node) -> str:
 
 def why_not_quorate(member: Node) -> str | None:
     """None when a member has quorum now, else what it says."""
-    said = member.run(["corosync-quorumtool", "-s"], check=False)
-    return None if said.status == 0 else said.stdout + said.stderr
+    output = member.run(["corosync-quorumtool", "-s"], check=False)
+    return None if output.status == 0 else output.stdout + output.stderr
 
 
 @contextmanager

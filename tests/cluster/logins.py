@@ -82,7 +82,7 @@ def cockpit(node: Node, user: str, password: str, code: str = "") -> bool:
         answer = session.get(url, auth=(user, password), timeout=120)
         asked = answer.headers.get("WWW-Authenticate", "").split()
         if answer.status_code == 401 and asked[:1] == ["X-Conversation"]:
-            said = base64.b64encode(code.encode()).decode()
-            again = {"Authorization": f"X-Conversation {asked[1]} {said}"}
+            encoded = base64.b64encode(code.encode()).decode()
+            again = {"Authorization": f"X-Conversation {asked[1]} {encoded}"}
             answer = session.get(url, headers=again, timeout=120)
     return answer.status_code == 200

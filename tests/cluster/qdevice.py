@@ -49,8 +49,8 @@ def certificates(server: Node) -> str:
 
 
 def device_votes(node: Node) -> bool | None:
-    said = node.run(["corosync-quorumtool", "-s"], check=False).stdout
-    return parse_device_vote(said) or None
+    output = node.run(["corosync-quorumtool", "-s"], check=False).stdout
+    return parse_device_vote(output) or None
 
 
 def wait_for_vote(node: Node) -> None:

@@ -27,8 +27,8 @@ def qemu_io(volume, *commands):
     run_plan(volume.plan_open())
     image, words = volume.image, [word for each in commands for word in ("-c", each)]
     options = (*image.options, "-f", image.format, "--discard=unmap", *words)
-    said = run(["qemu-io", *options, image.location]).stdout
-    assert "failed" not in said, said
+    output = run(["qemu-io", *options, image.location]).stdout
+    assert "failed" not in output, output
 
 
 class Blocks:

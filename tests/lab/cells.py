@@ -154,8 +154,8 @@ def a_new_disk_takes_over(cell: Cell) -> None:
             if uefi:
                 node.ssh.run(["mount", "-o", "remount,ro", EFI_VARIABLES])
             replaced = ["slipway", "disk", "replace", old, NEW_DEVICE]
-            said = node.ssh.run(replaced, limit=COPY_LIMIT).stdout
-            assert ("the firmware took no boot entry" in said) is uefi
+            output = node.ssh.run(replaced, limit=COPY_LIMIT).stdout
+            assert ("the firmware took no boot entry" in output) is uefi
             assert_healthy(node)
             power_off(node, machine)
         alone = replace(node.spec, disks=node.spec.disks[-1:], extra=WITHOUT_EFI_SHELL)

@@ -69,8 +69,8 @@ def test_a_container_comes_back_from_a_backup(host: Host, saved: Containers) -> 
     with host.timed("container: restore"):
         host.run("slipway", "backup", "restore", "saved", "--from", PLACE, limit=600)
     saved.slipway("start", "saved")
-    said = saved.inside("saved", "stat", "-c", "%u:%g", "/root/word").stdout.strip()
-    assert said == "7:8"
+    output = saved.inside("saved", "stat", "-c", "%u:%g", "/root/word").stdout.strip()
+    assert output == "7:8"
     assert saved.inside("saved", "cat", "/root/word").stdout == "saved"
     assert saved.inside("saved", "cat", "/root/number").stdout == "2"
     assert "cap_net_raw=ep [rootid=1000000000]" in host.run("getcap", "-n", able(host))

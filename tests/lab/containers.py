@@ -45,8 +45,8 @@ class Containers:
 
     def named(self, name: str) -> dict[str, Any]:
         """What `list` says about a container."""
-        said = self.slipway("list", "--json").stdout
-        found: dict[str, Any] = next(row for row in json.loads(said) if row["name"] == name)
+        output = self.slipway("list", "--json").stdout
+        found: dict[str, Any] = next(row for row in json.loads(output) if row["name"] == name)
         return found
 
     def wait_for_address(self, name: str) -> str:
@@ -54,8 +54,8 @@ class Containers:
         asked = ("lxc-info", "--name", name, "--ips", "--no-humanize")
 
         def attempt() -> str | None:
-            said = self.ssh.run(asked, check=False).stdout.split()
-            return next((address for address in said if "." in address), None)
+            output = self.ssh.run(asked, check=False).stdout.split()
+            return next((address for address in output if "." in address), None)
 
         limit = ADDRESS_LIMIT * self.ssh.patience
         address = wait_until(attempt, limit, "an IPv4 address", where=name, interval=2)

@@ -44,7 +44,7 @@ class MemoryWatch:
         self._thread.start()
 
     def lowest_mib(self) -> int:
-        """The least that programs could have had so far. Raises LabError when nothing is known."""
+        """The least memory that was available so far. Raises EmulationError if it is unknown."""
         if self._lowest is None:
             raise EmulationError("the machine never told how much memory it has left")
         return self._lowest // MIB
@@ -60,11 +60,11 @@ class MemoryWatch:
         self._qmp.execute("qom-set", path=BALLOON, **polling)
         while not self._stop.wait(INTERVAL_SECONDS):
             try:
-                told = self._qmp.execute("qom-get", path=BALLOON, property="guest-stats")
+                reported = self._qmp.execute("qom-get", path=BALLOON, property="guest-stats")
             except (EmulationError, OSError):
                 # The machine was switched off.
                 return
-            available = told["stats"]["stat-available-memory"]
+            available = reported["stats"]["stat-available-memory"]
             # QEMU has 2^64 - 1 for what a guest did not tell.
-            if told["last-update"] and 0 < available < 1 << 63:
+            if reported["last-update"] and 0 < available < 1 << 63:
                 self._lowest = min(available, self._lowest or available)

@@ -31,7 +31,7 @@ class Instant:
     writes: int = 0
 
     def wait(self, machine: QemuVm) -> None:
-        """Until an installer that is about to start has come so far. Raises LabError."""
+        """Until an installer that is about to start has come so far. Raises EmulationError."""
         passed = [each.name for each in INSTALLER_MILESTONES].index(self.milestone) + 1
         slowness, name = machine.spec.slowness, machine.spec.name
         wait_for_milestones(

@@ -59,7 +59,7 @@ class Rack:
         """Wait until the machine is installed, restarts, and is ready.
 
         files: what it fetches until it is installed; before: bytes that earlier tries have fetched.
-        Raises LabError when its disk starts instead.
+        Raises EmulationError when its disk starts instead.
         """
         serial = self.machine.serial
         started = rf"{FAILURE_PATTERN}|{AGENT_MILESTONES[0].line}"

@@ -32,7 +32,7 @@ def dhcp_server(folder: Path) -> Iterator[None]:
         f"--dhcp-leasefile={folder / 'leases'}",
     ]
     folder.mkdir(parents=True, exist_ok=True)
-    with namespace() as holder, (folder / "dhcp.log").open("wb") as said:
+    with namespace() as holder, (folder / "dhcp.log").open("wb") as output:
         peer = ("peer", "name", "dhcp1", "netns", str(holder))
         run(["ip", "link", "add", "dhcp0", "master", BRIDGE, "type", "veth", *peer])
         run(["ip", "link", "set", "dhcp0", "up"])
@@ -41,8 +41,8 @@ def dhcp_server(folder: Path) -> Iterator[None]:
         process = subprocess.Popen(
             [*enter(holder), "setpriv", "--pdeathsig", "KILL", "--", *arguments],
             stdin=subprocess.DEVNULL,
-            stdout=said,
-            stderr=said,
+            stdout=output,
+            stderr=output,
         )
         try:
             yield

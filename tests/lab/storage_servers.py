@@ -294,12 +294,12 @@ def _running(
     argv: Sequence[str | Path], log: Path, port: int = 0, address: str = LOOPBACK
 ) -> Iterator[None]:
     """A server, until the context ends. port: that it must answer at first, if any."""
-    with log.open("wb") as said:
+    with log.open("wb") as output:
         process = subprocess.Popen(
             ["setpriv", "--pdeathsig", "KILL", "--", *argv],
             stdin=subprocess.DEVNULL,
-            stdout=said,
-            stderr=said,
+            stdout=output,
+            stderr=output,
         )
     try:
         if port:

@@ -11,7 +11,7 @@ from image.tryout.ssh import SshLogin
 def shares(ssh: SshLogin, lost: str, resource: str, moment: float) -> dict[str, float]:
     """The seconds of each part, from the journal of the node that took the guest over.
 
-    moment: of the loss, by that node's clock, in seconds since 1970. Raises LabError.
+    moment: of the loss, by that node's clock, in seconds since 1970. Raises EmulationError.
     """
     argv = ["journalctl", "--output=short-unix", "--no-pager", f"--since=@{int(moment)}"]
     return parse(ssh.output(*argv, "-u", "corosync", "-u", "pacemaker"), lost, resource, moment)

@@ -37,7 +37,7 @@ class Cells:
     def get(self, layout: str, firmware: FirmwareName) -> Cell:
         """The cell; its seconds are in out/lab/layout-<cell>/seconds.json.
 
-        Raises LabError at once when its installation has failed before.
+        Raises EmulationError at once when its installation has failed before.
         """
         name = f"layout-{layout}-{firmware}"
         if self.last is None or self.last.logs.name != name:

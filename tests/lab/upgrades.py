@@ -29,12 +29,12 @@ def upgrade(node: RunningNode, *words: str) -> tuple[str, str]:
     def over() -> tuple[str, str] | None:
         # `slipway upgrade status` would take much of its processor. It may restart meanwhile.
         try:
-            said = node.ssh.run(
+            output = node.ssh.run(
                 ["sh", "-c", f"cat {OWN.folder}/{PROGRESS.prefix}*"], check=False, limit=15
             )
         except CommandTimeout:
             return None
-        now = UpgradeProgress.model_validate_json(said.stdout or "{}")
+        now = UpgradeProgress.model_validate_json(output.stdout or "{}")
         return (now.step, now.why) if now.step in ("done", "failed") else None
 
     node.ssh.run(["slipway", "upgrade", *words], limit=COMMAND_LIMIT)

@@ -99,9 +99,9 @@ class Wire:
             return (segment.data or None) if segment else None
 
         opened = self._ask(send(NEXT - 1, 0, SYN), accepted, f"a connection to {where}")
-        said = self._ask(send(NEXT, opened.sequence + 1, ACK), spoken, f"a greeting from {where}")
+        reply = self._ask(send(NEXT, opened.sequence + 1, ACK), spoken, f"a greeting from {where}")
         self._socket.send(send(NEXT, 0, RST))
-        return said
+        return reply
 
     def _ask[T](self, frame: bytes, read: Callable[[bytes], T | None], what: str) -> T:
         """Send a frame, again and again, until `read` finds something in a frame that comes.
@@ -117,12 +117,12 @@ class Wire:
             while (left := end - time.monotonic()) > 0:
                 self._socket.settimeout(left)
                 try:
-                    heard = self._socket.recv(65536)
+                    received = self._socket.recv(65536)
                 except TimeoutError:
                     return None
-                if frames.solicits(heard, ADDRESS):
-                    self._socket.send(frames.neighbor_advertisement(MAC, ADDRESS, heard))
-                elif (found := read(heard)) is not None:
+                if frames.solicits(received, ADDRESS):
+                    self._socket.send(frames.neighbor_advertisement(MAC, ADDRESS, received))
+                elif (found := read(received)) is not None:
                     return found
             return None
 

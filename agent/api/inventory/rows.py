@@ -135,13 +135,13 @@ def format_node_status(host: HostUsage) -> Row:
 def format_storage(node: str, storage: StorageSummary) -> Row:
     """Return a node's storage as the cluster lists it."""
     space = storage.space if storage.active else None
-    word, content, shared = describe_kind(storage.name, storage.kind)
+    api_type, content, shared = describe_kind(storage.name, storage.kind)
     return {
         "id": f"storage/{node}/{storage.name}",
         "type": "storage",
         "node": node,
         "storage": storage.name,
-        "plugintype": word,
+        "plugintype": api_type,
         "content": ",".join(content),
         "shared": int(shared),
         "status": "available" if space else "unknown",

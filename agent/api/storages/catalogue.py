@@ -96,9 +96,13 @@ class ListedStorage:
 def describe_kind(name: str, kind: str) -> tuple[str, tuple[str, ...], bool]:
     """Return a storage's type and contents, and whether it is shared. `kind` may be libvirt's."""
     own = POOL_KINDS.get(kind, kind)
-    word, content = TYPES.get(own, (kind, ("images",)))
+    api_type, content = TYPES.get(own, (kind, ("images",)))
     templates = ("vztmpl",) if name == DEFAULT_STORAGE else ()
-    return word, (*content, *templates), kind in KINDS and issubclass(KINDS[kind], RemoteStorage)
+    return (
+        api_type,
+        (*content, *templates),
+        kind in KINDS and issubclass(KINDS[kind], RemoteStorage),
+    )
 
 
 def list_storages(node: str = "") -> list[ListedStorage]:
@@ -136,7 +140,7 @@ def _read_storages(node: str) -> tuple[list[ListedStorage], bool]:
 
 
 def _describe(settings: StorageSettings, texts: OptionTexts) -> ListedStorage:
-    word, content, shared = describe_kind(settings.name, settings.kind)
+    api_type, content, shared = describe_kind(settings.name, settings.kind)
     chosen = tuple(texts.get("content", "").split(","))
     content = chosen if set(chosen) <= set(content) else content
-    return ListedStorage(settings.name, word, content, shared, settings, texts)
+    return ListedStorage(settings.name, api_type, content, shared, settings, texts)

@@ -24,15 +24,15 @@ OPTIONS: dict[str, tuple[str, dict[str, str]]] = {
 }
 
 
-def parse_options(word: str, options: Mapping[str, str]) -> Storage:
+def parse_options(api_type: str, options: Mapping[str, str]) -> Storage:
     """Return the storage of this type. Raises ApiError."""
-    if word not in OPTIONS:
+    if api_type not in OPTIONS:
         raise invalid("type", f"use one of {', '.join(OPTIONS)}, or run: slipway storage create")
-    kind, fields = OPTIONS[word]
+    kind, fields = OPTIONS[api_type]
     values: dict[str, object] = {"kind": kind}
     for option, text in options.items():
         if option not in fields:
-            raise invalid(option, f"{REASONS['extra_forbidden']} for the type {word}")
+            raise invalid(option, f"{REASONS['extra_forbidden']} for the type {api_type}")
         values |= _parse_option(option, fields[option], text)
     try:
         return parse_storage(values)

@@ -101,11 +101,13 @@ class JoinToken(BaseModel):
     @classmethod
     def decode(cls, text: str) -> JoinToken:
         """Decode a token, ignoring whitespace. Raises SlipwayError."""
-        word = "".join(text.split())
-        if not word or len(word) > MAXIMUM_CHARACTERS:
+        encoded = "".join(text.split())
+        if not encoded or len(encoded) > MAXIMUM_CHARACTERS:
             raise _unreadable()
         try:
-            data = base64.b64decode(word + "=" * (-len(word) % 4), altchars=b"-_", validate=True)
+            data = base64.b64decode(
+                encoded + "=" * (-len(encoded) % 4), altchars=b"-_", validate=True
+            )
             return cls.model_validate_json(data)
         except (ValueError, binascii.Error) as error:
             if isinstance(error, ValidationError) and _other_version(error):

@@ -312,19 +312,19 @@ def check_can_follow(container: Container, new: ContainerDisk) -> None:
         )
 
 
-def _find_disk(container: Container, word: str) -> DiskState:
+def _find_disk(container: Container, selector: str) -> DiskState:
     for state in container.disks:
-        if word and word in (str(state.disk), state.disk.path):
+        if selector and selector in (str(state.disk), state.disk.path):
             return state
     raise ContainerError(
-        f"the container {container.name} has no disk {word}",
+        f"the container {container.name} has no disk {selector}",
         hint=f"its disks: {', '.join(str(state.disk) for state in container.disks)}",
         code=ErrorCode.NOT_FOUND,
     )
 
 
-def _find_detached(container: Container, word: str) -> DiskState:
-    state = _find_disk(container, word)
+def _find_detached(container: Container, selector: str) -> DiskState:
+    state = _find_disk(container, selector)
     if state.disk.path:
         raise ContainerError(
             f"the disk {state.disk} is attached",

@@ -95,15 +95,15 @@ def remove_nic(request: NicRequest) -> Plan:
         return _apply(request, container, config, is_visible_inside=True)
 
 
-def _find_nic(container: Container, word: str) -> ContainerNetwork:
+def _find_nic(container: Container, selector: str) -> ContainerNetwork:
     found = {f"net{index}": nic for index, nic in nics.parse_nics(container.config).items()}
-    if word not in found:
+    if selector not in found:
         raise ContainerError(
-            f"the container {container.name} has no NIC {word}",
+            f"the container {container.name} has no NIC {selector}",
             hint=f"its NICs: {', '.join(found) or 'none'}",
             code=ErrorCode.NOT_FOUND,
         )
-    return found[word]
+    return found[selector]
 
 
 def _apply(

@@ -22,8 +22,8 @@ def plan_reboot(container: Container, how: Shutdown = Shutdown()) -> list[Comman
 def check_state(container: Container, wanted: str) -> None:
     """Raise ContainerError unless the container has this LXC state."""
     if container.seen.state != wanted:
-        word = "suspended" if wanted == FROZEN else wanted.lower()
+        adjective = "suspended" if wanted == FROZEN else wanted.lower()
         raise ContainerError(
-            f"the container {container.name} is not {word} but {container.seen.state}",
+            f"the container {container.name} is not {adjective} but {container.seen.state}",
             code=ErrorCode.CONFLICT,
         )

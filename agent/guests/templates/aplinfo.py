@@ -74,7 +74,8 @@ def _templates(stanza: Message, index: str) -> Iterator[Template]:
     package, version, architecture = (field(n) for n in ("Package", "Version", "Architecture"))
     names = [package, f"{package}/{version}"]
     if field("Section") == SYSTEM_SECTION:
-        # Only some have their release in the field OS: "debian-13" is debian/13 elsewhere.
+        # Other sources name "debian-13" debian/13. The field OS has that release only for some
+        # templates, so the package's name is parsed too.
         names.append(field("OS").replace("-", "/"))
         if match := RELEASE_PATTERN.match(package):
             names.append(f"{match['distribution']}/{match['release']}")

@@ -167,7 +167,7 @@ def _receive(
     size: int | None,
     progress: DownloadProgress,
 ) -> None:
-    """Append the response body. Raises TemplateError, or CutOff if the body ends early."""
+    """Append the response body. Raises TemplateError, TransferInterruptedError."""
     length = _read_length(response)
     total = None if length is None else have + length
     if None not in (size, total) and size != total:
@@ -195,7 +195,7 @@ def _read_length(response: requests.Response) -> int | None:
 
 
 def _chunks(response: requests.Response) -> Iterator[bytes]:
-    """Yield the body, including the last bytes before an interruption. Raises CutOff."""
+    """Yield the body, up to the last byte that arrives. Raises TransferInterruptedError."""
     try:
         while chunk := response.raw.read1(CHUNK_BYTES):
             yield chunk

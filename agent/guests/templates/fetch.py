@@ -183,7 +183,7 @@ def verify_digests(partial: Path, template: Template) -> None:
 
 
 def copy_local_template(source: Path, target: Path) -> None:
-    """Copy a template from a local directory. Raises TemplateError, NoRoom, OSError."""
+    """Copy a template from a local directory. Raises TemplateError, NoSpaceError, OSError."""
     try:
         size = source.stat().st_size
     except OSError as error:

@@ -20,7 +20,7 @@ class NoSpaceError(TemplateError):
 
 
 def reserve_space(path: Path, have: int, size: int | None, reserve: int = RESERVE_BYTES) -> None:
-    """Allocate the space that the file at `path` still needs. Raises NoRoom.
+    """Allocate the space that the file at `path` still needs. Raises NoSpaceError.
 
     The kernel reserves the blocks, so two downloads cannot count on the same space.
 

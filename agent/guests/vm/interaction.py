@@ -46,9 +46,9 @@ def call_agent(
         text, reason = json.dumps(request).replace("'", r"\u0027"), "does not answer"
         line = f"qemu-agent-command --timeout {seconds} --domain {vm.stored.uuid} '{text}'"
         with suppress(CommandTimeout):
-            said = _run_privately(line, seconds + 1)
-            if not re.search("not responding|not available|timed out", said.stderr):
-                return _parse_answer(vm.name, said)
+            process = _run_privately(line, seconds + 1)
+            if not re.search("not responding|not available|timed out", process.stderr):
+                return _parse_answer(vm.name, process)
     raise SlipwayError(
         f"the guest agent of the VM {vm.name} {reason}",
         hint="Install and start qemu-guest-agent in the guest.",
@@ -62,14 +62,14 @@ def _run_privately(line: str, seconds: float) -> ProcessResult:
     return run(argv, input=f"{line}\n", env=quiet, timeout=seconds, check=False)
 
 
-def _parse_answer(vm: str, said: ProcessResult) -> JsonValue:
+def _parse_answer(vm: str, process: ProcessResult) -> JsonValue:
     # virsh may repeat its prompt and the command, in whose strings quotes are escaped.
-    start = said.stdout.find('{"return":')
+    start = process.stdout.find('{"return":')
     with suppress(ValueError, RecursionError, LookupError, TypeError):
-        text = said.stdout[start:][:MAX_ANSWER_CHARACTERS] if start >= 0 else ""
+        text = process.stdout[start:][:MAX_ANSWER_CHARACTERS] if start >= 0 else ""
         result: JsonValue = json.JSONDecoder(parse_constant=str).raw_decode(text)[0]["return"]
         return result
-    if reason := "".join(filter(str.isprintable, said.stderr.rpartition("': ")[2]))[:500]:
+    if reason := "".join(filter(str.isprintable, process.stderr.rpartition("': ")[2]))[:500]:
         raise SlipwayError(f"the guest agent of the VM {vm} has failed: {reason}")
     raise _invalid_answer_error(vm)
 

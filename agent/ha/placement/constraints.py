@@ -89,8 +89,8 @@ def plan_constraints(
     return section
 
 
-def _locate(resource: str, word: str, node: str, score: str) -> Element:
-    name = f"{PREFIX}{resource}_{word}_{node}"
+def _locate(resource: str, purpose: str, node: str, score: str) -> Element:
+    name = f"{PREFIX}{resource}_{purpose}_{node}"
     return Element("rsc_location", id=name, rsc=resource, node=node, score=score)
 
 

@@ -305,15 +305,17 @@ def make_ssh_command(node: str, asked: str) -> Command:
     return command("ssh", "-i", SSH_KEY_PATH, *options, f"root@{node}", asked)
 
 
-def parse_sent_bytes(said: str) -> int:
+def parse_sent_bytes(output: str) -> int:
     """Return the rounded number of bytes that syncoid's output announces."""
-    return sum(int(float(size) * _UNIT_BYTES[unit]) for size, unit in _SENT.findall(said))
+    return sum(int(float(size) * _UNIT_BYTES[unit]) for size, unit in _SENT.findall(output))
 
 
-def parse_failure_reason(said: str) -> str:
+def parse_failure_reason(output: str) -> str:
     """Return why syncoid failed: the first line of output from a program that it ran."""
     lines = [
-        line.strip() for line in said.splitlines() if line.strip() and not line.strip().isdecimal()
+        line.strip()
+        for line in output.splitlines()
+        if line.strip() and not line.strip().isdecimal()
     ]
     return next((line for line in lines if not line.startswith(_SYNCOID)), " ".join(lines))
 

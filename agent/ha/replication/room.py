@@ -24,8 +24,8 @@ def list_replica_needs(datasets: Iterable[str], node: str) -> list[Need]:
 def measure_unsent(dataset: str, node: str) -> int:
     """Return the bytes that the next transfer adds to a replica. Raises SlipwayError."""
     listing = ("zfs", "list", "-Hp", "-d", "1", "-t", "snapshot", "-S", "createtxg")
-    said = run([*listing, "-o", "name,guid,written", dataset]).stdout
-    rows = [line.split("\t") for line in said.splitlines()]
+    output = run([*listing, "-o", "name,guid,written", dataset]).stdout
+    rows = [line.split("\t") for line in output.splitlines()]
     newest = int(run(["zfs", "get", "-H", "-p", "-o", "value", "written", dataset]).stdout)
     try:
         there = set(list_replica_snapshots(node, dataset).values())

@@ -29,10 +29,10 @@ def check_not_member() -> None:
         )
 
 
-def join_with_token(word: str, link_specs: Sequence[str]) -> None:
+def join_with_token(token_text: str, link_specs: Sequence[str]) -> None:
     """Join a cluster, reporting each step before it runs. An empty token resumes a join."""
     check_not_member()
-    request = _build_request(word, link_specs)
+    request = _build_request(token_text, link_specs)
     systemd = Systemd()
     retry_until_done(
         lambda: join.join(
@@ -61,12 +61,12 @@ def retry_until_done(
     )
 
 
-def _build_request(word: str, link_specs: Sequence[str]) -> join.JoinRequest:
+def _build_request(token_text: str, link_specs: Sequence[str]) -> join.JoinRequest:
     """Return the request for the given token, or that of an interrupted join."""
     interrupted = join.read_pending_join()
-    if interrupted and not word.strip():
+    if interrupted and not token_text.strip():
         return interrupted
-    token = JoinToken.decode(word)
+    token = JoinToken.decode(token_text)
     if interrupted and interrupted.token == token:
         return interrupted
     settings = config.load()

@@ -73,8 +73,8 @@ def run_checks_on_all_nodes(own: str) -> Iterator[FailedCheck]:
     cluster = corosync_conf.read_corosync_conf()
     for node in cluster.nodes if cluster else ():
         if node.name != own:
-            said = get_section_value(fetch(node.addresses[0], "upgrade"), "checks")
-            yield from map(FailedCheck.model_validate, said or ())
+            reported = get_section_value(fetch(node.addresses[0], "upgrade"), "checks")
+            yield from map(FailedCheck.model_validate, reported or ())
 
 
 def _check_guests(node: str, own: str, address: str) -> Iterator[FailedCheck]:
@@ -193,12 +193,12 @@ def run_release_checks(
 def read_member_versions_and_keys(own: str) -> dict[str, NodeVersionAndKey]:
     """Ask each member what it has installed. An offline member reports nothing."""
     cluster = corosync_conf.read_corosync_conf()
-    said = {
+    reported = {
         node.name: get_section_value(fetch(node.addresses[0], "upgrade"), "installation")
         for node in (cluster.nodes if cluster else ())
         if node.name != own
     }
-    others = {name: NodeVersionAndKey.model_validate(each or {}) for name, each in said.items()}
+    others = {name: NodeVersionAndKey.model_validate(each or {}) for name, each in reported.items()}
     return {own: releases.read_node_version_and_key(), **others}
 
 

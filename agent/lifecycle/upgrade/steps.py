@@ -116,8 +116,8 @@ def _try(
 def publish_progress(own: str, step: UpgradeStep, place: RecordStore, why: str = "") -> None:
     """Publish a node's upgrade progress to the cluster."""
     log.info("%s: %s", own, f"{step}: {why}" if why else step)
-    told = UpgradeProgress(step=step, time=int(time.time()), why=why[:WHY_CHARACTERS])
-    PROGRESS[own].write(place, told)
+    progress = UpgradeProgress(step=step, time=int(time.time()), why=why[:WHY_CHARACTERS])
+    PROGRESS[own].write(place, progress)
 
 
 def _fail(own: str, why: str, place: RecordStore) -> None:

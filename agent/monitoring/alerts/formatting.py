@@ -45,12 +45,12 @@ def format_subject(message: AlertChanges) -> str:
 
 def format_body(message: AlertChanges) -> str:
     """Format the body: every change, with the suggested action."""
-    whole = "\n".join(_lines(message)).strip() + "\n"
+    whole = "\n".join(_format_changes(message)).strip() + "\n"
     # A tool's output may contain bytes that are not UTF-8.
     return whole.encode(errors="replace").decode()
 
 
-def _lines(message: AlertChanges) -> Iterator[str]:
+def _format_changes(message: AlertChanges) -> Iterator[str]:
     for heading, problems in (
         ("New:", message.begun),
         ("Escalated:", message.worse),

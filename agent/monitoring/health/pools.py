@@ -49,9 +49,9 @@ def _read_zfs(root: Path) -> Iterator[PoolHealth]:
         )
 
 
-def parse_zfs_pools(told: dict[str, Any]) -> Iterator[PoolHealth]:
+def parse_zfs_pools(document: dict[str, Any]) -> Iterator[PoolHealth]:
     """Parse the JSON output of `zpool status`."""
-    for name, pool in told.get("pools", {}).items():
+    for name, pool in document.get("pools", {}).items():
         with isolate_failure(f"the zfs pool {name}"):
             yield _zfs_pool(name, pool)
 
@@ -114,7 +114,7 @@ def _btrfs_pool(folder: Path, scrub: Path) -> PoolHealth:
     missing = [device for device in devices if int((device / "missing").read_text())]
     # btrfs does not notice a disk that is removed while in use, but its symlink dangles.
     missing += [link for link in (folder / "devices").glob("*") if not link.exists()]
-    rows = [line.split() for each in devices for line in _lines(each / "error_stats")]
+    rows = [line.split() for each in devices for line in _read_lines(each / "error_stats")]
     return PoolHealth(
         kind="btrfs",
         name=(folder / "label").read_text(errors="replace").strip() or folder.name,
@@ -130,5 +130,5 @@ def _is_partly_mirrored(folder: Path) -> bool:
     return any(any(x.parent.glob("raid1*")) for x in folder.glob("allocation/*/single"))
 
 
-def _lines(path: Path) -> list[str]:
+def _read_lines(path: Path) -> list[str]:
     return path.read_text().splitlines()

@@ -77,28 +77,28 @@ def parse_scan(scan: dict[str, Any]) -> Iterator[tuple[str, str]]:
 
 
 def parse_smart_report(
-    told: dict[str, Any], path: str, before: DiskHealth | None, now: float
+    document: dict[str, Any], path: str, before: DiskHealth | None, now: float
 ) -> DiskHealth | None:
-    """Parse smartctl's JSON output `told`. Returns `before` if it has no SMART status."""
-    if "smart_status" not in told:
+    """Parse smartctl's JSON output `document`. Returns `before` if it has no SMART status."""
+    if "smart_status" not in document:
         return before
-    serial = told.get("serial_number", "")
+    serial = document.get("serial_number", "")
     previous = before if before and before.serial == serial else None
-    failing, overheated = _read_status(told)
+    failing, overheated = _read_status(document)
     return DiskHealth(
         path=path,
-        model=told.get("model_name") or told.get("scsi_model_name", ""),
+        model=document.get("model_name") or document.get("scsi_model_name", ""),
         serial=serial,
         failing=failing,
-        wear=_wear(told),
-        celsius=told.get("temperature", {}).get("current"),
-        pending=smart_attributes.count_pending(_table(told))
-        + told.get("scsi_pending_defects", {}).get("count", 0),
-        damaged=_count(previous.damaged if previous else None, _damaged(told), now)
+        wear=_wear(document),
+        celsius=document.get("temperature", {}).get("current"),
+        pending=smart_attributes.count_pending(_table(document))
+        + document.get("scsi_pending_defects", {}).get("count", 0),
+        damaged=_count(previous.damaged if previous else None, _damaged(document), now)
         or DailyCounter(),
-        uncorrected=_count(previous.uncorrected if previous else None, _uncorrected(told), now),
+        uncorrected=_count(previous.uncorrected if previous else None, _uncorrected(document), now),
         overheated=overheated,
-        hot_at=HOT_NVME if NVME_LOG in told else HOT_SSD if _is_ssd(told) else HOT_HDD,
+        hot_at=HOT_NVME if NVME_LOG in document else HOT_SSD if _is_ssd(document) else HOT_HDD,
     )
 
 

@@ -34,7 +34,7 @@ def read_pending_updates(before: HealthReport, now: float) -> PendingUpdates:
 
 
 def build_pending_updates(
-    said: str,
+    output: str,
     kernels: Sequence[str],
     running: str,
     before: PendingUpdates,
@@ -44,12 +44,12 @@ def build_pending_updates(
     """Determine the pending updates.
 
     Args:
-        said: The output of apt's simulation.
+        output: The output of apt's simulation.
         kernels: The bootable kernel versions, newest first.
         unusable: Newer kernels that lack the ZFS module, and so need a new Slipway release.
     """
     waiting = (
-        *SECURITY_UPDATE_PATTERN.findall(said),
+        *SECURITY_UPDATE_PATTERN.findall(output),
         *(f"linux-image-{version}" for version in unusable),
     )
     return PendingUpdates(

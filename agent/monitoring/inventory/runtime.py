@@ -39,7 +39,7 @@ def invalidate_inventories() -> None:
 
 
 def read_change_mark() -> bytes:
-    """Return a value that differs after each call of `mark_changed`."""
+    """Return a value that differs after each call of `invalidate_inventories`."""
     try:
         return (FOLDER / "changed").read_bytes()
     except FileNotFoundError:

@@ -112,12 +112,12 @@ def make_tables(name: str, interface: Interface) -> tuple[LinkTable, Resolution]
         first = error.errors()[0]
         key = str(next(iter(first["loc"]), "")).replace("-", "_")
         field = {new: old for old, new in keys.items()}.get(key, key)
-        word = to_kebab_case(field)
+        option = to_kebab_case(field)
         reason = {
-            "extra_forbidden": f"the kind {kind} has no setting {word}",
-            "missing": f"the kind {kind} needs the setting {word}",
+            "extra_forbidden": f"the kind {kind} has no setting {option}",
+            "missing": f"the kind {kind} needs the setting {option}",
             "conflict": first["msg"],
-        }.get(first["type"], f"invalid {word}: {first['msg']}")
+        }.get(first["type"], f"invalid {option}: {first['msg']}")
         raise SlipwayError(reason, where=name, code=ErrorCode.INVALID, field=field) from None
 
 

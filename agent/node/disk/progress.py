@@ -136,11 +136,11 @@ def read_btrfs_progress(place: str) -> float:
     return btrfs_percent(run(["btrfs", "replace", "status", "-1", place]).stdout)
 
 
-def btrfs_percent(said: str) -> float:
+def btrfs_percent(output: str) -> float:
     """Parse the progress from `btrfs replace status`. Until the copy starts, that output describes
     an earlier replacement or none.
     """
-    found = re.search(r"([\d.]+)% done", said)
+    found = re.search(r"([\d.]+)% done", output)
     return min(float(found[1]), DONE_PERCENT - 1) if found else 0.0
 
 

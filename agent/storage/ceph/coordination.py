@@ -32,7 +32,7 @@ DEAD_SECONDS = 1800
 log = logging.getLogger(__name__)
 
 
-def update_cluster(change: Callable[[CephCluster], dict[str, object]]) -> CephCluster:
+def update_ceph_record(change: Callable[[CephCluster], dict[str, object]]) -> CephCluster:
     """Change fields of Ceph's record, and return it. Raises SlipwayError."""
 
     def apply(cluster: CephCluster | None) -> CephCluster:
@@ -61,7 +61,7 @@ def coordinate(ceph: Ceph, members: Members) -> list[str]:
     if not cluster.is_ready:
         alert = render("agent/ceph/alert.xml")
         run(["cibadmin", "--modify", "--allow-create", "--scope=configuration", "-X", alert])
-        update_cluster(lambda _: {"is_ready": True})
+        update_ceph_record(lambda _: {"is_ready": True})
     if members.settings.cephfs:
         waiting += file_system.create_file_system(ceph)
     # Each new disk's first start may allow a third copy or another pool, and changes no record.
@@ -78,7 +78,7 @@ def _hold_nodes_in_maintenance(ceph: Ceph, members: Members, cluster: CephCluste
     held = tuple(node for node in members.in_maintenance if node in hosts)
     if ended := sorted(hosts.intersection(cluster.held).difference(held)):
         ceph.ask("osd unset-group", flags="noout", who=ended)
-    update_cluster(lambda _: {"held": held})
+    update_ceph_record(lambda _: {"held": held})
     if held:
         ceph.ask("osd set-group", flags="noout", who=held)
 
@@ -96,7 +96,7 @@ def _place_monitors(ceph: Ceph, members: Members) -> list[str]:
         )
         return {"monitors": chosen, "absent": absent}
 
-    wanted = update_cluster(place).monitors
+    wanted = update_ceph_record(place).monitors
     monitors = query.read_monitors(ceph)
     obsolete = plan.select_obsolete_monitors(wanted, monitors)
     for name in obsolete:
@@ -104,7 +104,7 @@ def _place_monitors(ceph: Ceph, members: Members) -> list[str]:
         ceph.ask("mon rm", name=name)
     left = {each.name for each in monitors} - {*wanted, *obsolete}
     if EXTERNAL_MONITOR not in {*wanted, *left}:
-        update_cluster(lambda _: {"external": ""})
+        update_ceph_record(lambda _: {"external": ""})
     return [f"a successor of the monitor {name}" for name in sorted(left)]
 
 
@@ -121,7 +121,7 @@ def _retire_disks(ceph: Ceph, members: Members, cluster: CephCluster) -> list[st
         else:
             waiting.append(f"the data of {osd.name} to be copied to other disks")
     gone = set(cluster.retiring) - {each.uuid for each in query.read_osds(ceph)}
-    update_cluster(lambda old: {"retiring": tuple(x for x in old.retiring if x not in gone)})
+    update_ceph_record(lambda old: {"retiring": tuple(x for x in old.retiring if x not in gone)})
     for host in ceph.ask("osd tree")["nodes"]:
         if host["type"] == "host" and not host["children"] and host["name"] not in members.links:
             ceph.ask("osd crush rm", name=host["name"])
@@ -153,7 +153,7 @@ def _configure_pools(ceph: Ceph, members: Members, cluster: CephCluster) -> None
     if not cluster.is_ready or copies != cluster.copies:
         log.info("configuring the pools with %d copies", copies)
         pools.set_copies(ceph, copies)
-        update_cluster(lambda _: {"copies": copies})
+        update_ceph_record(lambda _: {"copies": copies})
     if not all(each.device_class for each in known):
         pools.classify_in_place(ceph, found)
     pools.add_class_pools(ceph, found, copies)

@@ -24,7 +24,7 @@ from agent.node.disk.execute import write_single_partition
 from agent.node.disk.model import Disk
 from agent.storage.ceph import client, databases, node_files, osds, plan, query, sync
 from agent.storage.ceph.availability import explain_unsafe_loss, read_status
-from agent.storage.ceph.coordination import update_cluster
+from agent.storage.ceph.coordination import update_ceph_record
 from agent.storage.ceph.model import STATUS_HINT, CephCluster, CephStatus, Osd
 from agent.storage.drbd.state import list_mirrors_on
 from agent.storage.new_partitions import explain_change, list_arrays_on
@@ -163,7 +163,7 @@ def _partition(new: NewDisk) -> str:
 def start_disk(uuid: str) -> None:
     """Wait until the disk takes data, if Ceph is set up. This also ends the disk's removal."""
     if query.read_members().cluster:
-        update_cluster(lambda old: {"retiring": tuple(x for x in old.retiring if x != uuid)})
+        update_ceph_record(lambda old: {"retiring": tuple(x for x in old.retiring if x != uuid)})
     sync.synchronize()
     if not (cluster := query.read_members().cluster) or not cluster.is_ready:
         report_note(f"the storage {node_ceph.STORAGE} appears when Ceph runs on enough nodes")
@@ -227,7 +227,7 @@ def remove_disk(name: str, *, dry_run: bool = False) -> Osd:
             raise TransientError("another disk has just been removed", hint="Repeat the command.")
         return {"retiring": tuple(sorted({*old.retiring, osd.uuid}))}
 
-    update_cluster(retire)
+    update_ceph_record(retire)
     report_note(f"draining {osd.name}; this continues if the command is interrupted")
     _wait_until_removed(osd)
     return osd

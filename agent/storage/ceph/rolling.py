@@ -28,7 +28,7 @@ from agent.storage.ceph import (
     query,
     sync,
 )
-from agent.storage.ceph.coordination import update_cluster, update_settings
+from agent.storage.ceph.coordination import update_ceph_record, update_settings
 from agent.storage.ceph.daemons import Kind, stop_daemon
 from agent.storage.ceph.member_operations import explain_unsafe_osd_stop
 from agent.storage.ceph.model import FILE_STORAGE, STATUS_HINT, Members, Osd, is_own_storage
@@ -202,7 +202,7 @@ def move_network(members: Members, network: str) -> None:
         _synchronize(nodes)
         if members.nodes[node].is_server:
             router.call(restart_daemons, RestartRequest(), node)
-    update_cluster(lambda _: {"network": network})
+    update_ceph_record(lambda _: {"network": network})
     update_settings(network="", moved=())
 
 

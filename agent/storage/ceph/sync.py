@@ -31,7 +31,7 @@ from agent.storage.ceph import admission, client, crashes, file_system, keys
 from agent.storage.ceph import member_operations as servers
 from agent.storage.ceph import monitors, node_files, osds, plan, query, tuning
 from agent.storage.ceph.client import Ceph
-from agent.storage.ceph.coordination import coordinate, update_cluster, update_settings
+from agent.storage.ceph.coordination import coordinate, update_ceph_record, update_settings
 from agent.storage.ceph.daemons import stop_daemon
 from agent.storage.ceph.model import CLUSTER, NODES, CephCluster, Members, is_own_storage
 
@@ -128,7 +128,7 @@ def _run_server(members: Members, cluster: CephCluster) -> list[str]:
         # This node may be the coordinator that removes it.
         waiting.append(error.message)
     keys.fetch_admin_key(cluster.fsid)
-    update_cluster(lambda _: {"is_formed": True})
+    update_ceph_record(lambda _: {"is_formed": True})
     admission.admit_this_node()
     with client.connect() as ceph:
         _write_tunables(ceph, members, cluster)

@@ -45,8 +45,8 @@ class ExternalVolume(Volume):
         if not self.place.path:
             self._refuse("cannot be read")
         argv = ("blockdev", "--getsize64", self.place.path)
-        said = query_if_exists(*argv, missing="No such file or directory")
-        return None if said is None else VolumeInfo(int(said), "")
+        output = query_if_exists(*argv, missing="No such file or directory")
+        return None if output is None else VolumeInfo(int(output), "")
 
     def plan_allocate(self, size: int) -> Commands:
         self._refuse("cannot be created")

@@ -34,10 +34,10 @@ class ImageVolume(Volume):
         return Ability.SNAPSHOT not in self.lacks
 
     def inspect(self) -> VolumeInfo | None:
-        said = query_if_exists(*self._info_argv(), missing="No such file or directory")
-        if said is None:
+        output = query_if_exists(*self._info_argv(), missing="No such file or directory")
+        if output is None:
             return None
-        found = json.loads(said)
+        found = json.loads(output)
         size, snapshots = found["virtual-size"], found.get("snapshots", ())
         return VolumeInfo(size, self._read_identity(size), tuple(x["name"] for x in snapshots))
 

@@ -74,10 +74,10 @@ class ZfsVolume(Volume):
         options = ("-H", "-p", "-d", "1", "-t", "all", "-s", "createtxg")
         fields = ("-o", "name,guid,volsize,clones")
         argv = wrap("zfs", "list", *options, *fields, self.dataset)
-        said = query_if_exists(*argv, missing="dataset does not exist")
-        if said is None:
+        output = query_if_exists(*argv, missing="dataset does not exist")
+        if output is None:
             return None
-        rows = {name: rest for name, *rest in (line.split("\t") for line in said.splitlines())}
+        rows = {name: rest for name, *rest in (line.split("\t") for line in output.splitlines())}
         guid, size, _ = rows.pop(self.dataset)
         snapshots = {name.partition("@")[2]: row[2] for name, row in rows.items() if "@" in name}
         origins = {

@@ -78,14 +78,18 @@ class MachineRow:
     def changed_since(self, then: float) -> bool:
         """Whether it looks different from how it was shown then."""
         silent_at = self.machine.changed_at + SILENT_SECONDS
-        heard = self.last.at if self.last else 0.0
-        return max(self.machine.changed_at, heard) >= then or then <= silent_at <= time.time()
+        last_event_at = self.last.at if self.last else 0.0
+        return (
+            max(self.machine.changed_at, last_event_at) >= then or then <= silent_at <= time.time()
+        )
 
     def fits(self, state: str, words: str) -> bool:
         """Return whether it is in this state and matches all words. An empty filter matches."""
-        said = " ".join((self.machine.name, self.details, self.machine.uuid, self.machine.reason))
+        searched = " ".join(
+            (self.machine.name, self.details, self.machine.uuid, self.machine.reason)
+        )
         states = ("", self.shown, ERASING if self.machine.erase_pending else "")
-        return state in states and all(x in said.lower() for x in words.lower().split())
+        return state in states and all(x in searched.lower() for x in words.lower().split())
 
     @property
     def buttons(self) -> list[tuple[Command, str, bool]]:

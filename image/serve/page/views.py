@@ -58,7 +58,7 @@ Handler = Callable[["WebUiHandlers", Request], Awaitable[Response]]
 
 
 def _row_number(request: Request) -> int:
-    """The number in the path. Raises NoMachine for one that no row of SQLite can have."""
+    """The number in the path. Raises MachineNotFoundError if it is beyond SQLite's range."""
     text = request.path_params["number"]
     if not re.fullmatch("[0-9]{1,18}", text):
         raise MachineNotFoundError("there is no such number")
@@ -323,7 +323,7 @@ class WebUiHandlers:
         return JSONResponse({"machines": found}, headers={"Cache-Control": "no-store"})
 
     async def _guess(self, request: Request, check: Callable[[str], bool], given: str) -> bool:
-        """Check a password with rate limiting. Every password check uses it. Raises TooMany."""
+        """Check any of the passwords, with rate limiting. Raises TooManyAttemptsError."""
         who = client_address(request)
         if seconds := self._guesses.wait(who):
             raise TooManyAttemptsError(

@@ -140,20 +140,20 @@ def _follow(
 ) -> dict[Server, str]:
     """Print each change, and return the reasons of the servers that have failed."""
     shown, failures = dict.fromkeys(servers, ""), {}
-    heard = dict.fromkeys(servers, time.time())
+    last_activity = dict.fromkeys(servers, time.time())
     while shown and not stop.wait(TICK_SECONDS):
         # A boot that has ended is read before its record, which is then at least as new.
         booting = {each: each.is_booting for each in shown}
         found = rack.read_machines()
         for server, before in list(shown.items()):
             machine = found[server]
-            heard[server] = (
+            last_activity[server] = (
                 time.time()
                 if booting[server]
-                else max(heard[server], machine.changed_at if machine else 0)
+                else max(last_activity[server], machine.changed_at if machine else 0)
             )
             failure = _find_failure(server, machine, booting[server])
-            if not failure and time.time() - heard[server] > silence:
+            if not failure and time.time() - last_activity[server] > silence:
                 failure = f"it has not reported for {silence:g} seconds"
             line = shown[server] = (
                 f"failed: {failure}" if failure else _describe(server, machine, booting[server])

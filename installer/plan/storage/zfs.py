@@ -105,8 +105,8 @@ def group_into_vdevs(
         groups = list(pair_disks(disks))
     for group in groups:
         check_similar_sizes(group, where)
-    word = level.replace("-", "") if level.startswith("raidz") else "mirror"
-    return [(word, list(group)) for group in groups]
+    vdev_type = level.replace("-", "") if level.startswith("raidz") else "mirror"
+    return [(vdev_type, list(group)) for group in groups]
 
 
 def _zpool(
@@ -117,8 +117,8 @@ def _zpool(
     where: str,
 ) -> CreateZpool:
     vdevs: list[str] = []
-    for word, group in group_into_vdevs(options.raid, disks, where, options.vdev_width):
-        vdevs += [word] if word else []
+    for vdev_type, group in group_into_vdevs(options.raid, disks, where, options.vdev_width):
+        vdevs += [vdev_type] if vdev_type else []
         vdevs += [stable_partition_path(disk, partitions[disk.path][-1]) for disk in group]
     properties = {
         "atime": "on",

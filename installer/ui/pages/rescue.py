@@ -28,12 +28,12 @@ def rescue_page(view: PageContext) -> Page:
             "systems. You can mount one system at a time, with all its file systems. Its shell "
             "runs as root in the installed system. Type exit to return here."
         ),
-        lines=tuple(_lines(view)),
+        lines=tuple(_describe_state(view)),
         fields=tuple(_fields(view)),
     )
 
 
-def _lines(view: PageContext) -> Iterator[str]:
+def _describe_state(view: PageContext) -> Iterator[str]:
     if view.state.busy:
         yield view.state.busy
     reply = view.replies.get("rescue")

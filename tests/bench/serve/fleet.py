@@ -118,11 +118,11 @@ async def _exchange(request: httpx.Request, context: ssl.SSLContext) -> bytes:
             *(f"{name}: {value}" for name, value in request.headers.items()),
         ]
         writer.write("\r\n".join([*lines, "", ""]).encode() + request.content)
-        said = await reader.read()
+        output = await reader.read()
     finally:
         writer.close()
-    head, _, body = said.partition(b"\r\n\r\n")
-    assert head.split()[1][:1] == b"2", said[:500]
+    head, _, body = output.partition(b"\r\n\r\n")
+    assert head.split()[1][:1] == b"2", output[:500]
     return body
 
 

@@ -50,9 +50,9 @@ def compare(server: Serving) -> dict[str, object]:
 
 def measure(url: str) -> float:
     """Bytes per second that wrk gets."""
-    said = run(["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{SECONDS}s", url]).stdout
-    found = RATE.search(said)
-    assert found and "Non-2xx" not in said, said
+    output = run(["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{SECONDS}s", url]).stdout
+    found = RATE.search(output)
+    assert found and "Non-2xx" not in output, output
     return float(found[1]) * UNITS[found[2]]
 
 

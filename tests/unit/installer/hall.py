@@ -20,11 +20,11 @@ from tests.unit.installer.session.machines import FakeMachine
 class Hall:
     """A session and its front ends, without threads: everything happens when it is called for.
 
-    told: what has been published, by topic; done: what front ends wanted of themselves.
+    published: what has been published, by topic; done: what front ends wanted of themselves.
     """
 
     machine: FakeMachine = field(default_factory=FakeMachine)
-    told: dict[str, str] = field(default_factory=dict)
+    published: dict[str, str] = field(default_factory=dict)
     dialogues: list[PageController] = field(default_factory=list)
     done: list[FrontEndOnlyAction] = field(default_factory=list)
     sent: list[bytes] = field(default_factory=list)
@@ -33,12 +33,12 @@ class Hall:
         self.session = Session(self.machine, self.publish)
 
     def publish(self, topic: str, text: str) -> None:
-        self.told[topic] = text
+        self.published[topic] = text
         for dialogue in self.dialogues:
             self.tell(dialogue, topic)
 
     def tell(self, dialogue: PageController, topic: str) -> None:
-        dialogue.receive(f'{{"{topic}":{self.told[topic]}}}'.encode())
+        dialogue.receive(f'{{"{topic}":{self.published[topic]}}}'.encode())
 
     def begin(self) -> None:
         """The engine waits for choices."""
@@ -56,7 +56,7 @@ class Hall:
         dialogue = PageController(self._sender(len(self.dialogues)), self.done.append, name)
         self.dialogues.append(dialogue)
         dialogue.connected(name)
-        for topic in self.told:
+        for topic in self.published:
             self.tell(dialogue, topic)
         return dialogue
 
@@ -78,8 +78,8 @@ class Hall:
         return reply
 
     def state(self) -> dict[str, Any]:
-        told: dict[str, Any] = json.loads(self.told["state"])
-        return told
+        published: dict[str, Any] = json.loads(self.published["state"])
+        return published
 
 
 @pytest.fixture

@@ -38,7 +38,7 @@ def measure_files(disk: DiskState) -> int:
         return int(run(argv, check=False).stdout.split()[0])
     if disk.is_open:
         return shutil.disk_usage(disk.path).used
-    said = run(["dumpe2fs", "-h", disk.volume.location]).stdout
-    values = {key: int(x) for key, x in re.findall(r"(?m)^([\w ]+): +([0-9]+)$", said)}
+    output = run(["dumpe2fs", "-h", disk.volume.location]).stdout
+    values = {key: int(x) for key, x in re.findall(r"(?m)^([\w ]+): +([0-9]+)$", output)}
     used = values["Block count"] - values["Free blocks"] - values.get("Overhead clusters", 0)
     return max(used, 0) * values["Block size"]

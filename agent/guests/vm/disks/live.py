@@ -117,8 +117,8 @@ def _job_argv(name: str, target: str, option: str) -> tuple[str, ...]:
 
 
 def _read_progress(name: str, target: str) -> tuple[int, int]:
-    said = run(_job_argv(name, target, "--raw"), timeout=QUERY_SECONDS).stdout
-    if found := re.search(r"cur=(\d+)\s+end=(\d+)", said):
+    output = run(_job_argv(name, target, "--raw"), timeout=QUERY_SECONDS).stdout
+    if found := re.search(r"cur=(\d+)\s+end=(\d+)", output):
         return int(found[1]), int(found[2])
     raise SlipwayError(f"{target} is not being copied")
 

@@ -61,5 +61,5 @@ def measure_file(path: Path, form: str, *, is_live: bool) -> int:
         return min(path.stat().st_blocks * 512, path.stat().st_size)
     # A raw target would be measured with its holes.
     formats = ("-f", form or "raw", "-O", "qcow2")
-    said = run(["qemu-img", "measure", "--force-share", "--output=json", *formats, path]).stdout
-    return int(json.loads(said)["required"])
+    output = run(["qemu-img", "measure", "--force-share", "--output=json", *formats, path]).stdout
+    return int(json.loads(output)["required"])

@@ -37,10 +37,10 @@ def get_section_value(answer: NodeReport, name: str) -> Any:
 
 
 def parse_structured_error(
-    told: ProblemWithRemedy | dict[str, str] | None, line: str
+    reported: ProblemWithRemedy | dict[str, str] | None, line: str
 ) -> ProblemWithRemedy:
-    """Return the structured error `told`, or build one from `line` if there is none."""
-    return ProblemWithRemedy.model_validate(told) if told else ProblemWithRemedy(what=line)
+    """Return the structured error `reported`, or build one from `line` if there is none."""
+    return ProblemWithRemedy.model_validate(reported) if reported else ProblemWithRemedy(what=line)
 
 
 def problem_from_obstacle(

@@ -59,7 +59,7 @@ class NoVlanLeaseError(NetworkPlanError):
     """The network is to be set up from DHCP in a VLAN in which the installer has no lease."""
 
     def __init__(self, name: str, parameter: str = "vlan=", lacp: str | None = None) -> None:
-        """`parameter` is the boot parameter that creates the VLAN. `lacp` is as for NoLease."""
+        """`parameter` creates the VLAN at boot. `lacp` is as for NoLeaseError."""
         advice = 'use source = "dhcp", so that the node requests its own lease, or "from-answer"'
         super().__init__(
             f'source = "from-dhcp" cannot be used with the VLAN of {name}: the installer has '
@@ -74,7 +74,7 @@ def plan_management_addresses(
     """Return the IP settings of the management interface. `leases` are those of its NICs.
 
     Raises:
-        NetworkError: A lease is invalid, or an address cannot be used for a node.
+        NetworkPlanError: A lease is invalid, or an address cannot be used for a node.
     """
     if isinstance(network, (NetworkFromAnswer, NetworkDhcp)):
         found = LinkAddressing(
@@ -118,7 +118,7 @@ def _addresses_from_leases(
 
 
 def parse_lease_ntp_servers(leases: Sequence[DhcpLease]) -> tuple[str, ...]:
-    """Return the leases' distinct NTP servers. Raises NetworkError for an invalid address."""
+    """Return the leases' distinct NTP servers. Raises NetworkPlanError for an invalid address."""
     with _readable_lease():
         found = (str(parse_address(text)) for lease in leases for text in lease.ntp_servers)
         return tuple(dict.fromkeys(found))
@@ -161,13 +161,13 @@ def plan_link_addresses(link: LinkTable) -> LinkAddressing:
 
 
 def build_ip_configs(addresses: LinkAddressing) -> IpConfigPair:
-    """Return the IPv4 and IPv6 configuration. Raises NetworkError for an unusable route."""
+    """Return the IPv4 and IPv6 configuration. Raises NetworkPlanError for an unusable route."""
     ipv4, ipv6 = (_ip_config(addresses, version) for version in IP_VERSIONS)
     return ipv4, ipv6
 
 
 def parse_lease_addresses(leases: Sequence[DhcpLease]) -> tuple[IpInterface, ...]:
-    """The addresses of leases, each once. Raises NetworkError."""
+    """The addresses of leases, each once. Raises NetworkPlanError."""
     with _readable_lease():
         return tuple(dict.fromkeys(parse_ip_interface(lease.address) for lease in leases))
 

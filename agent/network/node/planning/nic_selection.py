@@ -90,7 +90,7 @@ def assign_nic_names(
     address with another cannot be pinned.
 
     Raises:
-        NetworkError: Two NICs would get the same name.
+        NetworkPlanError: Two NICs would get the same name.
     """
     mapping = pinning.mapping if pinning and pinning.enabled else {}
     macs = Counter(interface.mac.lower() for interface in interfaces)

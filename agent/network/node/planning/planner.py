@@ -58,8 +58,8 @@ def plan_network(
     """Plan the management NIC, the node's FQDN, its addresses and all interfaces.
 
     Raises:
-        NoLease: The source is DHCP, but no DHCP server responded.
-        NetworkError: Any other part of [network] cannot be applied.
+        NoLeaseError: The source is DHCP, but no DHCP server responded.
+        NetworkPlanError: Any other part of [network] cannot be applied.
     """
     nics = assign_nic_names(inventory.interfaces, network.interface_name_pinning)
     offered = [lease for lease in inventory.leases if not is_link_local(lease.address)]
@@ -118,7 +118,7 @@ def plan_network(
 
 
 def check_network(network: AnyNetworkTable) -> None:
-    """Raise NetworkError for addresses and interfaces that are invalid on every server."""
+    """Raise NetworkPlanError for addresses and interfaces that are invalid on every server."""
     by_link = {link.name: plan_link_addresses(link) for link in network.links}
     if not isinstance(network, NetworkFromDhcp):
         by_link[network.management_interface] = plan_management_addresses(network, (), ())

@@ -122,7 +122,7 @@ def build_topology(links: Iterable[LinkTable], nics: Sequence[Nic]) -> NetworkTo
     """Resolve the ports and parents of all interfaces.
 
     Raises:
-        NetworkError: A name or match selects nothing, or the interfaces cannot be stacked.
+        NetworkPlanError: A name or match selects nothing, or the interfaces cannot be stacked.
     """
     by_name = {link.name: link for link in links}
     for nic in nics:

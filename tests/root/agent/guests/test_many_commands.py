@@ -27,8 +27,8 @@ class InMemory(Node):
     def run(self, words, accident):
         incident = Incident(accident.number, accident.how) if accident else Incident(-2, "")
         status = incident.meet(lambda: main(words))
-        said = "".join(self.capsys.readouterr())
-        return Ended(status, incident.off, accident is not None and incident.happened, said)
+        output = "".join(self.capsys.readouterr())
+        return Ended(status, incident.off, accident is not None and incident.happened, output)
 
 
 class InMemoryContainers(Containers):
@@ -53,6 +53,6 @@ class InMemoryContainers(Containers):
 def test_nothing_is_lost(node_in_memory, tmp_path, capsys, kind):
     node = InMemory(tmp_path, capsys)
     node.parts = [InMemoryContainers(node, STORAGES[kind])]
-    said = node.work(SECONDS)
+    output = node.work(SECONDS)
     with capsys.disabled():
-        print(f"SLIPWAY_RANDOM_SEED={SEED}: {said}")
+        print(f"SLIPWAY_RANDOM_SEED={SEED}: {output}")

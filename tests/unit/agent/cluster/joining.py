@@ -11,14 +11,14 @@ from tests.unit.agent.cluster.enrolment.endpoint import Ask
 
 
 def answering(*answers: EnrolmentResponse) -> tuple[Ask, list[EnrolmentMessage]]:
-    heard: list[EnrolmentMessage] = []
+    received: list[EnrolmentMessage] = []
     waiting = list(answers)
 
     async def ask(message: EnrolmentMessage) -> EnrolmentResponse:
-        heard.append(message)
+        received.append(message)
         return waiting.pop(0) if len(waiting) > 1 else waiting[0]
 
-    return ask, heard
+    return ask, received
 
 
 def request(member, expires=None, node="node2"):

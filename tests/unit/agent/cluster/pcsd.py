@@ -87,9 +87,9 @@ class _Request(BaseHTTPRequestHandler):
         try:
             result = self.server.do(asked["command_name"], asked["params"])
         except ValueError as error:
-            said = {"severity": {"level": "ERROR"}, "message": {"message": str(error)}}
+            entry = {"severity": {"level": "ERROR"}, "message": {"message": str(error)}}
             hint = {"severity": {"level": "INFO"}, "message": {"message": "no matter"}}
-            self._say(json.dumps({"task_finish_type": "FAIL", "reports": [hint, said]}))
+            self._say(json.dumps({"task_finish_type": "FAIL", "reports": [hint, entry]}))
             return
         self._say(json.dumps({"task_finish_type": "SUCCESS", "result": result}))
 

@@ -13,7 +13,7 @@ from agent.core.errors import OperatorRequiredError, TransientError
 
 OFF = SbdState(enabled=False, running=False, watchdog_seconds=5, fencing_seconds=0)
 SITUATION = EnableHaInputs(
-    told=OFF,
+    sbd_state=OFF,
     nodes=3,
     quorate=True,
     offline=(),
@@ -24,8 +24,8 @@ SITUATION = EnableHaInputs(
 )
 
 
-def told(**changes: Any) -> EnableHaInputs:
-    return replace(SITUATION, told=replace(OFF, **changes))
+def sbd_state(**changes: Any) -> EnableHaInputs:
+    return replace(SITUATION, sbd_state=replace(OFF, **changes))
 
 
 def test_from_nothing_to_fencing() -> None:
@@ -33,9 +33,9 @@ def test_from_nothing_to_fencing() -> None:
 
 
 def test_an_interrupted_attempt_goes_on() -> None:
-    assert plan_enable_ha(told(enabled=True)) == ("restart", "tell the members")
-    assert plan_enable_ha(told(enabled=True, running=True)) == ("tell the members",)
-    assert plan_enable_ha(told(enabled=True, running=True, fencing_seconds=30)) == ()
+    assert plan_enable_ha(sbd_state(enabled=True)) == ("restart", "tell the members")
+    assert plan_enable_ha(sbd_state(enabled=True, running=True)) == ("tell the members",)
+    assert plan_enable_ha(sbd_state(enabled=True, running=True, fencing_seconds=30)) == ()
 
 
 @pytest.mark.parametrize("changes", [{"offline": ("node3",)}, {"quorate": False}])
@@ -45,7 +45,7 @@ def test_everybody_must_be_there(changes: dict[str, Any]) -> None:
 
 
 def test_what_is_on_needs_nobody() -> None:
-    on = told(enabled=True, running=True, fencing_seconds=30)
+    on = sbd_state(enabled=True, running=True, fencing_seconds=30)
     assert plan_enable_ha(replace(on, offline=("node2",), resources=("vm1",))) == ()
 
 

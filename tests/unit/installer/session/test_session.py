@@ -69,7 +69,7 @@ def test_secrets_are_not_told(hall: Hall) -> None:
     password(hall)
     assert hall.session.draft["global"]["root-password-hashed"] == HASH
     assert hall.session.state.draft["global"]["root-password-hashed"] == SECRET_PLACEHOLDER
-    assert HASH not in hall.told["state"] and PASSWORD not in hall.told["state"]
+    assert HASH not in hall.published["state"] and PASSWORD not in hall.published["state"]
 
 
 def test_a_wrong_value_stays_and_is_explained(hall: Hall) -> None:

@@ -132,7 +132,7 @@ def test_the_password_is_typed_twice(hall: Hall) -> None:
     assert "do not match" in field(person.page(), TextField, "repeat").problem
     person.apply(field(person.page(), TextField, "repeat").change(PASSWORD))
     assert not person.page().blocked
-    assert all(PASSWORD not in text for text in hall.told.values())
+    assert all(PASSWORD not in text for text in hall.published.values())
 
 
 def test_keys_are_added_and_removed(hall: Hall) -> None:
@@ -205,7 +205,7 @@ def test_a_cluster_that_cannot_be_planned_is_refused_in_the_planners_words(hall:
     assert person.page().blocked == "enter a join token"
     person.apply(field(person.page(), TextField, "token").change("not-a-token"))
     assert hall.session.draft["cluster"] == {"mode": "join", "token": "not-a-token"}
-    assert "not-a-token" not in hall.told["state"]
+    assert "not-a-token" not in hall.published["state"]
     person.apply(field(person.page(), SingleChoice, "mode").change("create"))
     assert person.page().blocked == "enter a cluster name"
     person.apply(field(person.page(), TextField, "name").change("no spaces please"))
@@ -226,7 +226,7 @@ def test_a_kit_from_an_answer_file_is_shown_as_a_choice_and_stays_secret(hall: H
     choice = field(person.page(), SingleChoice, "mode")
     assert "form" in [option.value for option in choice.options]
     person.apply(choice.change("form"))
-    assert hall.session.draft["cluster"] == table and table["kit"] not in hall.told["state"]
+    assert hall.session.draft["cluster"] == table and table["kit"] not in hall.published["state"]
 
 
 def ready(hall: Hall) -> None:

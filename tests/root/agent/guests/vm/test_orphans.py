@@ -21,7 +21,7 @@ def cut_at_each_program(line):
     for number in count():
         ended = slipway(["vm", *line.split()], Accident(number, "cut after"))
         if not ended.cut:
-            assert number and not ended.status and not list_notes(), ended.said
+            assert number and not ended.status and not list_notes(), ended.output
             return
         yield
 
