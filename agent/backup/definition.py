@@ -17,8 +17,6 @@ from agent.guest_model.volume_record import without_volume_record
 from agent.storage.sources import DeviceSource
 
 RAW = "raw"
-# The types of <disk> that virtnbdbackup can read.
-SUPPORTED_DISK_TYPES = ("file", "block", "volume")
 # A target becomes a part of file names.
 TARGET_PATTERN = re.compile(r"[a-z]+[0-9]*")
 

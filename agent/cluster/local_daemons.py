@@ -7,7 +7,6 @@ from pathlib import Path
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.view import read_members
 from agent.core.errors import SlipwayError
-from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.node.systemd import Systemd
 
@@ -47,10 +46,3 @@ def start_and_wait(name: str, systemd: Systemd, seconds: float = ONLINE_SECONDS)
     """Start Corosync and Pacemaker, and wait until this node is online. Raises TransientError."""
     systemd.bring_up(UNITS)
     wait_until(lambda: is_online(name), seconds, f"{name} to be online in the cluster")
-
-
-def read_cluster_name() -> str:
-    """Return the cluster's name from Corosync, or "" if Corosync is not running."""
-    argv = ["corosync-cmapctl", "-g", "totem.cluster_name"]
-    result = run(argv, check=False, timeout=30)
-    return result.stdout.partition("=")[2].strip() if result.status == 0 else ""

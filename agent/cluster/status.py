@@ -116,13 +116,6 @@ def count_votes(
     )
 
 
-def explain_ha_disabled(
-    made: CorosyncConf, view: PacemakerView | None, sbd_state: SbdState, watchdog: Watchdog | None
-) -> str:
-    """Return why HA is disabled and what to do, in one line; "" if it is enabled."""
-    return str(find_ha_obstacle(made, view, sbd_state, watchdog) or "")
-
-
 def find_ha_obstacle(
     made: CorosyncConf, view: PacemakerView | None, sbd_state: SbdState, watchdog: Watchdog | None
 ) -> ProblemWithRemedy | None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterator
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
@@ -13,7 +12,6 @@ from image.serve.facts import MAC, MachineFacts
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
 from image.serve.match import MatchedSiteEntries
-from image.serve.site_check import find_site_problems
 from image.serve.store import migrate
 
 # Stands for the hardware address of a machine that was never seen.
@@ -34,11 +32,6 @@ def preview_answer(
         return render_answer(db, loaded, matched, machine, facts, None), matched
     finally:
         db.close()
-
-
-def list_answer_errors(loaded: LoadedSite) -> Iterator[str]:
-    """Yield the errors that can be found in the answers before any machine boots."""
-    yield from loaded.document.lines(find_site_problems(loaded))
 
 
 def _copy(state: Path) -> sqlite3.Connection:

@@ -10,7 +10,8 @@ from pydantic import AfterValidator, Field, model_validator
 
 from agent.bmc.model import BmcAddress, BootDevice
 from agent.core.field_types import ClusterName, Host, Name, NodeName, Port, invalid_value_error
-from installer.answers.table import AnswerTable, HttpUrl, SingleLine, conflict_error
+from agent.core.table import SingleLine, conflict_error
+from installer.answers.table import AnswerTable, HttpUrl
 
 Approval = Literal["listed", "on-sight", "by-hand"]
 Pattern = Annotated[str, Field(min_length=1, max_length=255)]

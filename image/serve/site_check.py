@@ -94,7 +94,8 @@ def _try(
         problems = (x for x in error.problems if trial.whole or not x.is_omission)
         yield from map_problems_to_site_keys(problems, tree, trial.path or ("answer",))
     except SlipwayError as error:
-        # A trial with an invented machine has no name or address that its cluster knows.
+        # The machine that stands in for a group has an invented name and address, which no
+        # cluster lists.
         if trial.whole or not isinstance(error, NotAClusterNodeError | KitAddressError):
             yield KeyValidationProblem(trial.path, error.message)
 

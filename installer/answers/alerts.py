@@ -7,10 +7,10 @@ from typing import Annotated
 
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
-from agent.core.table import omission_error
+from agent.core.table import Fingerprint, omission_error
 from agent.monitoring.alerts import validators
 from installer.answers.system import Email
-from installer.answers.table import AnswerTable, Fingerprint
+from installer.answers.table import AnswerTable
 
 
 def _secret(check: Callable[[str], str]) -> AfterValidator:

@@ -9,14 +9,14 @@ from pydantic import AfterValidator, Field, SecretStr, model_validator
 
 from agent.core.field_types import ClusterName, Host, Name, invalid_value_error, parse_address
 from agent.core.merge_rules import applies_if
-from agent.core.table import omission_error
+from agent.core.table import SingleLine, conflict_error, omission_error
 from agent.network.node.tables.addresses import (
     LINK_NAME_PATTERN,
     MAX_LINK_NAME_LENGTH,
     check_interface_name,
     parse_subnet,
 )
-from installer.answers.table import RETIRED, AnswerTable, HttpUrl, SingleLine, conflict_error
+from installer.answers.table import RETIRED, AnswerTable, HttpUrl
 
 # Corosync's transport knet has links 0 to 7.
 MAXIMUM_LINKS = 8

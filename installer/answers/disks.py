@@ -14,19 +14,11 @@ from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 
 from agent.core.field_types import Name, invalid_value_error
 from agent.core.merge_rules import accompanies, alternative_for, applies_if
-from agent.core.table import omission_error
+from agent.core.table import OneOrMany, SingleLine, conflict_error, omission_error
 from agent.network.node.tables.addresses import HostAddress, RouteDestination
 from agent.node.ceph import STORAGE as CEPH_STORAGE
 from installer.answers.encryption import Encryption
-from installer.answers.table import (
-    AnswerTable,
-    Gibibytes,
-    GibibytesOrZero,
-    OneOrMany,
-    SingleLine,
-    SingleLines,
-    conflict_error,
-)
+from installer.answers.table import AnswerTable, Gibibytes, GibibytesOrZero, SingleLines
 
 ZfsRaid = Literal["raid0", "raid1", "raid10", "raidz-1", "raidz-2", "raidz-3"]
 BtrfsRaid = Literal["raid0", "raid1", "raid10"]

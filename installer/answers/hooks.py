@@ -12,8 +12,8 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
 from agent.core.field_types import invalid_value_error
-from agent.core.table import omission_error
-from installer.answers.table import AnswerTable, Fingerprint, HttpUrl, conflict_error
+from agent.core.table import Fingerprint, conflict_error, omission_error
+from installer.answers.table import AnswerTable, HttpUrl
 
 
 def _token(value: SecretStr) -> SecretStr:

@@ -13,7 +13,7 @@ from agent.api.model import ApiSettings
 from agent.backup.repository.section import SECTION as BACKUP_REPOSITORIES
 from agent.backup.section import SECTION as BACKUP_JOBS
 from agent.bmc.model import NodeBmcs
-from agent.core.table import omission_error
+from agent.core.table import conflict_error, omission_error, to_kebab_case
 from agent.guest_model.mappings import Mappings
 from agent.guests.templates.section import SECTION as TEMPLATE_SOURCES
 from agent.ha.placement.rules import PlacementConfig
@@ -29,7 +29,7 @@ from installer.answers.hooks import FirstBoot, PostInstallationWebhook, Webhook
 from installer.answers.sections import SectionData, SectionTable, section_field
 from installer.answers.storages import AnyStorageTable
 from installer.answers.system import Global, System, User
-from installer.answers.table import AnswerTable, conflict_error, to_kebab_case
+from installer.answers.table import AnswerTable
 from installer.answers.templates import Templates
 
 

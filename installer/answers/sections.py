@@ -22,7 +22,7 @@ from pydantic_core import (
 
 from agent.configuration.document import NEW_SECRET, PLACEHOLDER, mask_secrets
 from agent.core.key_positions import KeyPath
-from installer.answers.table import conflict_error
+from agent.core.table import conflict_error
 
 # JSON's types, with a SecretStr for each secret. It is None if the answer file lacks the table.
 SectionData = dict[str, Any] | None

@@ -12,8 +12,9 @@ from pydantic import Field, GetCoreSchemaHandler, SecretStr, create_model, model
 from pydantic_core import CoreSchema, core_schema
 
 from agent.core.field_types import Name
+from agent.core.table import conflict_error
 from agent.storage.model import EXISTING_KINDS, KINDS, list_storage_fields
-from installer.answers.table import AnswerTable, conflict_error
+from installer.answers.table import AnswerTable
 
 
 class StorageTable(AnswerTable):

@@ -22,11 +22,11 @@ from agent.core.errors import SlipwayError
 from agent.core.field_types import Host, invalid_value_error
 from agent.core.merge_rules import alternative_for
 from agent.core.ssh_keys import SSH_KEY_PATTERN, is_truncated, list_key_lines
-from agent.core.table import omission_error
+from agent.core.table import SingleLine, conflict_error, omission_error
 from agent.core.urls import split_credentials
 from agent.network.node.tables.addresses import FqdnString
 from agent.network.node.tables.network import FqdnFromDhcp
-from installer.answers.table import AnswerTable, HttpUrl, SingleLine, conflict_error
+from installer.answers.table import AnswerTable, HttpUrl
 
 KeyboardCode = Literal[
     "de",

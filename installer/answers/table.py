@@ -12,18 +12,8 @@ from urllib.parse import urlsplit
 from pydantic import AfterValidator, Field, PlainSerializer
 
 from agent.core.field_types import invalid_value_error
-from agent.core.table import (
-    Fingerprint,
-    OneOrMany,
-    SingleLine,
-    Table,
-    conflict_error,
-    to_kebab_case,
-)
+from agent.core.table import OneOrMany, SingleLine, Table
 from agent.core.urls import mask_secrets
-
-# These are shared with the tables of the cluster's configuration.
-__all__ = ["Fingerprint", "OneOrMany", "SingleLine", "conflict_error", "to_kebab_case"]
 
 # Marks a key that is parsed only to tell the user what replaces it. The reference omits such keys.
 RETIRED: dict[str, Any] = {"deprecated": True}

@@ -8,14 +8,9 @@ from typing import Annotated, Any, Literal
 from pydantic import AfterValidator, Field, TypeAdapter, model_validator
 
 from agent.core.field_types import Name, TemplateName
+from agent.core.table import SingleLine, conflict_error
 from agent.node.config import LINUX_CONTAINERS
-from installer.answers.table import (
-    MASK_CREDENTIALS,
-    AnswerTable,
-    HttpUrl,
-    SingleLine,
-    conflict_error,
-)
+from installer.answers.table import MASK_CREDENTIALS, AnswerTable, HttpUrl
 
 TemplateSourceKind = Literal["simplestreams", "aplinfo", "directory"]
 

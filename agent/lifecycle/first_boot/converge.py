@@ -127,8 +127,3 @@ def is_retryable(error: Exception) -> bool:
     return isinstance(error, SlipwayError | OSError) and not isinstance(
         error, FatalError | OperatorRequiredError
     )
-
-
-def format_error(error: Exception) -> str:
-    """Format an error and its hint as one line."""
-    return str(describe_error_with_remedy(error))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Sequence
 
 from agent.cluster import join, local_daemons
@@ -42,9 +41,7 @@ def join_with_token(token_text: str, link_specs: Sequence[str]) -> None:
     _report_step(f"{request.node} is a member of the cluster")
 
 
-def retry_until_done(
-    attempt: Callable[[], None], pause: Callable[[float], None] = time.sleep
-) -> None:
+def retry_until_done(attempt: Callable[[], None]) -> None:
     """Repeat `attempt` with exponential backoff while it raises TransientError.
 
     Other errors propagate.
@@ -54,10 +51,7 @@ def retry_until_done(
         _report_step(f"{error.message}; retrying in {seconds:.0f} s")
 
     retry_with_backoff(
-        attempt,
-        TransientError,
-        retrying,
-        Backoff(INITIAL_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS, sleep=pause),
+        attempt, TransientError, retrying, Backoff(INITIAL_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     )
 
 

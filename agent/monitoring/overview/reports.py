@@ -9,7 +9,7 @@ from __future__ import annotations
 import fcntl
 import os
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
@@ -44,23 +44,8 @@ def read_report(subject: ReportSubject) -> bytes:
     The calling process must have no threads, because the collector forks. Raises OSError.
     """
     CACHE_DIR.mkdir(mode=0o700, exist_ok=True)
-    return read_cached_report(subject, _collect, CACHE_DIR)
-
-
-def _collect(subject: ReportSubject) -> dict[str, ReportSection]:
-    sections = select_sections(subject)
-    together = [name for name in SHARED_PROCESS_SECTIONS.get(subject, ()) if name in sections]
-    return collect_in_children(sections, together=together)
-
-
-def read_cached_report(
-    subject: ReportSubject,
-    collect: Callable[[ReportSubject], dict[str, ReportSection]],
-    folder: Path,
-) -> bytes:
-    """Return the report that is cached in `folder`, and collect it first if it has expired."""
     max_age = BACKUP_CACHE_SECONDS if subject == "backups" else CACHE_SECONDS
-    with open(folder / subject, "a+b") as cache:
+    with open(CACHE_DIR / subject, "a+b") as cache:
         fcntl.flock(cache, fcntl.LOCK_EX)
         status = os.fstat(cache.fileno())
         # The clock may have been set back.
@@ -69,13 +54,19 @@ def read_cached_report(
             cache.seek(0)
             return cache.read()
         begin = time.time()
-        document = NodeReport(parts=collect(subject), heard=0).model_dump_json().encode()
+        document = NodeReport(parts=_collect(subject), heard=0).model_dump_json().encode()
         cache.truncate(0)
         cache.write(document)
         cache.flush()
         if subject == "backups":
             os.utime(cache.fileno(), (begin, begin))
         return document
+
+
+def _collect(subject: ReportSubject) -> dict[str, ReportSection]:
+    sections = select_sections(subject)
+    together = [name for name in SHARED_PROCESS_SECTIONS.get(subject, ()) if name in sections]
+    return collect_in_children(sections, together=together)
 
 
 def _has_changed_since(moment: float, subject: ReportSubject) -> bool:

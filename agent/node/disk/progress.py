@@ -69,11 +69,6 @@ def read_zfs_replacement(before: DiskArray, old: ArrayMember, path: str) -> floa
     return percent
 
 
-def read_zfs_progress(pool: str) -> float:
-    """Read the progress of a pool's resilver, in percent."""
-    return _report_resilver(pool, _read_zfs_pool(pool))
-
-
 def _report_resilver(pool: str, status: dict[str, Any]) -> float:
     percent = zfs_percent(status)
     if percent < DONE_PERCENT:

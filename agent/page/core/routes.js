@@ -13,6 +13,12 @@ export const SECTIONS = [
     { name: "tasks", title: "Tasks", directory: "tasks" },
 ];
 
+/* The titles and paths of Cockpit's own pages, which concern one node. */
+export const NODE_PAGES = [
+    ["System", "system"], ["Logs", "system/logs"], ["Drives", "storage"], ["NetworkManager", "network"], ["Accounts", "users"],
+    ["Services", "system/services"], ["Terminal", "system/terminal"],
+];
+
 /* Returns { section, directory } for a URL's path, or undefined if the user has no such view. */
 export function findRoute([name = "", ...rest]) {
     if (name === "create")

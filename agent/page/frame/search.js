@@ -6,12 +6,12 @@ import { compareText } from "../core/format.js";
 import { PLACES } from "../core/places.js";
 import { hasRole, mayOnGuest } from "../core/rights.js";
 import { go, goAndClick } from "../core/router.js";
+import { NODE_PAGES } from "../core/routes.js";
 import { redraw } from "../core/store.js";
 import { lifecycleItems } from "../guest/lifecycle.js";
 import { listActions } from "../guests/actions.js";
 import { listStorages } from "../storage/list.js";
 import { textInput } from "../widgets/fields.js";
-import { NODE_PAGES } from "./sidebar.js";
 import { listPools } from "./tree.js";
 
 /** `words` are further ones that find it.

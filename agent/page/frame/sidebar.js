@@ -4,15 +4,11 @@ import { overview } from "../core/cluster.js";
 import { h } from "../core/dom.js";
 import { hasRole } from "../core/rights.js";
 import { href } from "../core/router.js";
-import { SECTIONS } from "../core/routes.js";
+import { NODE_PAGES, SECTIONS } from "../core/routes.js";
 import { redraw } from "../core/store.js";
 import { icon } from "../widgets/basic.js";
 import { tree } from "./tree.js";
 
-export const NODE_PAGES = [
-    ["System", "system"], ["Logs", "system/logs"], ["Drives", "storage"], ["NetworkManager", "network"], ["Accounts", "users"],
-    ["Services", "system/services"], ["Terminal", "system/terminal"],
-];
 /* In a narrow window, the sidebar is a bar that opens. */
 let isOpen = false;
 /** The search needs most other modules, so it is loaded when it is first used.

@@ -67,10 +67,6 @@ class NetworkTopology:
             return [self.nics[name]]
         return [nic for lower in self.lower[name] for nic in self.nics_below(lower)]
 
-    def is_tagged(self, name: str) -> bool:
-        """Return whether the interface is a VLAN or is stacked on one."""
-        return any(isinstance(link, Vlan) for link in self.links_below(name))
-
     def links_below(self, name: str) -> list[LinkTable]:
         """The link and the bonds, VLANs and bridges that carry it, from the top down."""
         if name not in self.links:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.backup import definition, executor, local_guests, plan, vms
+from agent.backup import executor, local_guests, plan, vms
 from agent.backup.model import list_all_backups
 from agent.core.errors import SlipwayError
 from agent.core.process import run
@@ -57,7 +57,7 @@ def lost(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         device = run(["losetup", "--find", "--show", DISKS["vdd"][1]]).stdout.strip()
         define("web", DEVICES + DEVICE.format(device))
         kinds = set(re.findall("<disk type='([a-z]+)'", run(["virsh", "dumpxml", "web"]).stdout))
-        assert kinds == set(definition.SUPPORTED_DISK_TYPES)
+        assert kinds == {"file", "block", "volume"}
         problems = executor.back_up_guests(["web"], place, KEEP_ONE)
         run(["losetup", "--detach", device])
         assert problems == ()

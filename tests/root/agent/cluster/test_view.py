@@ -51,7 +51,6 @@ def test_a_node_takes_part_once_it_is_online_with_quorum(
     configured = corosync_conf.READER.validate_json((DATA / "cluster/config.json").read_text())
     monkeypatch.setattr(corosync_conf, "read_corosync_conf", lambda: configured)
     assert local_daemons.is_online("node1") and not local_daemons.is_online("node3")
-    assert local_daemons.read_cluster_name() == "lab"
     Path("/etc/corosync/minority").touch()
     assert not local_daemons.is_online("node1")
     Path("/etc/corosync/minority").unlink()
@@ -86,7 +85,7 @@ def test_without_the_clusters_software(tmp_path: Path) -> None:
     with own_folders(tmp_path):
         assert crm_mon.read_pacemaker() is None and knet.read_failed_links() == {}
         assert not view.has_quorum() and not view.is_device_voting()
-        assert local_daemons.read_cluster_name() == "" and sbd.read_fencing_timeout() == 0
+        assert sbd.read_fencing_timeout() == 0
 
 
 def test_how_a_node_is_fenced(node: pcsd.Pcsd, machine: Machine) -> None:

@@ -218,8 +218,8 @@ def test_what_programs_read(made: CorosyncConf, view: PacemakerView) -> None:
     off = status.build_cluster_state(made, None, ON, replace(HARDWARE, hardware=False), "node1")
     assert not (off.running or off.quorum.quorate or off.quorum.may_fail or off.fencing.hardware)
     assert off.why_off.endswith("journalctl -b -u corosync -u pacemaker")
-    assert off.why_off == status.explain_ha_disabled(made, None, ON, HARDWARE)
-    assert status.explain_ha_disabled(made, view, ON, HARDWARE) == ""
+    assert off.why_off == str(status.find_ha_obstacle(made, None, ON, HARDWARE))
+    assert status.find_ha_obstacle(made, view, ON, HARDWARE) is None
 
 
 def test_a_minority_is_not_told_to_unblock(made: CorosyncConf, view: PacemakerView) -> None:

@@ -8,8 +8,9 @@ import pytest
 
 from image.serve import daemons
 from image.serve.load_site import SiteError, json_schema, load_site
-from image.serve.preview import list_answer_errors, preview_answer
+from image.serve.preview import preview_answer
 from image.serve.server import netboot_folder
+from image.serve.site_check import find_site_problems
 from installer.answers.reference import render_reference_tables
 from tests.places import TOP
 from tests.unit.image.serve.site import site
@@ -138,9 +139,9 @@ def test_the_example_of_the_documentation(tmp_path: Path) -> None:
 
 def test_remarks_about_single_machines(tmp_path: Path) -> None:
     more = '[[machines]]\nname = "m"\nmatch.serial = "1"\nanswer.wipe = "{{ nothing }}"\n'
-    said = list(list_answer_errors(site(tmp_path, more)))
-    assert len(said) == 1 and "'nothing' is undefined" in said[0]
-    assert list(list_answer_errors(site(tmp_path))) == []
+    (problem,) = find_site_problems(site(tmp_path, more))
+    assert "'nothing' is undefined" in problem.message
+    assert not find_site_problems(site(tmp_path))
 
 
 def test_the_reference_is_up_to_date() -> None:

@@ -10,10 +10,10 @@ import jsonschema
 import pytest
 from pydantic import TypeAdapter
 
+from agent.core.table import to_kebab_case
 from installer.answers.load import load_answer
 from installer.answers.reference import render_reference_tables
 from installer.answers.schema import SECTION_FIELDS, Answer, answer_json_schema
-from installer.answers.table import to_kebab_case
 from tests.places import TOP
 from tests.unit.installer.answers import accepted_keys, accepted_tables
 from tests.unit.installer.answers.files import changed

@@ -8,8 +8,7 @@ from pathlib import Path
 import pytest
 
 from agent.core.errors import CommandFailed, FatalError, OperatorRequiredError, TransientError
-from agent.core.obstacle import ProblemWithRemedy
-from agent.lifecycle.first_boot.converge import format_error
+from agent.core.obstacle import ProblemWithRemedy, describe_error_with_remedy
 from agent.lifecycle.first_boot.journal import StepJournal
 from agent.lifecycle.first_boot.plan import StepProgress
 from agent.lifecycle.first_boot.step import Step
@@ -176,6 +175,9 @@ def test_classes_of_errors(path: Path, error: Exception, state: str, retried: bo
 
 
 def test_a_reason_is_one_line_with_what_to_do() -> None:
+    def format_error(error: Exception) -> str:
+        return str(describe_error_with_remedy(error))
+
     assert format_error(TransientError("a\nb", where="x", hint="c")) == "x: a b - c"
     assert (
         format_error(CommandFailed(("tool", "x"), 1, "no\nbus"))
