@@ -117,7 +117,7 @@ def _delete_copies() -> None:
         text = containers.read_configuration(name)
         # An interrupted restore has written no configuration.
         if not text or read_metadata(ContainerConfig(text)).description == DESCRIPTION:
-            run(config.plan_lxc_stop(name, force=True).argv, check=False)
+            run(config.plan_lxc_kill(name).argv, check=False)
             remove_container(ContainerRequest(name=name))
 
 

@@ -39,8 +39,10 @@ def serve_answer(
 
     It returns None if the disks hold a node whose erasure was not confirmed; the machine then boots
     from disk. `hook` is the URL and certificate fingerprint for its reports. A machine may ask
-    again until its installation has started, because a response can get lost. Raises
-    InvalidTokenError, Denied, Waiting, AnswerRenderError, match.Ambiguous.
+    again until its installation has started, because a response can get lost.
+
+    Raises InvalidTokenError, RequestDeniedError, ApprovalPendingError,
+    AnswerRenderError, AmbiguousMatchError.
     """
     token = tokens.check_token(db, bearer, "answer")
     machine = _identify(db, machines.read_machine(db, token.machine), facts)
@@ -136,7 +138,10 @@ def _keeps_node(db: sqlite3.Connection, machine: Machine, facts: MachineFacts) -
 def _admit(
     db: sqlite3.Connection, loaded: LoadedSite, machine: Machine, token: Token, facts: MachineFacts
 ) -> Machine:
-    """Return the machine if it may get an answer. Raises Waiting, Denied."""
+    """Return the machine if it may get an answer.
+
+    Raises ApprovalPendingError, RequestDeniedError.
+    """
     if machine.state == "seen":
         matched = match.find_matching_site_entries(loaded.site, facts)
         if boot.is_approved_by_site(loaded.site, matched, facts):

@@ -254,7 +254,7 @@ def merge_records(db: sqlite3.Connection, machine: Machine, other: Machine) -> N
 
 
 def delete_machine(db: sqlite3.Connection, machine: Machine) -> None:
-    """Delete the machine's record, which frees its name. Raises states.Refused."""
+    """Delete the machine's record, which frees its name. Raises states.TransitionRefusedError."""
     if machine.state == "installing":
         raise states.TransitionRefusedError("a machine that is installing cannot be forgotten")
     db.execute("DELETE FROM machines WHERE id = ?", (machine.id,))
@@ -263,7 +263,10 @@ def delete_machine(db: sqlite3.Connection, machine: Machine) -> None:
 def apply_transition(
     db: sqlite3.Connection, machine: Machine, what: states.Input, text: str, *, erase: bool = False
 ) -> Machine:
-    """Apply an input to the machine, as `states.next_status` does. Raises states.Refused."""
+    """Apply an input to the machine, as `states.next_status` does.
+
+    Raises states.TransitionRefusedError.
+    """
     new = states.next_status(machine.standing, what, erase=erase)
     if new == machine.standing:
         return machine

@@ -56,7 +56,7 @@ class SiteEntryIndex(Generic[AnyScope]):
         self._indexes = [MatchPatternIndex(tables) for tables in alike.values()]
 
     def find_best(self, facts: MachineFacts) -> AnyScope | None:
-        """The most specific table that matches. Raises Ambiguous."""
+        """The most specific table that matches. Raises AmbiguousMatchError."""
         values = partial(_values, facts)
         decided = (x.find_candidates(values) for x in self._indexes if x.is_decided(values))
         candidates = (self._ranked[rank] for rank in merge_sorted_unique(decided))
@@ -97,7 +97,7 @@ def build_site_entry_index(scopes: Sequence[AnyScope]) -> SiteEntryIndex[AnyScop
 
 
 def find_matching_site_entries(site: Site, facts: MachineFacts) -> MatchedSiteEntries:
-    """The most specific group and the most specific machine table. Raises Ambiguous."""
+    """The most specific group and the most specific machine table. Raises AmbiguousMatchError."""
     groups, machines = build_site_entry_index(site.groups), build_site_entry_index(site.machines)
     is_open = bool(groups.find_open(facts) or machines.find_open(facts))
     return MatchedSiteEntries(groups.find_best(facts), machines.find_best(facts), is_open)

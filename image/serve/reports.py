@@ -95,7 +95,7 @@ def _apply(db: sqlite3.Connection, machine: Machine, item: MachineReport) -> Non
 
 
 def add_log(db: sqlite3.Connection, bearer: str, source: str, text: str) -> None:
-    """Keep a log that a machine uploads. Raises InvalidTokenError, Denied."""
+    """Keep a log that a machine uploads. Raises InvalidTokenError, RequestDeniedError."""
     machine = machines.read_machine(db, tokens.check_token(db, bearer, "events").machine)
     if not machines.was_approved(db, machine):
         raise RequestDeniedError(

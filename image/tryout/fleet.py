@@ -192,7 +192,7 @@ class EmulatedMember:
     def wait_for(
         self, condition: Callable[[dict[str, Any]], bool], limit: float, what: str
     ) -> dict[str, Any]:
-        """Wait until this node's cluster status meets the condition. Raises LabTimeout.
+        """Wait until this node's cluster status meets the condition. Raises EmulationTimeoutError.
 
         `limit` is in seconds of VM time.
         """

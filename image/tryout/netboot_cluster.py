@@ -103,7 +103,7 @@ def wait_until_ready(machine: QemuVm) -> dict[str, float]:
 
 
 def wait_for_ha_and_all_members(node: SshLogin, count: int) -> dict[str, Any]:
-    """Wait until the node reports HA and `count` online members. Raises LabTimeout."""
+    """Wait until the node reports HA and `count` online members. Raises EmulationTimeoutError."""
     node.wait_until_up(LOGIN_TIMEOUT)
 
     def attempt() -> dict[str, Any] | None:

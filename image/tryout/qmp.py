@@ -60,7 +60,7 @@ class QmpClient:
     def wait_event(self, name: str, limit: float, **data: object) -> QmpMessage:
         """Return the data of the next event with this name and these values.
 
-        Earlier events are dropped. Raises LabTimeout after `limit` seconds.
+        Earlier events are dropped. Raises EmulationTimeoutError after `limit` seconds.
         """
         end = time.monotonic() + limit
         while True:

@@ -90,7 +90,10 @@ class SshLogin:
         run(["scp", "-q", *BATCH_OPTIONS, *login, file, f"root@127.0.0.1:{target}"])
 
     def wait_until_up(self, limit: float) -> None:
-        """Wait until the server accepts a login. Raises LabTimeout after `limit` seconds."""
+        """Wait until the server accepts a login.
+
+        Raises EmulationTimeoutError after `limit` seconds.
+        """
         # The shared connection from before a reboot may still appear to be open.
         run(["ssh", *BATCH_OPTIONS, "-O", "exit", *self._destination], check=False)
 

@@ -16,7 +16,7 @@ def wait_until(
 ) -> T:
     """Call `attempt` until it returns something other than None, and return that value.
 
-    `limit` and `interval` are in seconds. Raises LabTimeout.
+    `limit` and `interval` are in seconds. Raises EmulationTimeoutError.
     """
     end = time.monotonic() + limit
     while (result := attempt()) is None:

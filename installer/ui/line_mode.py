@@ -189,7 +189,10 @@ class LineModeFrontEnd:
             raise PageChanged
 
     def _wait(self, page: Page | None) -> None:
-        """Wait for input or an engine message. Raises Moved if `page` is no longer current."""
+        """Wait for input or an engine message.
+
+        Raises PageChanged if `page` is no longer current.
+        """
         sources = [sys.stdin, self._connection]
         ready, _w, _x = select.select(sources, [], [], POLL_SECONDS)
         if self._connection in ready:

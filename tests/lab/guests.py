@@ -76,7 +76,7 @@ class Guests:
         self.wait_for(name)
 
     def wait_for(self, name: str) -> None:
-        """Wait for the shell of a guest that was started. Raises LabTimeout."""
+        """Wait for the shell of a guest that was started. Raises EmulationTimeoutError."""
         wait_until(
             lambda: self.is_up(name) or None,
             BOOT_LIMIT * self.ssh.patience,

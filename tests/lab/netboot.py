@@ -51,7 +51,7 @@ class NetbootServer:
         return dict(machines[0]) if machines else {}
 
     def wait_for(self, state: str, limit: float) -> dict[str, Any]:
-        """Wait until the machine is in a state. Raises LabTimeout."""
+        """Wait until the machine is in a state. Raises EmulationTimeoutError."""
 
         def attempt() -> dict[str, Any] | None:
             found = self.machine()
@@ -60,7 +60,7 @@ class NetbootServer:
         return wait_until(attempt, limit, f"the state {state}", where=SERVER_URL, interval=2)
 
     def wait_for_log(self, limit: float) -> str:
-        """The machine's newest log, as soon as there is one. Raises LabTimeout."""
+        """The machine's newest log, as soon as there is one. Raises EmulationTimeoutError."""
 
         def attempt() -> str | None:
             logs: list[str] = self.machine()["logs"]

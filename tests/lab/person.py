@@ -92,7 +92,10 @@ class Person(ABC):
         return self.look().text
 
     def wait_until(self, found: Callable[[Look], bool], what: str, limit: float) -> Look:
-        """Look until what is seen is what is wanted. limit: seconds. Raises LabTimeout."""
+        """Look until what is seen is what is wanted. limit: seconds.
+
+        Raises EmulationTimeoutError.
+        """
         begin = time.monotonic()
         while not found(seen := self.look()):
             waited = time.monotonic() - begin

@@ -64,7 +64,7 @@ class Wire:
         """Wait until the machine says by ARP that `mac` has the IPv4 address.
 
         mine: an address of the test in the same network; vlan: the tag of question and answer.
-        Raises LabTimeout.
+        Raises EmulationTimeoutError.
         """
         expected = frames.arp_reply(mac, address, MAC, mine, vlan)
         self._ask(
@@ -76,7 +76,7 @@ class Wire:
     def greeting(self, address: str, port: int) -> bytes:
         """What a server says first over TCP, at an IPv6 address in fec0::/64.
 
-        Raises LabTimeout.
+        Raises EmulationTimeoutError.
         """
         server = IPv6Address(address)
         where = f"{address} port {port}"

@@ -142,10 +142,9 @@ def plan_lxc_start(name: str) -> Command:
     return command("lxc-start", "--name", name, *log)
 
 
-def plan_lxc_stop(name: str, *, force: bool) -> Command:
-    """Plan to shut down the container. It is killed after a timeout, or at once with `force`."""
-    how = ("--kill",) if force else ("--timeout", str(STOP_TIMEOUT_SECONDS))
-    return command("lxc-stop", "--name", name, *how)
+def plan_lxc_kill(name: str) -> Command:
+    """Plan to stop the container at once, without a shutdown."""
+    return command("lxc-stop", "--name", name, "--kill")
 
 
 def plan_lxc_shutdown(name: str, timeout: int, *, kill: bool) -> Command:

@@ -77,7 +77,7 @@ class _ContainerDriver(Driver):
             check_disks_can_close(name)
 
     def plan_power_off(self, name: str) -> Command:
-        return config.plan_lxc_stop(name, force=True)
+        return config.plan_lxc_kill(name)
 
     def plan_shutdown(self, name: str, how: Shutdown, *, is_paused: bool) -> Sequence[Command]:
         seconds = how.timeout or config.STOP_TIMEOUT_SECONDS

@@ -92,7 +92,10 @@ def list_required_confirmations(
 def apply_button(
     db: sqlite3.Connection, button: Button, machine: Machine, who: str, *, erase: bool = False
 ) -> None:
-    """Apply the button to one machine. `erase` confirms an erasure. Raises states.Refused."""
+    """Apply the button to one machine. `erase` confirms an erasure.
+
+    Raises states.TransitionRefusedError.
+    """
     if button == "forget":
         machines.delete_machine(db, machine)
         return
