@@ -1,4 +1,4 @@
-"""The checksums of a backup in a directory. Backups of 0.1.0 and 0.2.0 have none.
+"""The checksums of a backup in a directory. A backup without them can still be restored.
 
 A checksum is the SHA-256 of a file's size and of each block that is not all zeros, with its offset.
 The holes of a thin disk therefore cost no time, and a copy that fills them has the same checksum.

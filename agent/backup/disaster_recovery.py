@@ -282,7 +282,7 @@ def _read_local_state(folder: Path) -> LocalState | None:
 
 
 def _close_firewalls(path: Path) -> tuple[str, ...]:
-    """Slipway 0.4.0 has saved no `policy-in = "drop"`. A file keeps that policy once it is set."""
+    """Return the commands that set `policy-in = "drop"` where the saved file only implies it."""
     try:
         saved = parse_value(FIREWALL, tomllib.loads(path.read_text()).get(FIREWALL.name, {}))
     except (FileNotFoundError, ValueError, SlipwayError):
@@ -400,7 +400,7 @@ def _read_data_pools(folder: Path) -> dict[str, GuestStorage]:
 
 def _standalone(state: LocalState | None, restorer: _GuestRestorer) -> Iterator[str]:
     if state is None:
-        yield "# These settings predate Slipway 0.4.0, and lack the node's guests, schedules"
+        yield "# These settings have a format that lacks the node's guests, schedules"
         yield "# and API tokens. Create the schedules and tokens again, and restore each guest of:"
         yield shlex.join(["slipway", "backup", "list", "--from", restorer.place])
     elif state.guests:

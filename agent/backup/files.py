@@ -18,8 +18,7 @@ from agent.core.errors import SlipwayError
 from agent.guest_model import firmware, restore
 from agent.guest_model.vm import Vm
 
-# Backups of 0.1.0 and 0.2.0 have neither: the VM's stored definition with its secrets, and its UEFI
-# variables and TPM state.
+# The VM's stored definition with its secrets, and its UEFI variables and TPM state.
 STORED_DEFINITION, FIRMWARE_STATE = "definition.xml", "firmware.tar"
 # virtnbdbackup creates it for a VM that starts with its node.
 AUTOSTART_MARKER = "autostart.copy"
@@ -70,13 +69,13 @@ def read_text(path: Path) -> str:
 def read_definitions(folder: Path) -> tuple[Vm, Vm]:
     """Return the VM's running definition and the definition to restore. Raises SlipwayError."""
     running = Vm(read_text(folder / DEFINITION_FILES["vm"]))
-    if is_legacy(folder):
+    if has_only_virtnbdbackup_files(folder):
         return running, running
     return running, restore.with_running_drives(Vm(read_text(folder / STORED_DEFINITION)), running)
 
 
-def is_legacy(folder: Path) -> bool:
-    """Return whether 0.1.0 or 0.2.0 made this backup of a VM."""
+def has_only_virtnbdbackup_files(folder: Path) -> bool:
+    """Return whether a VM's backup has the format without stored definition and firmware state."""
     return not (folder / STORED_DEFINITION).exists()
 
 

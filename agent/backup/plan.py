@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from agent.backup import legacy_raw
+from agent.backup import lz4_disks
 from agent.backup.definition import RAW, find_uefi_variables_path
 from agent.backup.extras import VmNonDiskData, plan_save_non_disk_data
 from agent.backup.meters import meter_vm_backup
@@ -48,8 +48,8 @@ SCRATCH_DIR = Path("/var/lib/libvirt/images/.backup")
 CREATE_SCRATCH_DIR = command(
     "install", "--directory", "--owner", QEMU_USER, "--mode=0700", SCRATCH_DIR
 )
-# Used instead of a disk's format when the backup has a qcow2 image, or the LZ4 frames of 0.1.0.
-QCOW2_IMAGE_FORMAT, LEGACY_LZ4_FORMAT = "image", "pieces"
+# Used instead of a disk's format when the backup has a qcow2 image, or a raw disk in LZ4 frames.
+QCOW2_IMAGE_FORMAT, LZ4_FORMAT = "image", "pieces"
 ROOTFS_ARCHIVE = "root.tar.zst"
 # The cluster must know a restored guest before the next command, which may add it to HA. The unit
 # keeps two synchronizations from running at once. A published guest is not undone.
@@ -267,11 +267,11 @@ def plan_restore_disk(
     removal = destructive_command(*delete_tree_argv(folder), proofs=())
     yield from () if isinstance(volume, FileVolume) else (CREATE_SCRATCH_DIR,)
     yield from (removal, plan_create_directory(folder, "0700"))
-    if form == LEGACY_LZ4_FORMAT:
-        yield Destination.at(folder).guard(legacy_raw.plan_decompress(data, folder / target))
+    if form == LZ4_FORMAT:
+        yield Destination.at(folder).guard(lz4_disks.plan_decompress(data, folder / target))
     else:
         yield from _restore_stream(backup.guest, data, folder)
-    unpacked = Image(str(folder / target), RAW if form == LEGACY_LZ4_FORMAT else form)
+    unpacked = Image(str(folder / target), RAW if form == LZ4_FORMAT else form)
     yield from volume.plan_fill(unpacked, size, text)
     yield replace(removal, may_fail=True)
 

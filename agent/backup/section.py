@@ -6,7 +6,7 @@ from agent.backup import job_migration, schedule
 from agent.backup.job_model import BackupJob, BackupJobs, JobName
 from agent.backup.job_references import check_job_references
 from agent.cluster.names import local_node_name
-from agent.configuration import ReleasedRecords, Section, read_local_section, read_section
+from agent.configuration import FeatureRecords, Section, read_local_section, read_section
 from agent.configuration.store import decode_section, read_local_origin, read_local_snapshot
 from agent.ownership.keys import check_name
 
@@ -61,7 +61,7 @@ SECTION: Section[BackupJobs] = Section(
     check=check_jobs,
     check_references=check_job_references,
     take_over=take_over_jobs,
-    records=ReleasedRecords(
+    records=FeatureRecords(
         lambda texts: job_migration.merge_records(decode_section(SECTION, texts), texts),
         job_migration.update_records,
     ),

@@ -11,7 +11,7 @@ from uuid import uuid4
 
 from agent.backup import definition
 from agent.backup import files as backup_files
-from agent.backup import legacy_raw, local_guests, plan
+from agent.backup import local_guests, lz4_disks, plan
 from agent.backup.definition import RAW
 from agent.backup.extras import MAX_MEDIUM_BYTES, VmNonDiskData
 from agent.backup.model import Backup
@@ -138,7 +138,8 @@ def prepare_restored_vm(
     state = backup_files.read_firmware_state(backup.path, running)
     notes = [f"left out of the restored VM: {part}" for part in omitted]
     notes += _describe_changes(vm, running, disks, state)
-    if backup_files.is_legacy(backup.path) and restore.has_exposed_passwordless_console(vm):
+    lacks_secrets = backup_files.has_only_virtnbdbackup_files(backup.path)
+    if lacks_secrets and restore.has_exposed_passwordless_console(vm):
         vm = restore.reset_exposed_console_addresses(vm)
         notes.append("this backup has no console password, so the console is now local")
     for note in notes:
@@ -167,15 +168,17 @@ def _find_disks(backup: Backup, vm: Vm, stored: Vm) -> dict[str, str]:
             backup_files.read_image_size(image)
             found[target] = plan.QCOW2_IMAGE_FORMAT
         elif not data.is_file():
-            # Earlier releases left LUNs out of the backups of stopped HA-managed VMs.
+            # The backup of a stopped HA-managed VM may lack its LUNs.
             if target not in luns:
                 raise SlipwayError(f"the backup lacks the disk {target}", where=str(backup.path))
         elif form != RAW:
             backup_files.read_disk_size_from_stream(data, target)
             found[target] = "qcow2"
-        elif backup_files.is_legacy(backup.path) and legacy_raw.is_compressed(data):
-            found[target] = plan.LEGACY_LZ4_FORMAT
-            if missing := legacy_raw.count_lost_bytes(data):
+        elif backup_files.has_only_virtnbdbackup_files(backup.path) and lz4_disks.is_compressed(
+            data
+        ):
+            found[target] = plan.LZ4_FORMAT
+            if missing := lz4_disks.count_lost_bytes(data):
                 what = f"{missing} bytes of {target} are not in this backup of an earlier version"
                 warn(f"{what}: check its file systems, and the largest files")
         else:
@@ -214,8 +217,8 @@ def read_disk_size(backup: Backup, target: str, form: str) -> int:
     size: int | None
     if form == plan.QCOW2_IMAGE_FORMAT:
         size = backup_files.read_image_size(plan.disk_image_path(backup.path, target))
-    elif form == plan.LEGACY_LZ4_FORMAT:
-        size = legacy_raw.measure_disk(path)
+    elif form == plan.LZ4_FORMAT:
+        size = lz4_disks.measure_disk(path)
     elif form == RAW:
         size = path.stat().st_size
     else:

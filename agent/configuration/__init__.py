@@ -5,13 +5,13 @@ it in an operation with `change_section`. A standalone node keeps the same recor
 """
 
 from agent.configuration.changes import change_section, confirm_section
-from agent.configuration.model import Change, NodeFiles, ReleasedRecords, Section
+from agent.configuration.model import Change, FeatureRecords, NodeFiles, Section
 from agent.configuration.store import read_deadline, read_local_section, read_section
 
 __all__ = [
     "Change",
+    "FeatureRecords",
     "NodeFiles",
-    "ReleasedRecords",
     "Section",
     "change_section",
     "confirm_section",

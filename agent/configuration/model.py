@@ -21,15 +21,15 @@ SectionReader = Callable[["Section[Any]"], Any]
 
 @dataclass(frozen=True)
 class NodeFiles(Generic[T]):
-    """Reads and writes a section's value in the files in which an earlier release keeps it."""
+    """Reads and writes a section's value in its feature's own files."""
 
     read: Callable[[], T]
     write: Callable[[T], None]
 
 
 @dataclass(frozen=True)
-class ReleasedRecords(Generic[T]):
-    """Keeps a section's value in records that an earlier release reads and writes too.
+class FeatureRecords(Generic[T]):
+    """Keeps a section's value in its feature's own records, instead of `config-section-NAME`.
 
     Attributes:
         read: Returns the value from a snapshot of the CIB's records.
@@ -74,7 +74,7 @@ class Section(Generic[T]):
         take_over: `take_over(value, node)` returns the value with the settings added that this node
             has in its own files. It runs once after the upgrade, and once after each join. It must
             be idempotent, and change nothing on the node.
-        records: The records of an earlier release that hold the value in a cluster.
+        records: The feature's own records, if they hold the value in a cluster.
         confirm_within: `confirm_within(old, new)` returns the seconds after which every node
             reverts this change unless `confirm_section` is called, or 0 if it needs no
             confirmation. Until then, the section accepts only the change back to `old`.
@@ -94,7 +94,7 @@ class Section(Generic[T]):
     apply: Callable[[T, str], Iterable[str] | None] | None = None
     check: Callable[[T, T], Iterable[str] | None] | None = None
     take_over: Callable[[T, str], T] | None = None
-    records: ReleasedRecords[T] | None = None
+    records: FeatureRecords[T] | None = None
     confirm_within: Callable[[T, T], int] | None = None
     check_references: Callable[[T, T, SectionReader], Iterable[str]] | None = None
     complete: Callable[[T, T], T] = lambda _current, given: given

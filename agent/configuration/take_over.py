@@ -34,7 +34,7 @@ def read_with_own_settings(section: Section[T], snapshot: Snapshot) -> T:
         return value
     is_initial = read_local_origin(section, snapshot) == INITIAL
     is_shared = snapshot.cluster and SECTIONS[section.name].exists(snapshot.texts)
-    # The local copy of released records may be older than the node's own files.
+    # The local copy of a feature's records may be older than the node's own files.
     is_founder = snapshot.cluster and snapshot.cluster.is_founder and not section.records
     if value == section.default and not is_shared and (is_initial or is_founder):
         value = decode_section(section, snapshot.local)

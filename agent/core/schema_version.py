@@ -1,6 +1,6 @@
 """Check the schema version of stored data, so that a later release's data is never misread.
 
-Version 1 is written without its number, because 0.1.0 rejects unknown keys.
+Version 1 is written without its number.
 """
 
 from __future__ import annotations

@@ -77,7 +77,7 @@ class CloudInit(LenientModel):
         snippets: The snippets of which those files are copies, as STORAGE:NAME.
         upgrade: Upgrade the guest's packages at its first boot.
         renews_machine_id: The guest gets a machine ID of its own, and uses its MAC address for
-            DHCP. A VM from 0.3.0 or from an import must keep its ID and its lease.
+            DHCP. Any other VM, such as an imported one, must keep its ID and its lease.
     """
 
     # This field keeps the record from being empty, which would delete it.

@@ -19,7 +19,7 @@ RECORD = "identity"
 
 
 class _Record(LenientModel):
-    """lxc-copy and 0.3.0 copy the record, but give the copy another name and MAC address."""
+    """lxc-copy copies the record, but gives the copy another name and MAC address."""
 
     id: str
     name: str = ""
@@ -44,7 +44,7 @@ def qualify(owner: str, name: str) -> str:
 
 
 def abbreviate(identity: str, name: str) -> str:
-    """Return the owner of a backup that is made under a name. It is the one that 0.3.0 gives."""
+    """Return the owner as a backup under this name stores it: MAC@NAME becomes MAC."""
     return identity.removesuffix(f"@{name}")
 
 

@@ -35,7 +35,7 @@ class Snapshot(LenientModel):
     Attributes:
         label: The name of the disks' own snapshots, which is never used again.
         created: Seconds since the epoch.
-        media: What its CD drives held. Snapshots from before 0.4.0 do not record that.
+        media: What its CD drives held, if the snapshot records that.
         state: The VM's definition, UEFI variables and TPM state.
         complete: False while it is being created or deleted, and after that was interrupted.
     """

@@ -76,8 +76,8 @@ def plan_memory(memory: int, disks: int) -> MemoryPlan:
     return _divide_memory(memory // 2 - plan_monitor_memory(memory), memory, disks)
 
 
-def plan_former_memory(memory: int, disks: int) -> MemoryPlan:
-    """Return what 0.3.0 gave the OSDs. A node's guests may depend on the rest."""
+def plan_eighth_of_memory(memory: int, disks: int) -> MemoryPlan:
+    """Give the OSDs an eighth of the RAM, on a node whose guests may depend on the rest."""
     return _divide_memory(memory // 8, memory, disks)
 
 

@@ -17,7 +17,7 @@ from agent.core.progress import report_note
 
 METAPACKAGE = "slipway-ceph"
 PACKAGES = ("ceph-common", "ceph-mgr", "ceph-mon", "ceph-osd")
-# CephFS's daemon. A node that got its packages from Debian's archive with 0.3.0 lacks it.
+# CephFS's daemon. A node that got its packages from Debian's archive may lack it.
 METADATA_SERVER = "ceph-mds"
 ALL_PACKAGES = (*PACKAGES, METADATA_SERVER)
 # `slipway upgrade` writes this file, and disables the source when the upgrade has ended.

@@ -93,7 +93,7 @@ class FirmwareState:
             firmware.write_state(self.vm, changed)
 
     def _ran_here_before_bundles(self) -> bool:
-        """0.2.0 wrote no bundles, so the files of a VM's owner are the newest after an upgrade."""
+        """An owner that has run the VM without writing a bundle has the newest files."""
         return (query.HA_MARKER_DIR / self.key).exists() and all(
             bundle.node != self.own for bundle in self._bundles()
         )

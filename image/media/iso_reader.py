@@ -38,7 +38,7 @@ class IsoImage:
         files: The size in bytes of each file, by path.
         cd: The firmware types, "BIOS" and "UEFI", that boot the image from a CD.
         usb: The firmware types that boot it from a USB drive.
-        mark: The image's unique ID; empty for images of 0.1.0.
+        mark: The image's unique ID; empty if it has none.
         esp: The offset and length of the EFI system partition, in bytes.
     """
 

@@ -104,13 +104,13 @@ def write_release_index(repository: Path) -> None:
     ]
     releases.sort(key=_rank_release)
     write_atomically(repository / INDEX, json.dumps({"releases": releases}, indent=2) + "\n")
-    # Releases of 0.2.0 have no such file.
+    # A stored release may lack the file.
     if releases and (newest := repository / releases[-1]["name"] / SOURCES.name).exists():
         write_atomically(repository / SOURCES.name, newest.read_text())
 
 
 def _rank_release(about: dict[str, Any]) -> tuple[object, ...]:
-    """Order releases as apt orders their packages. Those of 0.2.0 have no build number.
+    """Order releases as apt orders their packages. One without a build number comes first.
 
     Of two releases with the same packages otherwise, the one with ZFS serves every node.
     """

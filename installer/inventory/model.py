@@ -83,10 +83,10 @@ class Disk(Model):
 
     @model_validator(mode="before")
     @classmethod
-    def _classify_old_record(cls, data: Any) -> Any:
-        """Classify a disk in the inventory of an earlier release.
+    def _derive_attachment(cls, data: Any) -> Any:
+        """Classify a disk of a saved inventory.
 
-        In 0.4.0, cards and removable drives are "local". Before it, there is no `attachment`, and
+        Cards and removable drives may be saved as "local". In the format without `attachment`,
         `bus` is udev's ID_BUS.
         """
         if not isinstance(data, dict) or data.get("attachment", "local") != "local":

@@ -45,7 +45,8 @@ def claim_files(feature: Feature, wanted: Mapping[str, str]) -> Iterator[bool]:
     """
     ownership = read_ownership(feature)
     present, digests = plan.digest_files(query.read_files(feature)), plan.digest_files(wanted)
-    known = ownership.digests | {*digests.values(), *plan.digest_earlier_files(wanted).values()}
+    without_timeout = plan.digest_without_cache_timeout(wanted)
+    known = ownership.digests | {*digests.values(), *without_timeout.values()}
     if edited := [path for path, digest in present.items() if digest not in known]:
         raise SlipwayError(
             f"the setting {feature.name} is not applied, because that would overwrite manual "

@@ -30,7 +30,7 @@ KINDS = {"rfc2307": "ldap", "rfc2307bis": "ldap-rfc2307bis", "ad": "ad"}
 RULE_ENDINGS = {"viewers": "SLIPWAY_LOOK", "operators": "SLIPWAY_OPERATE", "administrators": "ALL"}
 # In sudoers, "#include" and "#1000" are not comments.
 COMMENT = re.compile(r"^[ \t]*#( .*)?$", re.MULTILINE)
-NEWER_OPTION = re.compile(r"^entry_cache_user_timeout = .*$", re.MULTILINE)
+CACHE_TIMEOUT = re.compile(r"^entry_cache_user_timeout = .*$", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -88,9 +88,9 @@ def digest_files(files: Mapping[str, str]) -> dict[str, str]:
     return {path: hashlib.sha256(repr(list(x)).encode()).hexdigest() for path, x in lines.items()}
 
 
-def digest_earlier_files(files: Mapping[str, str]) -> dict[str, str]:
-    """Return the digests of rendered files as the releases before 0.4.0 wrote them."""
-    return digest_files({path: NEWER_OPTION.sub("", text) for path, text in files.items()})
+def digest_without_cache_timeout(files: Mapping[str, str]) -> dict[str, str]:
+    """Return the digests of rendered files in the format without SSSD's cache timeout."""
+    return digest_files({path: CACHE_TIMEOUT.sub("", text) for path, text in files.items()})
 
 
 def parse_directory_files(files: Mapping[str, str]) -> Directory | None:
@@ -112,7 +112,7 @@ def parse_directory_files(files: Mapping[str, str]) -> Directory | None:
     except ValidationError:
         return None
     rendered = render_directory_files(directory) | render_bind_file(directory)
-    known = (digest_files(rendered), digest_earlier_files(rendered))
+    known = (digest_files(rendered), digest_without_cache_timeout(rendered))
     return directory if digest_files(files) in known else None
 
 

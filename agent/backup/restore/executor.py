@@ -84,7 +84,7 @@ def restore_guest(
 def choose_identity(backup: Backup, name: str) -> str:
     """Return a restored guest's identity. It returns under its own name; no two share one."""
     saved = GuestId(make_guest_key(backup.kind, name), identify_backup(backup))
-    # A replacement by 0.4.0 may have failed after it had deleted the guest.
+    # The kept settings await a guest that a failed replacement has deleted.
     is_awaited = saved.identity and (record := read_kept(saved)) and saved.key in record.keys
     if name == backup.guest or is_awaited:
         # The name is free, so a claim of that name is the lost guest's own.

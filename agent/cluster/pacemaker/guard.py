@@ -42,9 +42,10 @@ MAX_EPOCH_STEP = 256
 JOINED_STATES = (*controller.DESIGNATED_STATES, "S_NOT_DC")
 JOIN_SECONDS = 60
 POLL_SECONDS = 0.5
-# The ID of a property is its name with a suffix. 0.2.0 appends "-text", which collides with the set
-# of a guest or node called NAME-text. It stays where 0.2.0 writes, as `--modify` matches by ID.
-_UNKNOWN_TO_0_2_0 = re.compile(r"slipway-(guest-(?!.*__)|reads-definitions-)")
+# The ID of a property is its name with a suffix. Stored IDs never change, as `--modify` matches by
+# ID. The suffix is "-text", which collides with the set of a guest or node called NAME-text, except
+# in these records.
+_WITH_UNDERSCORE_SUFFIX = re.compile(r"slipway-(guest-(?!.*__)|reads-definitions-)")
 
 
 class NoQuorumError(TransientError):
@@ -153,7 +154,7 @@ def compute_admin_epoch_increment(ring: int, recorded_ring: int) -> int:
 def add_property(crm_config: Element, name: str, value: str) -> Element:
     """Add a property, in a set of its own, to a `crm_config` element, and return its nvpair."""
     property_set = SubElement(crm_config, "cluster_property_set", id=name)
-    suffix = "_text" if _UNKNOWN_TO_0_2_0.match(name) else "-text"
+    suffix = "_text" if _WITH_UNDERSCORE_SUFFIX.match(name) else "-text"
     return SubElement(property_set, "nvpair", id=name + suffix, name=name, value=value)
 
 

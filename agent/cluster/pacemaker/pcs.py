@@ -245,7 +245,7 @@ def check_members_answer(nodes: Sequence[str]) -> None:
 
 def renew_corosync_key() -> None:
     """Rotate Corosync's key on all members while it runs. Raises SlipwayError, OSError."""
-    # Clusters that were created before 0.4.0 lack the option. Corosync loads it with the key.
+    # A stored corosync.conf may lack the option. Corosync loads it with the key.
     if add_totem_option(*KEY_CHANGE_OPTION):
         distribute_corosync_conf()
     run(["pcs", "cluster", "authkey", "corosync"], timeout=TASK_SECONDS)

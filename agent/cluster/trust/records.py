@@ -54,7 +54,7 @@ class PendingEnrolment:
 class IssuedCertificate:
     """A certificate that was issued to a node.
 
-    `ends` is its expiry. `key` is the digest of the node's key, and is empty in records of 0.1.0.
+    `ends` is its expiry. `key` is the digest of the node's key, if the record has that field.
     """
 
     serial: int

@@ -215,9 +215,8 @@ class ContainerMetadata(Model):
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """0.2.0 rejects keys that it does not know."""
-        new = ("root_id", "volumes")
-        return {key: value for key, value in serialize(self).items() if value or key not in new}
+        unused = {key for key in ("root_id", "volumes") if not getattr(self, key)}
+        return {key: value for key, value in serialize(self).items() if key not in unused}
 
     @property
     def root(self) -> ContainerDisk:

@@ -82,7 +82,7 @@ def list_images(storage: str = "") -> tuple[StoredImage, ...]:
         StoredImage(name, path.name, kind, path, path.stat().st_size)
         for name, folder in select_folders(storage).items()
         for path, kind in sorted((x, y) for y, z in FOLDERS.items() for x in (folder / z).glob("*"))
-        # 0.3.0 stored archives as cloud images.
+        # The folder of cloud images may hold archives too.
         if classify_name(path.name) in (kind, "archive" if kind == "cloud" else kind)
         and not path.name.startswith(".")
         and path.is_file()

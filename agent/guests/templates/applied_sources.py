@@ -1,7 +1,7 @@
 """The template sources that this node has received from the cluster's configuration.
 
-They replace the list in node.toml. If that list is edited afterwards, as releases up to 0.2.0
-required, it is used again until the node receives different sources.
+They replace the list in node.toml. If that list is edited afterwards, it is used again until the
+node receives different sources.
 """
 
 from __future__ import annotations

@@ -21,8 +21,8 @@ log = logging.getLogger(__name__)
 def find_common_snapshot(disks: Mapping[str, DatasetState]) -> str | None:
     """Return the newest replication snapshot that all disks have. Pure.
 
-    Return None if a rollback would lose data: the guest has written to a disk, or version 0.2.0
-    has replicated since, which takes the disks' snapshots at different times.
+    Return None if a rollback would lose data: the guest has written to a disk, or syncoid has
+    taken its own snapshots since, at a different time for each disk.
     """
     if not disks or any(disk.written for disk in disks.values()):
         return None

@@ -40,7 +40,7 @@ SHARED = Path("/var/lib/slipway/templates/.releases")
 TIMEOUT = 30.0
 # The field of a release's InRelease file that names the Debian release of its packages.
 DEBIAN_SUITE = "Debian-Suite"
-# The field that lists the roles of its stack, in JSON. Releases of 0.2.0 have none.
+# The field that lists the roles of its stack, in JSON. It is optional.
 STACK_ROLES = "Slipway-Roles"
 # The metapackage of a node, and the package with the ZFS modules for nodes that use ZFS.
 NODE, ZFS = "slipway-node", "slipway-zfs"
@@ -75,10 +75,10 @@ class Release(LenientModel):
     """One release in a repository's index.
 
     Attributes:
-        name: Such as 0.2.0-3f9a1c.
+        name: Such as 0.5.0-3f9a1c.
         version: The Slipway version.
         date: The date of its newest package, in ISO 8601.
-        build: The build number in its packages' version; 0 in releases of 0.2.0.
+        build: The build number in its packages' version; 0 if the index has none.
     """
 
     name: str

@@ -16,7 +16,7 @@ from pydantic import ConfigDict, SecretStr, create_model
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.store.records import Transaction
 from agent.cluster.store.registry import ALERT_SETTINGS
-from agent.configuration import NodeFiles, ReleasedRecords, Section, change_section
+from agent.configuration import FeatureRecords, NodeFiles, Section, change_section
 from agent.core.errors import SlipwayError
 from agent.core.lock import file_lock
 from agent.core.model import Model
@@ -114,7 +114,7 @@ SECTION = Section[Model](
     default=AlertsTable(),
     apply=apply_alerts,
     check=check_alerts,
-    records=ReleasedRecords(
+    records=FeatureRecords(
         _read_record, _write_record, NodeFiles(lambda: _make_table(settings.load()), _write_file)
     ),
 )

@@ -16,7 +16,7 @@ from agent.ownership.keys import make_guest_key, parse_guest_key
 def name_history(key: str, definition: str) -> str:
     """Return the name of a guest's history. Pure. Raises SlipwayError for a damaged definition.
 
-    An older container keeps the history that 0.3.0 has named after its key and its MAC address.
+    A container with the identity MAC@NAME, or none, has a history named after its key and MAC.
     """
     kind = parse_guest_key(key)[0]
     if kind == "vm":
@@ -24,8 +24,8 @@ def name_history(key: str, definition: str) -> str:
     else:
         config = ContainerConfig(definition)
         identity, macs = read_identity(config), [x.mac for x in parse_nics(config).values()]
-        mac, is_older, name = identity.partition("@")
-        if is_older or not identity:
+        mac, has_name, name = identity.partition("@")
+        if has_name or not identity:
             identity = (
                 f"{make_guest_key(kind, name) if name else key} {mac or next(iter(macs), '')}"
             )

@@ -86,7 +86,7 @@ def _converge(wanted: Mapping[str, GuestNetwork]) -> Iterator[tuple[str, str]]:
 
 
 def hides_ceph_port(networks: Mapping[str, GuestNetwork]) -> bool:
-    """Return whether a forward that an earlier release accepted has a port that Ceph uses."""
+    """Return whether a stored forward has a port that Ceph uses."""
     return (
         any(x.purpose == "Ceph" for each in networks.values() for x in each.forwards)
         and CEPH_RULES.exists()

@@ -19,7 +19,7 @@ from agent.storage.ceph.model import GUEST_STORAGE, MONITOR_HOSTS, CephCluster, 
 RULES = Path("/etc/slipway/ceph.nft")
 HOSTS_BLOCK = hosts.Block("# Ceph's monitors, kept by slipway", "# End of Ceph's monitors")
 MANAGED = "# Managed by Slipway."
-# The running daemons have read the tunables in 0.3.0's file, which override the monitors' database.
+# The running daemons have read tunables in ceph.conf, which override the monitors' database.
 PINNED = Path("/run/slipway/ceph/pinned")
 
 

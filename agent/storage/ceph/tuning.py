@@ -72,7 +72,7 @@ def find_profile(values: Values) -> Profile:
 
 
 def write_defaults(ceph: Ceph, *, has_run: bool) -> None:
-    """Write the defaults that are not set, once. A cluster of 0.3.0 keeps its short heartbeats."""
+    """Write the defaults that are not set, once. A cluster that has run keeps short heartbeats."""
     if recall(ceph, "defaults") is None:
         current = read_values(ceph)
         wanted = {**DEFAULTS, **(FAST if has_run else {})}
@@ -100,7 +100,7 @@ def describe_memory(node: str, memory: node_ceph.MemoryPlan) -> Values:
 def write_memory(ceph: Ceph, node: str, ram: int, disks: int, *, has_run: bool) -> None:
     """Fit the OSDs into the node's RAM, again when its disks or its RAM change.
 
-    A value that the operator has changed stays. A node whose OSDs ran with 0.3.0 keeps its share.
+    A value that the operator has changed stays. OSDs that ran without a record keep their share.
     """
     key, hardware = f"memory/{node}", [disks, round(ram / node_ceph.GIB)]
     before, current, section = recall(ceph, key), read_values(ceph), f"osd/host:{node}"
@@ -112,7 +112,7 @@ def write_memory(ceph: Ceph, node: str, ram: int, disks: int, *, has_run: bool) 
     if before and before["hardware"] == hardware:
         return
     is_former = before["is_former"] if before else has_run
-    plan = node_ceph.plan_former_memory if is_former else node_ceph.plan_memory
+    plan = node_ceph.plan_eighth_of_memory if is_former else node_ceph.plan_memory
     wanted = describe_memory(node, plan(ram, disks))
     if target in (before and before["target"], wanted.get((section, TARGET))):
         own = ((section, name) for name in (TARGET, *_SMALL_CACHE))

@@ -175,7 +175,7 @@ class LvmFileSystem(SiblingSnapshots):
         return self._plan_create(size), make, *discard, *self.plan_open()
 
     def needs_discard(self) -> bool:
-        """Return whether it is a thin ext4 that keeps deleted data, as before 0.4.0."""
+        """Return whether it is a thin ext4 that keeps deleted data, for lack of `discard`."""
         if not self.thin_pool or not Path(self.location).exists():
             return False
         with open(self.location, "rb") as device:

@@ -9,7 +9,7 @@ import pytest
 from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.cluster.store import registry
 from agent.configuration import (
-    ReleasedRecords,
+    FeatureRecords,
     change_section,
     confirm_section,
     paths,
@@ -130,7 +130,7 @@ def test_released_records_are_written_in_the_same_transaction(members):
     def read(texts):
         return {name: Folder(comment=text) for name, text in family.read_all(texts).items()}
 
-    section = make_section(records=ReleasedRecords(read, write))
+    section = make_section(records=FeatureRecords(read, write))
     family["old"].write(members.cib, "by 0.2.0")
     change_section(section, put("new", Folder(comment="x")))
     assert family.read_all(members.cib.texts()) == {"old": "by 0.2.0", "new": "x"}

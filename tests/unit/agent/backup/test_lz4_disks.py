@@ -11,7 +11,7 @@ from pathlib import Path
 import lz4.frame
 import pytest
 
-from agent.backup import legacy_raw, plan
+from agent.backup import lz4_disks, plan
 from agent.backup.restore import executor as restoring
 from agent.backup.restore import vms as restored_vms
 from agent.core.process import run
@@ -49,8 +49,8 @@ def digest(content: bytes | bytearray) -> str:
 def test_the_disk_comes_out_whole(data: dict[int, bytes], tmp_path: Path) -> None:
     packed, disk = tmp_path / "packed", tmp_path / "disk"
     image(packed, 4 * MIB, data)
-    assert legacy_raw.is_compressed(packed) and legacy_raw.count_lost_bytes(packed) == 0
-    unpacked = legacy_raw.plan_decompress(packed, disk)
+    assert lz4_disks.is_compressed(packed) and lz4_disks.count_lost_bytes(packed) == 0
+    unpacked = lz4_disks.plan_decompress(packed, disk)
     run(unpacked.argv, env=unpacked.env)
     expected = bytearray(4 * MIB)
     for place, known in data.items():
@@ -64,9 +64,9 @@ def test_what_another_piece_was_written_over_is_told(end: int, tmp_path: Path) -
     packed, disk = tmp_path / "packed", tmp_path / "disk"
     first, then = os.urandom(MIB * 16 + end), b"then" * KIB
     image(packed, 17 * MIB, {0: first, len(first): then})
-    missing = legacy_raw.count_lost_bytes(packed)
+    missing = lz4_disks.count_lost_bytes(packed)
     assert 0 < missing < 4 * KIB
-    unpacked = legacy_raw.plan_decompress(packed, disk)
+    unpacked = lz4_disks.plan_decompress(packed, disk)
     run(unpacked.argv, env=unpacked.env)
     kept = first[:-missing] + bytes(missing) + then
     assert digest(disk.read_bytes()) == digest(kept + bytes(17 * MIB - len(kept)))
@@ -76,7 +76,7 @@ def test_a_disk_is_no_such_image(tmp_path: Path) -> None:
     disk = tmp_path / "disk"
     for content in (b"", bytes(MIB), bytes(KIB) + b"data", b"\x04\x22\x4d\x18 of somebody else"):
         disk.write_bytes(content)
-        assert not legacy_raw.is_compressed(disk)
+        assert not lz4_disks.is_compressed(disk)
 
 
 @pytest.mark.parametrize("cut", [1, 4, 5, 4 + 100, 4 + 64 * KIB, 4 + 64 * KIB + 3, 8 + 64 * KIB])
@@ -84,10 +84,10 @@ def test_a_block_that_is_cut_gives_what_is_left_of_it(cut: int, tmp_path: Path) 
     """cut: how much of the second block is there, of its length, its data and their checksum."""
     packed, disk, data = tmp_path / "packed", tmp_path / "disk", os.urandom(128 * KIB)
     image(packed, 0, {0: data})
-    os.truncate(packed, legacy_raw.HEADER_BYTES + (4 + 64 * KIB + 4) + cut)
+    os.truncate(packed, lz4_disks.HEADER_BYTES + (4 + 64 * KIB + 4) + cut)
     kept = 64 * KIB + min(max(cut - 4, 0), 64 * KIB)
-    assert legacy_raw.count_lost_bytes(packed) == len(data) - kept
-    legacy_raw._write(packed, disk)
+    assert lz4_disks.count_lost_bytes(packed) == len(data) - kept
+    lz4_disks._write(packed, disk)
     assert digest(disk.read_bytes().rstrip(b"\0")) == digest(data[:kept].rstrip(b"\0"))
 
 
@@ -108,14 +108,14 @@ def test_who_restores_is_told_what_is_not_in_the_backup(
         sep="\n",
     )
     said = capsys.readouterr()
-    assert f"-m {legacy_raw.__name__} {raw} " in said.out
+    assert f"-m {lz4_disks.__name__} {raw} " in said.out
     assert re.search(rf"qemu-img create .*old-vdb.* {MIB}$", said.out, re.MULTILINE)
-    warning = f"{legacy_raw.count_lost_bytes(raw)} bytes of vdb are not in this backup"
+    warning = f"{lz4_disks.count_lost_bytes(raw)} bytes of vdb are not in this backup"
     assert said.err.startswith(f"warning: {warning}") if second == 64 * KIB else not said.err
 
 
 def test_a_compressed_block_that_ends_with_the_image_is_whole(tmp_path: Path) -> None:
     packed = tmp_path / "packed"
     image(packed, 0, {0: b"text" * KIB})
-    os.truncate(packed, packed.stat().st_size - legacy_raw.TRAILER_BYTES)
-    assert legacy_raw.count_lost_bytes(packed) == 0
+    os.truncate(packed, packed.stat().st_size - lz4_disks.TRAILER_BYTES)
+    assert lz4_disks.count_lost_bytes(packed) == 0

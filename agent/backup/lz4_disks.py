@@ -1,4 +1,4 @@
-"""Reads raw disks from backups of version 0.1.0, which let virtnbdbackup compress them.
+"""Reads raw disks that virtnbdbackup has compressed with LZ4, as in the backups of 0.1.0.
 
 Such an image holds the disk as LZ4 frames, each starting at the offset of its data. The frame of
 incompressible data is slightly longer than the data. If the next frame follows directly, it has
