@@ -304,12 +304,12 @@ def _check_node(node: str, what: UpgradePlan) -> None:
 
 def _check_upgraded(node: str) -> None:
     """A node that is not upgraded yet may have the snapshot of a release that is too old."""
-    own = local_node_name()
-    found = query.read_member_versions_and_keys(own)
-    versions = {name: each.version.partition("+")[0] for name, each in found.items()}
-    if (version := versions.get(node)) and is_older(version, versions[own]):
+    found = query.read_member_versions_and_keys(local_node_name())
+    versions = {name: x.version.partition("+")[0] for name, x in found.items() if x.version}
+    if node in versions and any(is_older(versions[node], x) for x in versions.values()):
         raise SlipwayError(
-            f"{node} still runs {version}, and an older release cannot work beside {versions[own]}",
+            f"{node} still runs {versions[node]}, and the release before that cannot work with "
+            "the upgraded members",
             hint="see: slipway upgrade status",
             code=ErrorCode.CONFLICT,
         )
