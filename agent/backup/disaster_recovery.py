@@ -10,7 +10,6 @@ from __future__ import annotations
 import io
 import shlex
 import tarfile
-import tomllib
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -47,6 +46,7 @@ from agent.core.files import temporary_path, write_atomically, write_if_changed
 from agent.core.model import LenientModel
 from agent.core.process import run
 from agent.core.progress import report_output
+from agent.core.toml import read_exported_toml
 from agent.guest_model.disks import list_disks
 from agent.guest_model.excluded_disks import list_excluded_disks
 from agent.guest_model.vm import Vm
@@ -284,7 +284,7 @@ def _read_local_state(folder: Path) -> LocalState | None:
 def _close_firewalls(path: Path) -> tuple[str, ...]:
     """Return the commands that set `policy-in = "drop"` where the saved file only implies it."""
     try:
-        saved = parse_value(FIREWALL, tomllib.loads(path.read_text()).get(FIREWALL.name, {}))
+        saved = parse_value(FIREWALL, read_exported_toml(path).get(FIREWALL.name, {}))
     except (FileNotFoundError, ValueError, SlipwayError):
         # `config apply` explains what is wrong with the file.
         return ()
@@ -315,7 +315,7 @@ def _apply_repositories(path: Path, place: str) -> tuple[str, ...]:
 
 def _storages(folder: Path, present: str) -> Iterator[Sequence[str]]:
     for path in sorted(x for x in folder.glob("*.toml") if x.stem != present):
-        known = tomllib.loads(path.read_text())
+        known = read_exported_toml(path)
         if known["kind"] == "drbd":
             continue
         kind = str(known.pop("kind"))
@@ -349,7 +349,7 @@ class _GuestRestorer:
         self._numbers = {x.key: x.number for x in (TABLE.read(texts) or NumberTable()).entries}
         self._storages = {**registry.load(folder / STORAGES_DIR.name), **_read_data_pools(folder)}
         path = folder / CONFIGURATION_NAME
-        access = tomllib.loads(path.read_text()).get(ACCESS.name, {}) if path.exists() else {}
+        access = read_exported_toml(path).get(ACCESS.name, {}) if path.exists() else {}
         self._pools = {
             strip_identity(guest): name
             for name, pool in access.get("pools", {}).items()

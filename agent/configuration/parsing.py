@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import tomllib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -17,7 +16,7 @@ from agent.configuration.values import dump_value
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.key_positions import KeyPath, find_key_positions, offset_to_line_and_column
 from agent.core.text_encoding import decode_text
-from agent.core.toml_errors import explain_toml_error
+from agent.core.toml import TomlError, parse_toml
 
 MAX_FILE_BYTES = 512 << 10
 MAX_SHOWN_PROBLEMS = 40
@@ -78,17 +77,10 @@ class ConfigurationFile:
 
     def _load(self) -> dict[str, Any]:
         try:
-            data = tomllib.loads(self.text)
-            # Values that are nested too deeply for the later steps must fail here.
-            find_key_positions(self.text, "toml")
-            mask_secrets(data)
-        except RecursionError:
-            raise _make_error(self.name, [f"{self.name}:1:1: it is nested too deeply"]) from None
-        except ValueError as error:
-            (line, column), message = explain_toml_error(error, self.text)
-            lines = [f"{self.name}:{line}:{column}: {message}"]
-            raise _make_error(self.name, lines) from None
-        return data
+            return parse_toml(self.text)
+        except TomlError as error:
+            line, column = error.place
+            raise _make_error(self.name, [f"{self.name}:{line}:{column}: {error.reason}"]) from None
 
 
 def _make_error(name: str, lines: Sequence[str]) -> SlipwayError:

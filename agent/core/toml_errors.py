@@ -8,24 +8,11 @@ import unicodedata
 from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
-from agent.core.key_positions import offset_to_line_and_column
-
 # Unicode categories of the spaces, dashes, quotes and zero-width characters that word processors
 # and chat programs substitute for ASCII.
 LOOKALIKE_CATEGORIES = ("Zs", "Pd", "Pi", "Pf", "Ps", "Cf")
 MAX_SHOWN_PROBLEMS = 5
 ASCII_PUNCTUATION = " -([{"
-TOML_ERROR_POSITION = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)$")
-
-
-def explain_toml_error(error: ValueError, text: str) -> tuple[tuple[int, int], str]:
-    """Return the line and column of an error of tomllib, and a message with its likely cause."""
-    found = TOML_ERROR_POSITION.search(str(error))
-    place = offset_to_line_and_column(text, len(text))
-    if found and found[1]:
-        place = int(found[1]), int(found[2])
-    reason = TOML_ERROR_POSITION.sub("", str(error))
-    return place, f"not valid TOML: {reason}{explain_syntax(text, place[0])}"
 
 
 def explain_syntax(text: str, line: int) -> str:
@@ -46,11 +33,10 @@ def explain_syntax(text: str, line: int) -> str:
     return f"; there is a {unicodedata.name(odd, 'strange character')} on this line" if odd else ""
 
 
-def explain_invalid_file(error: ValueError, text: str) -> str:
-    """Describe an error of tomllib or of a model in one line."""
+def explain_invalid_file(error: ValueError) -> str:
+    """Describe an error of `parse_toml` or of a model in one line."""
     if not isinstance(error, ValidationError):
-        (line, column), message = explain_toml_error(error, text)
-        return f"this is {message} (at line {line}, column {column})"
+        return str(error)
     problems = []
     for each in error.errors()[:MAX_SHOWN_PROBLEMS]:
         key = "".join(f"[{x}]" if isinstance(x, int) else f".{x}" for x in each["loc"])[1:]

@@ -5,7 +5,6 @@ The installer writes the file, and `slipway ceph` changes it.
 
 from __future__ import annotations
 
-import tomllib
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
@@ -18,6 +17,7 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.model import Model
 from agent.core.template import render
+from agent.core.toml import TomlError, parse_toml
 from agent.core.toml_errors import explain_invalid_file
 
 PATH = Path("/etc/slipway/ceph.toml")
@@ -112,10 +112,10 @@ def load() -> CephConfig:
 def parse(text: str, path: Path = PATH) -> CephConfig:
     """Parse the file's text. `path` is used in errors. Raises SlipwayError."""
     try:
-        values = schema_version.strip_schema_version(tomllib.loads(text), path)
+        values = schema_version.strip_schema_version(parse_toml(text), path)
         return CephConfig.model_validate(values)
-    except (tomllib.TOMLDecodeError, ValidationError) as error:
-        reason = explain_invalid_file(error, text)
+    except (TomlError, ValidationError) as error:
+        reason = explain_invalid_file(error)
         raise SlipwayError(f"Ceph's settings are not valid: {reason}", where=str(path)) from error
 
 

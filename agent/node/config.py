@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import tomllib
 from contextlib import suppress
 from pathlib import Path
 from typing import Literal
@@ -13,6 +12,7 @@ from agent.core import schema_version
 from agent.core.errors import SlipwayError
 from agent.core.model import Model
 from agent.core.text_encoding import decode_file
+from agent.core.toml import TomlError, parse_toml
 from agent.core.toml_errors import explain_invalid_file
 from agent.node.storage import GuestStorage
 
@@ -155,10 +155,10 @@ def parse(text: str, path: Path = PATH) -> NodeConfig:
     """Parse the text of node.toml. `path` is used in errors. Raises SlipwayError."""
     try:
         return NodeConfig.model_validate(
-            schema_version.strip_schema_version(tomllib.loads(text), path)
+            schema_version.strip_schema_version(parse_toml(text), path)
         )
-    except (tomllib.TOMLDecodeError, ValidationError) as error:
-        reason = explain_invalid_file(error, text)
+    except (TomlError, ValidationError) as error:
+        reason = explain_invalid_file(error)
         raise SlipwayError(
             f"the node's configuration is not valid: {reason}", where=str(path)
         ) from error

@@ -5,7 +5,6 @@ The builder resolves a stack file (image.core.stack_source), and installs the re
 
 from __future__ import annotations
 
-import tomllib
 from functools import cache
 from pathlib import Path
 from typing import Annotated, Literal
@@ -14,6 +13,7 @@ from pydantic import AfterValidator, Field, ValidationError
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import Model
+from agent.core.toml import TomlError, parse_toml
 
 PATH = Path("/usr/lib/slipway/stack.toml")
 # The roles that Slipway's own code asks for. A stack may have any others.
@@ -143,12 +143,12 @@ class SoftwareStack(Model):
 def load(path: Path = PATH) -> SoftwareStack:
     """Read a stack. Raises SlipwayError when it is missing or invalid."""
     try:
-        return SoftwareStack.model_validate(tomllib.loads(path.read_text()))
+        return SoftwareStack.model_validate(parse_toml(path.read_text()))
     except OSError as error:
         raise SlipwayError(
             "the stack cannot be read", where=str(path), hint=error.strerror
         ) from error
-    except (tomllib.TOMLDecodeError, ValidationError) as error:
+    except (TomlError, ValidationError) as error:
         raise SlipwayError(f"the stack is not valid: {error}", where=str(path)) from error
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import tomllib
 from pathlib import Path
 
 from pydantic import ValidationError
@@ -12,6 +11,7 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.template import render
 from agent.core.text_encoding import decode_file, drop_blank_lines
+from agent.core.toml import TomlError, parse_toml
 from agent.core.toml_errors import explain_invalid_file
 from agent.storage.model import Storage, parse_storage
 
@@ -50,9 +50,9 @@ def read_secret(name: str, folder: Path = FOLDER) -> str:
 def parse_file(text: str, path: Path = FOLDER) -> Storage:
     """Parse the text of a storage's file. Raises SlipwayError."""
     try:
-        return parse_storage(schema_version.strip_schema_version(tomllib.loads(text), path))
-    except (tomllib.TOMLDecodeError, ValidationError) as error:
-        reason = explain_invalid_file(error, text)
+        return parse_storage(schema_version.strip_schema_version(parse_toml(text), path))
+    except (TomlError, ValidationError) as error:
+        reason = explain_invalid_file(error)
         raise SlipwayError(f"the storage is not valid: {reason}", where=str(path)) from error
 
 

@@ -5,7 +5,6 @@ The builder resolves it into the flat stack that a node reads; see agent.node.st
 
 from __future__ import annotations
 
-import tomllib
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -18,6 +17,7 @@ from agent.core.errors import SlipwayError
 from agent.core.field_types import Name
 from agent.core.model import Model
 from agent.core.text_encoding import decode_file
+from agent.core.toml import TomlError, parse_toml
 from agent.core.toml_errors import explain_invalid_file
 from agent.node.stack import BASE, CLUSTER, HYPERVISOR, PathPattern, Role, SoftwareStack
 from image.core.cache import hash_file, hash_inputs, hash_paths
@@ -139,11 +139,9 @@ def _parse(path: Path) -> _StackFile:
         raise _invalid(path, "the file is larger than 1 MiB")
     text = decode_file(content, path)
     try:
-        return _StackFile.model_validate(tomllib.loads(text))
-    except RecursionError as error:
-        raise _invalid(path, str(error)) from error
-    except (tomllib.TOMLDecodeError, ValidationError) as error:
-        raise _invalid(path, explain_invalid_file(error, text)) from error
+        return _StackFile.model_validate(parse_toml(text))
+    except (TomlError, ValidationError) as error:
+        raise _invalid(path, explain_invalid_file(error)) from error
 
 
 def _read_parent(given: _StackFile, path: Path) -> SoftwareStack | None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import math
 import re
-import tomllib
 import unicodedata
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -19,7 +18,8 @@ from agent.core.key_positions import (
     offset_to_line_and_column,
 )
 from agent.core.text_encoding import decode_text
-from agent.core.toml_errors import explain_syntax, explain_toml_error
+from agent.core.toml import TOO_DEEP_MESSAGE, TomlError, is_too_deep, parse_toml
+from agent.core.toml_errors import explain_syntax
 from installer.answers.problems import (
     MAX_SHOWN_PROBLEMS,
     AnswerError,
@@ -28,16 +28,6 @@ from installer.answers.problems import (
 )
 
 MAX_ANSWER_BYTES = 1 << 20
-# Real files have 6 levels.
-MAX_NESTING_DEPTH = 32
-# tomllib takes minutes to parse a key with thousands of parts, so such keys are rejected first.
-# Only a key can match this pattern in practice.
-MAX_KEY_PARTS = 100
-LONG_KEY_PATTERN = re.compile(
-    r"(?<![A-Za-z0-9_-])(?:(?:[A-Za-z0-9_-]++|\"[^\"\n]*+\"|'[^'\n]*+')[ \t]*+\.[ \t]*+)"
-    f"{{{MAX_KEY_PARTS}}}"
-)
-TOO_DEEP_MESSAGE = f"tables and lists are nested more than {MAX_NESTING_DEPTH} levels deep"
 # The TOML and JSON parsers accept larger integers than the programs that use the values.
 MAXIMUM_INTEGER = 2**63 - 1
 # SSH keys and scripts may contain tabs and line breaks. No value needs other control characters.
@@ -87,10 +77,7 @@ def parse_document(
     if len(content) > limit:
         raise too_large_error(name, limit)
     text = _decode(content, name)
-    data = _parse_toml(text, name) if format == "toml" else _parse_json(text, name)
-    document = ParsedDocument(name, data, KeyPositions(text, {}, ()))
-    if _too_deep(data):
-        raise document.error([KeyValidationProblem((), TOO_DEEP_MESSAGE)])
+    data = _parse_toml(text, name, limit) if format == "toml" else _parse_json(text, name)
     document = ParsedDocument(name, data, find_key_positions(text, format))
     problems = [
         KeyValidationProblem(path, "is given twice") for path in document.positions.repeated
@@ -113,22 +100,16 @@ def _decode(content: bytes, name: str) -> str:
         raise AnswerError(name, [_line(name, place, message)], 1) from None
 
 
-def _parse_toml(text: str, name: str) -> object:
-    if found := LONG_KEY_PATTERN.search(text):
-        place = offset_to_line_and_column(text, found.start())
-        raise AnswerError(name, [_line(name, place, TOO_DEEP_MESSAGE)], 1)
+def _parse_toml(text: str, name: str, limit: int) -> object:
     try:
-        return tomllib.loads(text)
-    except RecursionError:
-        raise AnswerError(name, [_line(name, (1, 1), TOO_DEEP_MESSAGE)], 1) from None
-    except ValueError as error:
-        place, message = explain_toml_error(error, text)
-        raise AnswerError(name, [_line(name, place, message)], 1) from None
+        return parse_toml(text, limit)
+    except TomlError as error:
+        raise AnswerError(name, [_line(name, error.place, error.reason)], 1) from None
 
 
 def _parse_json(text: str, name: str) -> object:
     try:
-        return json.loads(text)
+        data = json.loads(text)
     except RecursionError:
         raise AnswerError(name, [_line(name, (1, 1), TOO_DEEP_MESSAGE)], 1) from None
     except json.JSONDecodeError as error:
@@ -137,19 +118,9 @@ def _parse_json(text: str, name: str) -> object:
         raise AnswerError(name, [_line(name, place, message)], 1) from None
     except ValueError as error:
         raise AnswerError(name, [_line(name, (1, 1), f"not valid JSON: {error}")], 1) from None
-
-
-def _too_deep(data: object) -> bool:
-    level = [data]
-    for _ in range(MAX_NESTING_DEPTH + 1):
-        level = [child for value in level for child in _values(value)]
-    return bool(level)
-
-
-def _values(value: object) -> Sequence[object]:
-    if isinstance(value, dict):
-        return list(value.values())
-    return value if isinstance(value, list) else ()
+    if is_too_deep(data):
+        raise AnswerError(name, [_line(name, (1, 1), TOO_DEEP_MESSAGE)], 1)
+    return data
 
 
 def _check_values(data: object) -> Iterator[KeyValidationProblem]:

@@ -6,10 +6,10 @@ program.
 
 from __future__ import annotations
 
-import tomllib
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
+from agent.core.toml import parse_toml
 from installer.answers.locations import ANSWER_ON_MEDIUM_PATH, AnswerSourceError, PreparedSource
 
 PREPARED_DIR = ANSWER_ON_MEDIUM_PATH.parent
@@ -35,7 +35,7 @@ def read_embedded_answer_location(path: Path = SOURCE_PATH) -> PreparedSource:
 def parse_embedded_answer_location(content: bytes, name: str) -> PreparedSource:
     """Parse source.toml. `name` identifies the file in messages. Raises SourceError."""
     try:
-        return PreparedSource.model_validate(tomllib.loads(content.decode()))
+        return PreparedSource.model_validate(parse_toml(content.decode()))
     except ValueError:
         raise AnswerSourceError(
             "the file is damaged or was written by another version of Slipway",

@@ -13,8 +13,10 @@ from agent.backup.repository.section import SECTION
 from agent.configuration.backup import export_with_secrets
 from agent.configuration.document import format_document
 from agent.configuration.model import load_sections
+from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.progress import report_note
+from agent.core.toml import read_exported_toml
 
 # Each repository's table in a configuration file, with its secrets.
 Tables = dict[str, dict[str, Any]]
@@ -62,8 +64,8 @@ def find_changes(path: Path, name: str) -> Tables | None:
     """Return what a file must contain to keep the repository `name`; None if it needs no change."""
     connected = tomllib.loads(export_repositories()).get(SECTION.name, {}).get(name)
     try:
-        saved = tomllib.loads(path.read_text())[SECTION.name]
-    except (FileNotFoundError, ValueError, KeyError):
+        saved = read_exported_toml(path)[SECTION.name]
+    except (FileNotFoundError, SlipwayError, KeyError):
         # `config apply` explains what is wrong with the file.
         return None
     tables = keep_connection(saved, name, connected) if connected else saved

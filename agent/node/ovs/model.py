@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import tomllib
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -14,6 +13,7 @@ from pydantic import Field, ValidationError, model_validator
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import Model
 from agent.core.template import render
+from agent.core.toml import TomlError, parse_toml
 from agent.core.toml_errors import explain_invalid_file
 
 PATH = Path("/etc/slipway/ovs.toml")
@@ -110,9 +110,9 @@ class OvsConfig(Model):
 def parse_config(text: str, where: str = str(PATH)) -> OvsConfig:
     """Parse the settings. Raises SlipwayError."""
     try:
-        return OvsConfig.model_validate(tomllib.loads(text))
-    except (tomllib.TOMLDecodeError, ValidationError) as error:
-        reason = explain_invalid_file(error, text)
+        return OvsConfig.model_validate(parse_toml(text))
+    except (TomlError, ValidationError) as error:
+        reason = explain_invalid_file(error)
     raise SlipwayError(reason, where=where, code=ErrorCode.INVALID)
 
 

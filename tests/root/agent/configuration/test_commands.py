@@ -104,7 +104,10 @@ def test_a_new_secret_is_never_shown(config):
         ),
         ("\n[share\n", ["c.toml:2:7: not valid TOML: Expected ']'"]),
         ("share = 1", ["c.toml:1:1: share: Input should be a valid dictionary"]),
-        ("share = " + "[" * 5000, ["c.toml:1:1: it is nested too deeply"]),
+        (
+            "share = " + "[" * 5000,
+            ["c.toml:1:1: tables and lists are nested more than 32 levels deep"],
+        ),
         ("#" * 600_000, ["c.toml: it is larger than 512 KiB"]),
         (
             '[share.a]\nkind = "folder"\n[other.root]\nkind = "folder"',

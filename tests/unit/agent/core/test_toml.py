@@ -2,9 +2,48 @@ import tomllib
 
 import pytest
 
+from agent.configuration.parsing import ConfigurationFile
 from agent.core.errors import SlipwayError
 from agent.core.template import TEMPLATES
-from agent.core.toml import format_toml
+from agent.core.toml import MAX_CHARACTERS, TomlError, format_toml, parse_toml, read_exported_toml
+from agent.node import ceph, config, stack
+from agent.node.ovs.model import parse_config
+from agent.storage import registry
+from image.core.stack_source import read_stack_source
+from installer.answers.parse import parse_document
+
+READERS = {
+    "answer and site": lambda path: parse_document(path.read_bytes(), "", "toml"),
+    "configuration": lambda path: ConfigurationFile.decode("", path.read_bytes()).parse({}, id),
+    "stack": read_stack_source,
+    "installed stack": stack.load,
+    "backup": read_exported_toml,
+    "node": config.load,
+    "ceph": lambda path: ceph.parse(path.read_text()),
+    "ovs": lambda path: parse_config(path.read_text()),
+    "storage": lambda path: registry.parse_file(path.read_text()),
+}
+
+
+@pytest.mark.parametrize("reader", READERS)
+@pytest.mark.parametrize("part", ["a.", '"\\"".', "'a' . "])
+def test_a_long_dotted_key_is_refused_before_it_is_parsed(reader, part, tmp_path, monkeypatch):
+    path = tmp_path / "file.toml"
+    path.write_text(f"[firewall]\n{part * 20_000}a = 1\n")
+    monkeypatch.setattr(tomllib, "loads", None)
+    with pytest.raises(SlipwayError, match="nested more than 32 levels"):
+        READERS[reader](path)
+
+
+def test_the_size_is_limited():
+    assert parse_toml("#" * MAX_CHARACTERS) == {}
+    with pytest.raises(TomlError, match="larger than 1024 KiB"):
+        parse_toml("#" * (MAX_CHARACTERS + 1))
+
+
+def test_the_search_for_long_keys_takes_linear_time():
+    quotes = '"' * 200_000
+    assert parse_toml(f"a = {format_toml(quotes)}") == {"a": quotes}
 
 
 def test_every_kind_of_character_is_read_back():

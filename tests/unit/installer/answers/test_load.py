@@ -8,8 +8,9 @@ import unicodedata
 
 import pytest
 
+from agent.core.toml import MAX_NESTING_DEPTH
 from installer.answers.load import load_answer
-from installer.answers.parse import MAX_ANSWER_BYTES, MAX_NESTING_DEPTH
+from installer.answers.parse import MAX_ANSWER_BYTES
 from installer.answers.problems import MAX_SHOWN_PROBLEMS, AnswerError
 from tests.credentials import SSH_KEY
 from tests.unit.installer.answers.files import (
