@@ -18,7 +18,7 @@ from image.core.stack_source import read_stack_source
 from image.packaging.console_page import CONSOLE_SOURCES, copy_console_page
 from image.packaging.deb import MAINTAINER, MANUAL_FILES, build_deb
 from image.packaging.manpages import write_man_pages
-from image.packaging.metapackage import Metapackage, build_metapackage
+from image.packaging.metapackage import build_node_metapackages
 from image.packaging.plain_debian import format_dependency, write_presets
 from image.packaging.site_additions import copy_site_debs, copy_site_files
 
@@ -82,12 +82,11 @@ def build_node_debs(
 
     Args:
         stack: The stack file. The site's own packages that it lists are copied into `folder`.
-        version: The version of both packages; see image.core.version.
+        version: The version of the packages; see image.core.version.
         debian: A Debian tree, from which the URLs of the public archive are read.
         manual: The manual as a site, which the web UI serves.
     """
     build_agent_deb(top, stack, folder, keys, version, debian, manual)
-    about = Metapackage("slipway-node", version, "all packages of a Slipway node")
     source = read_stack_source(stack)
     own = copy_site_debs(source.debs, folder)
     needed = (
@@ -95,7 +94,7 @@ def build_node_debs(
         *map(format_dependency, list_stack_packages(source.stack)),
         *own,
     )
-    build_metapackage(about, needed, top, folder)
+    build_node_metapackages(version, needed, top, folder)
 
 
 def build_agent_deb(

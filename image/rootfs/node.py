@@ -21,6 +21,7 @@ from image.core.chroot import (
 )
 from image.core.progress import OutputListener
 from image.core.reproducible import normalize_files
+from image.packaging.metapackage import UPGRADE_GUARD
 from installer.core.medium import NODE_IMAGE
 
 # mmdebstrap's copy of the build's sources.list.
@@ -97,11 +98,15 @@ def install_deb(deb: Path, root: Path, hear: OutputListener, *others: Path) -> N
     for each in (deb, *others):
         shutil.copy(each, root / "tmp")
     with mount_system_filesystems(root):
-        run_in_chroot(
-            root,
-            ["env", FOR_IMAGE, "dpkg", INCLUDE_MAN_PAGES, INCLUDE_MANUAL, "--install", *files],
-            on_line=hear,
-        )
+        for batch in order_for_dpkg(files):
+            dpkg = ["dpkg", INCLUDE_MAN_PAGES, INCLUDE_MANUAL, "--install", *batch]
+            run_in_chroot(root, ["env", FOR_IMAGE, *dpkg], on_line=hear)
+
+
+def order_for_dpkg(files: list[str]) -> list[list[str]]:
+    """Group .deb files into runs of dpkg, which needs a pre-dependency from an earlier run."""
+    first = [each for each in files if Path(each).name.startswith(f"{UPGRADE_GUARD}_")]
+    return [batch for batch in (first, [each for each in files if each not in first]) if batch]
 
 
 def set_public_debian_mirror(root: Path) -> None:

@@ -87,7 +87,8 @@ def test_an_upgraded_node_equals_a_fresh_one(built: Path) -> None:
         debs = [Path(shutil.copy(deb, upgraded / "tmp")).name for deb in built.glob("*.deb")]
         with mount_system_filesystems(upgraded):
             # Without --force-confold: a question about a configuration file would fail.
-            run_in_chroot(upgraded, ["dpkg", "--install", *(f"/tmp/{name}" for name in debs)])
+            for batch in node.order_for_dpkg([f"/tmp/{name}" for name in debs]):
+                run_in_chroot(upgraded, ["dpkg", "--install", *batch])
         names = list_files(before, changed, built / "layer") - STATE
         different = {x for x in names if describe(upgraded / x) != describe(fresh / x)}
         assert different - set(fnmatch.filter(different, OMITTED)) == set()

@@ -25,7 +25,6 @@ Maintainer: Nobody <nobody@example.org>
 Description: a program with settings
 """
 SHIM = "usr/lib/shim/shimx64.efi.signed"
-CLUSTER, PCSD_SOCKET = "etc/corosync/corosync.conf", "slipway-pcsd.socket"
 SHARED = ("usr/bin/daemon", "etc/untouched.conf", "etc/edited.conf", "etc/deleted.conf", SHIM)
 FILES = {
     "1": (*SHARED, "usr/share/daemon/gone", "var/lib/daemon/state", "var/images/README"),
@@ -146,26 +145,6 @@ def test_packages_are_rolled_back_and_everything_else_stays(top, tmp_path):
     run(["sh", rollback.PROGRAM])
     assert not copy.exists() and not rollback.PROGRAM.exists()
     assert_rolled_back(system)
-
-
-@pytest.mark.parametrize(
-    ("files", "enabled"),
-    [
-        ((CLUSTER,), "pcsd.service"),
-        ((CLUSTER, f"usr/lib/systemd/system/{PCSD_SOCKET}"), PCSD_SOCKET),
-        ((), PCSD_SOCKET),
-    ],
-    ids=["member of 0.2.0", "member of a later release", "standalone"],
-)
-def test_pcsd_is_enabled_again_if_the_old_release_needs_that(top, tmp_path, files, enabled):
-    system = top[0] / "@"
-    write(system, dict.fromkeys(files, ""))
-    units = system / rollback.UNITS.relative_to("/")
-    for target in ("sockets", "multi-user"):
-        (units / f"{target}.target.wants").mkdir(parents=True)
-    (units / "sockets.target.wants" / PCSD_SOCKET).symlink_to("nowhere")
-    boot_snapshot(top, tmp_path)
-    assert [link.name for link in units.rglob("*") if "pcsd" in link.name] == [enabled]
 
 
 def test_a_mounted_file_system_keeps_its_files(top, monkeypatch):
