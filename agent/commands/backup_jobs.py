@@ -21,7 +21,7 @@ from agent.commands.output import (
     print_json,
     print_table,
 )
-from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_dry_run_option
+from agent.commands.parsers import Subcommands, add_command_group, add_dry_run_option
 from agent.commands.request_options import add_request_options, read_request, read_values
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -32,7 +32,7 @@ EXAMPLE = "slipway backup job create nightly --on 03:00 --to nas --keep 14"
 
 
 def add_parsers(backup: Subcommands) -> None:
-    """Add `job`, and `schedule`, which released scripts use."""
+    """Add `job` to `slipway backup`."""
     description = "Back up guests periodically. Each member backs up its own guests."
     actions = add_command_group(backup, "job", "manage scheduled backups", description, EXAMPLE)
     add_list_command(actions, "the backup jobs with their last results", show_jobs)
@@ -66,16 +66,6 @@ def add_parsers(backup: Subcommands) -> None:
     parser.add_argument("name", metavar="NAME", help="name of the job")
     add_dry_run_option(parser)
     set_handler(parser, delete_job, report="Deleted backup job {name}.")
-
-    description = "Create, replace or delete a backup job. See `slipway backup job`."
-    example = "slipway backup schedule nightly --on 03:00 --to nas"
-    parser = _add_change(backup, "schedule", INTERNAL, description, example)
-    parser.add_argument("--remove", action="store_true", help="delete the job")
-    set_handler(
-        parser,
-        change_schedule,
-        report=lambda x: ("Removed" if x.remove else "Saved") + " backup schedule {name}.",
-    )
 
 
 def _add_change(actions: Subcommands, verb: str, *texts: str) -> argparse.ArgumentParser:
@@ -156,8 +146,3 @@ def delete_job(options: argparse.Namespace) -> int:
     """Delete a job."""
     request = read_request(JobRequest, options)
     return call_change(options, operations.delete_job, request)
-
-
-def change_schedule(options: argparse.Namespace) -> int:
-    """Create, replace or delete a job."""
-    return delete_job(options) if options.remove else _save(options)

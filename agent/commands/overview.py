@@ -5,9 +5,8 @@ from __future__ import annotations
 import argparse
 
 from agent.commands import problems
-from agent.commands.api import run_node_service
 from agent.commands.calls import call_operation
-from agent.commands.parsers import INTERNAL, Subcommands, add_json_option
+from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
@@ -34,15 +33,6 @@ def add_parser(commands: Subcommands) -> None:
         help="poll at this interval, and print each update as one line of JSON",
     )
     set_handler(parser, show_overview)
-    actions = parser.add_subparsers(help=argparse.SUPPRESS, prog=parser.prog)
-    parser = add_command(
-        actions,
-        "serve",
-        INTERNAL,
-        "This is an alias of `slipway api serve`.",
-        "slipway overview serve",
-    )
-    set_handler(parser, run_node_service)
 
 
 def show_overview(options: argparse.Namespace) -> int:

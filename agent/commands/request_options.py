@@ -120,9 +120,6 @@ def add_request_options(
         vars(action)["declaration"] = argument
         if words := _list_choices(argument):
             vars(action)["completer"] = lambda words=words, **_: words
-        for alias in argument.option.aliases:
-            # The help and the completion show only the action's own names.
-            parser._option_string_actions[f"--{alias}"] = action
 
 
 def _list_choices(argument: FieldOption) -> list[str]:
@@ -164,9 +161,7 @@ def read_values(model: type[BaseModel], options: argparse.Namespace) -> dict[str
     """Return the fields whose options are given, with their files read. Raises SlipwayError."""
     values: dict[str, Any] = {name: {} for name, _ in _list_nested(model)}
     for argument in _list_arguments(model):
-        names = (each.replace("-", "_") for each in (argument.dest, *argument.option.aliases))
-        given = next((x for name in names if (x := getattr(options, name, None)) is not None), None)
-        if given is not None:
+        if (given := getattr(options, argument.dest, None)) is not None:
             *outer, field = argument.path
             (values[outer[0]] if outer else values)[field] = _convert(argument, given)
     return values

@@ -6,8 +6,6 @@ import argparse
 import textwrap
 from typing import Any
 
-from agent.core.cli_abbreviations import OLD_VERBS
-
 WIDTH = 78
 
 
@@ -27,18 +25,15 @@ def add_command(
     """
     heading = "examples:" if len(examples) > 1 else "example:"
     listed: dict[str, Any] = {"help": summary} if summary else {}
-    parser = commands.add_parser(
+    return commands.add_parser(
         name,
         description=textwrap.fill(description, WIDTH, break_on_hyphens=False),
         epilog="\n  ".join((heading, *examples)),
         formatter_class=argparse.RawDescriptionHelpFormatter,
         **listed,
     )
-    if old := OLD_VERBS.get(parser.prog):
-        commands.choices[old] = parser
-    return parser
 
 
 def list_visible_commands(commands: argparse._SubParsersAction[Any]) -> list[str]:
-    """Return the names that the help lists, which omits internal commands and old names."""
+    """Return the names that the help lists, which omits internal commands."""
     return [each.dest for each in commands._choices_actions]

@@ -3,11 +3,19 @@
 from __future__ import annotations
 
 import argparse
+import difflib
 import sys
 from typing import Any
 
-from agent.core.cli_abbreviations import find_released_meaning
 from agent.core.cli_help import list_visible_commands
+
+# Verbs that users take for each other.
+SYNONYMS = (
+    {"create", "add"},
+    {"delete", "remove", "revoke"},
+    {"download", "fetch"},
+    {"job", "schedule"},
+)
 
 
 class CommandParser(argparse.ArgumentParser):
@@ -26,17 +34,17 @@ class CommandParser(argparse.ArgumentParser):
 
     def _check_value(self, action: argparse.Action, value: Any) -> None:
         if isinstance(action, argparse._SubParsersAction) and value not in action.choices:
-            names = ", ".join(list_visible_commands(action) or action.choices)
-            raise argparse.ArgumentError(action, f"invalid choice: {value!r} (choose from {names})")
+            names = list_visible_commands(action) or list(action.choices)
+            problem = f"invalid choice: {value!r} (choose from {', '.join(names)})"
+            raise argparse.ArgumentError(action, problem + _suggest_command(value, names))
         super()._check_value(action, value)
 
-    def _get_option_tuples(self, option_string: str) -> Any:
-        """Return the options that an abbreviation can stand for."""
-        matches = super()._get_option_tuples(option_string)
-        if len(matches) < 2:
-            return matches
-        meant = find_released_meaning(self.prog, option_string.partition("=")[0])
-        return [each for each in matches if each[1] == meant] or matches
+
+def _suggest_command(word: str, names: list[str]) -> str:
+    """Return a "did you mean" hint if a command has the word's meaning or nearly its spelling."""
+    close = [name for name in names if any({word, name} <= verbs for verbs in SYNONYMS)]
+    close += difflib.get_close_matches(word, names, n=1, cutoff=0.75)
+    return f'; did you mean "{close[0]}"?' if close else ""
 
 
 class SingleOption(argparse.Action):

@@ -41,17 +41,15 @@ class Option:
         unit: The value's placeholder. A number with the unit SIZE is written like 512M or 4G. Text
             whose unit ends in ",..." is a list with commas.
         name: The option's name without dashes, if it is not that of the field.
-        aliases: Further names, which the help omits.
         empty: The words that stand for 0, or for an empty text or list.
         read: What the value names, if the command must read or resolve it.
         parse: Converts the value, if the field's type does not say how.
-        dest: Its attribute in the parsed options, if a release gave it another than its name.
+        dest: Its attribute in the parsed options, if that is not its name.
     """
 
     help: str
     unit: str = ""
     name: str = ""
-    aliases: tuple[str, ...] = ()
     empty: tuple[str, ...] = ()
     read: Literal["", "image", "password", "secret", "ssh-keys", "text"] = ""
     parse: Callable[[str], object] | None = None

@@ -27,12 +27,8 @@ MAX_SSH_KEYS = 32
 SshKeys = Annotated[
     tuple[Annotated[str, AfterValidator(check_public_key)], ...], Field(max_length=MAX_SSH_KEYS)
 ]
-NAME_SERVERS = Option(
-    "DNS server", "ADDRESS", "nameserver", aliases=("nameservers",), empty=("none", "")
-)
-SEARCH_DOMAINS = Option(
-    "DNS search domain", "DOMAIN", "search-domain", aliases=("search-domains",), empty=("none", "")
-)
+NAME_SERVERS = Option("DNS server", "ADDRESS", "nameserver", empty=("none", ""))
+SEARCH_DOMAINS = Option("DNS search domain", "DOMAIN", "search-domain", empty=("none", ""))
 CONNECT_COPY = Option("connect a copy's NICs, although it has the IP addresses of its original")
 
 

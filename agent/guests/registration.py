@@ -44,7 +44,7 @@ class Registration:
             step = plan_call(leave_ha, "ha", "remove", name)
             steps.append(_with_undo(step, lambda: self._join_ha(name)))
         if self.job:
-            step = plan_call(lambda: jobs.delete_job(name), "replicate", "remove", name)
+            step = plan_call(lambda: jobs.delete_job(name), "replicate", "delete", name)
             steps.append(_with_undo(step, lambda: self._replicate(name)))
         return tuple(steps)
 
@@ -52,7 +52,7 @@ class Registration:
         """Plan to register the guest under a name."""
         steps = []
         if self.job:
-            words = ("replicate", "add", name, *self.job.nodes)
+            words = ("replicate", "create", name, *self.job.nodes)
             steps.append(plan_call(lambda: self._replicate(name), *words))
         if self.resource:
             group = ("--group", self.resource.group) if self.resource.group else ()

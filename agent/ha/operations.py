@@ -192,7 +192,7 @@ def remove_ha_guest(request: HaGuestRequest) -> Plan:
 def save_ha_group(request: SetGroupRequest) -> Plan:
     """Create or change an HA group."""
     group = HaGroup(name=request.name, nodes=request.nodes, restricted=request.restricted)
-    with lock_ha_configuration("ha group add", skip=request.dry_run):
+    with lock_ha_configuration("ha group create", skip=request.dry_run):
         situation = query.read_ha_cluster_state(local_node_name())
         commands = plan.plan_set_group(group, situation)
         before = plan.select_allowed_nodes(situation.groups.get(group.name), situation)
@@ -207,7 +207,7 @@ def save_ha_group(request: SetGroupRequest) -> Plan:
 @operation("ha.group.remove", role=Role.ADMINISTRATOR, changes=True)
 def remove_ha_group(request: GroupRequest) -> Plan:
     """Remove an HA group that has no guests."""
-    with lock_ha_configuration("ha group remove", skip=request.dry_run):
+    with lock_ha_configuration("ha group delete", skip=request.dry_run):
         situation = query.read_ha_cluster_state(local_node_name())
         commands = plan.plan_remove_group(request.name, situation)
         return apply_plan(commands, dry_run=request.dry_run, undo=True)

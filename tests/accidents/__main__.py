@@ -38,7 +38,7 @@ def main(seed: str, seconds: str, pool: str | None = None) -> None:
             for name in guests.guests:
                 guests.end(name)
         for name in machines.storages:
-            node.surely("storage", "remove", name)
+            node.surely("storage", "delete", name)
     print(said)
 
 

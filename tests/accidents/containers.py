@@ -93,12 +93,12 @@ class Containers(Guests):
 
     def give_up(self, name: str) -> None:
         """What was cut off can be ended."""
-        done = self.node.slipway("container", "remove", name)
+        done = self.node.slipway("container", "delete", name)
         if not done and (LXC_DIR / name / METADATA_FILE).exists():
             self.end(name)
 
     def end(self, name: str) -> None:
-        self.node.surely("container", "remove", name)
+        self.node.surely("container", "delete", name)
 
     def start_again(self) -> None:
         """Nothing is mounted after a power cut."""

@@ -145,7 +145,7 @@ class Machines(Guests):
         folder = self.folder / name
         folder.mkdir(exist_ok=True)
         (folder / "content").write_text(name)
-        done = self.node.slipway("storage", "add", "directory", name, "--path", str(folder))
+        done = self.node.slipway("storage", "create", "directory", name, "--path", str(folder))
         assert not (done and name in self.storages)
         if done:
             self.storages.add(name)
@@ -156,7 +156,7 @@ class Machines(Guests):
         if self.storages:
             name = self.node.chance.choice(sorted(self.storages))
             needed = any(self.disk(each).parent == self.folder / name for each in self.guests)
-            done = self.node.slipway("storage", "remove", name)
+            done = self.node.slipway("storage", "delete", name)
             assert not (done and needed), name
             if not needed:
                 self.storages.remove(name)

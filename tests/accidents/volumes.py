@@ -42,7 +42,7 @@ class Volumes:
     def __init__(self, node: Node, folder: Path) -> None:
         self.node, self.folder, self.pattern = node, folder, 0
         for name in STORAGES:
-            node.surely("storage", "add", "directory", name, "--path", str(folder / name))
+            node.surely("storage", "create", "directory", name, "--path", str(folder / name))
         disk = folder / STORAGES[0] / "files.qcow2"
         run(["qemu-img", "create", "-q", "-f", "qcow2", disk, "1M"])
         run(["virsh", "define", "/dev/stdin"], input=MACHINE.format(name="files", disk=disk))
@@ -193,4 +193,4 @@ class Volumes:
         for name in self.guests:
             run(["virsh", "undefine", name])
         for name in STORAGES:
-            self.node.surely("storage", "remove", name)
+            self.node.surely("storage", "delete", name)

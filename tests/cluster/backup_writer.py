@@ -85,7 +85,7 @@ class Writer:
 def start_writer(first: Node, share: Path) -> Writer:
     web = Writer(first, make_base(share / "web.qcow2"))
     writers.define_machine(Shell(first), "web", writers.in_file(f"{NAS}/web.qcow2", "qcow2"))
-    add = "slipway backup repository add vault storage:nas/vault --password-file -"
+    add = "slipway backup repository create vault storage:nas/vault --password-file -"
     first.run(add.split(), input=PASSWORD, timeout=SECONDS)
     web.slipway("guest sync")
     web.slipway("vm start web")

@@ -24,7 +24,7 @@ def replicated_machine(name: str, source: Node, target: Node) -> None:
     disk(name, source).touch()
     define(source, domain(name, DISK.format(name)))
     wait_for_owner(source, name, source.name)
-    source.run(["slipway", "replicate", "add", name, target.name, "--every", "1h"])
+    source.run(["slipway", "replicate", "create", name, target.name, "--every", "1h"])
 
 
 def disk(name: str, node: Node) -> Path:

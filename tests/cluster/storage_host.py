@@ -35,8 +35,8 @@ def ceph(host: Host, address: str) -> Iterator[Path]:
     """The node's storage `ceph`. Yields the configuration file for this host's `rbd`."""
     folder = empty_folder("ceph")
     with servers.ceph(folder, address) as secret:
-        add = ["slipway", "storage", "add", "rbd", "ceph", "--monitor", address]
+        add = ["slipway", "storage", "create", "rbd", "ceph", "--monitor", address]
         account = ["--username", servers.ACCOUNT, "--secret-file", "-"]
         host.ssh.run([*add, "--pool", servers.SHARE, *account], input=secret)
         yield folder / "ceph.conf"
-        host.run("slipway", "storage", "remove", "ceph")
+        host.run("slipway", "storage", "delete", "ceph")

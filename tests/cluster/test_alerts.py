@@ -134,7 +134,9 @@ def test_a_backup_that_fails(person: Person, members: Members) -> None:
     place, away = node.root / "srv/backups", node.root / "srv/away"
     place.mkdir()
     node.run(["slipway", "backup", "run", "web", "--to", "/srv/backups"])
-    node.run(["slipway", "backup", "schedule", "nightly", "--to", "/srv/backups", "--on", "02:00"])
+    node.run(
+        ["slipway", "backup", "job", "create", "nightly", "--to", "/srv/backups", "--on", "02:00"]
+    )
 
     def comes_due(before: Change) -> None:
         before()

@@ -67,7 +67,7 @@ def test_a_token_works_on_every_member_until_it_is_revoked(members):
         assert {x["node"] for x in client.nodes.get()} == {"node1", "node2", "node3"}
     assert refusal(clients[1].nodes("node1").qemu.post, vmid=VM).status_code == 403
     assert viewer["token_value"] not in members[1].run(["cibadmin", "--query"]).stdout
-    slipway(members[1], "api token revoke look --user root")
+    slipway(members[1], "api token delete look --user root")
     assert [refusal(client.version.get).status_code for client in clients] == [401] * 3
 
 
@@ -226,7 +226,7 @@ def test_a_dead_node_delays_no_answer(members, token):
     wait_online(first, {"node1", "node2"})
     assert list_guests(impatient)[VM] == ("node3", "unknown")
     assert impatient.cluster.status.get()[0]["quorate"] == 1
-    assert "node3 did not confirm" in slipway(first, "api token revoke own --user team").stderr
+    assert "node3 did not confirm" in slipway(first, "api token delete own --user team").stderr
 
 
 def test_a_member_without_quorum_keeps_its_tokens(members, token):
@@ -239,4 +239,4 @@ def test_a_member_without_quorum_keeps_its_tokens(members, token):
     wait_for(lambda: why_not_quorate(second), "the loss of quorum")
     assert api.version.get()["release"]
     assert connect(second, user="anna@pam", password=PASSWORD).version.get()["release"]
-    assert "quorum" in slipway(second, "api token revoke tests --user anna", check=False).stderr
+    assert "quorum" in slipway(second, "api token delete tests --user anna", check=False).stderr

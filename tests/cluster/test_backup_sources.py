@@ -26,7 +26,7 @@ def slipway(host: Host, words: str, status: int = 0) -> str:
 
 @pytest.fixture(scope="module")
 def vault(host: Host) -> None:
-    slipway(host, "backup repository add vault /srv/vault")
+    slipway(host, "backup repository create vault /srv/vault")
 
 
 @pytest.mark.usefixtures("ceph")
@@ -61,7 +61,7 @@ def test_a_running_container_with_volumes(host: Host) -> None:
     def inside(name: str, script: str) -> str:
         return host.run("slipway", "container", "exec", name, "--", "sh", "-c", script)
 
-    slipway(host, "storage add directory files --path /var/lib/files")
+    slipway(host, "storage create directory files --path /var/lib/files")
     slipway(host, f"container create shop --template {TEMPLATE} --disk 1G --volume /cache:64M")
     slipway(host, "container disk add shop /srv 64M --storage files")
     slipway(host, "container start shop")

@@ -268,7 +268,7 @@ def test_snapshots_backups_linked_clones_and_migration(rack, writer):
     vm("rollback", "base", "one", "--yes")
     io(image_of("base"), "read -P 1 1M 64k")
     vm("snapshot", "base", "one", "--remove", "--yes")
-    first.run(["slipway", "backup", "repository", "add", "vault", "/srv/vault"], timeout=600)
+    first.run(["slipway", "backup", "repository", "create", "vault", "/srv/vault"], timeout=600)
     first.run(["slipway", "backup", "run", "base", "--to=vault"], timeout=600)
     restore = ["restore", "base", "--from=vault", "--as=restored", "--storage=cluster"]
     first.run(["slipway", "backup", *restore], timeout=600)

@@ -80,7 +80,7 @@ def test_the_initial_file_of_all_nodes_is_committed_once(members):
 
 def test_a_storage_that_is_added_on_one_node_is_usable_on_all(members):
     start_hosts(members)
-    members[0].run(["slipway", "storage", "add", "directory", "disks", "--path", "/srv/disks"])
+    members[0].run(["slipway", "storage", "create", "directory", "disks", "--path", "/srv/disks"])
     wait_for_all_applied(members[0])
     for node in members:
         node.run(["virsh", "vol-create-as", "disks", "volume", "1M"])

@@ -71,7 +71,7 @@ def ceph(lab: Laboratory) -> Iterator[str]:
 
 
 def use_storages(lab: Laboratory, node: Node, secret: str) -> None:
-    add = ["slipway", "storage", "add"]
+    add = ["slipway", "storage", "create"]
     node.run([*add, "directory", "nas", "--path", SHARE])
     account = ["--username", servers.ACCOUNT, "--secret-file", "-"]
     place = ["--monitor", lab.switch.address(254, 0), "--pool", servers.SHARE]
@@ -91,10 +91,10 @@ def fill(lab: Laboratory, nodes: list[Node], secret: str) -> None:
     make_machine(last, "db", "raw")
     for name, node in (("mail", first), ("web", first), ("db", last)):
         wait_for_owner(last, name, node.name)
-    first.run(["slipway", "ha", "group", "add", "front", "node1=200", "--restricted"])
+    first.run(["slipway", "ha", "group", "create", "front", "node1=200", "--restricted"])
     first.run(["slipway", "ha", "add", "web", "--group", "front"])
     wait_for_ha(first, "web", "node1")
-    schedule = ["slipway", "backup", "schedule", "nightly", "--to", "nas", "--on", "02:00"]
+    schedule = ["slipway", "backup", "job", "create", "nightly", "--to", "nas", "--on", "02:00"]
     first.run(schedule)
 
 

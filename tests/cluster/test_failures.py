@@ -68,7 +68,7 @@ def test_workers_of_pcsd_that_have_stopped_go_on(lab: Laboratory, first: Node) -
     begin = time.monotonic()
     token_id = JoinToken.decode(lab.token(first)).id
     record(test="pcsd's workers stopped", seconds=time.monotonic() - begin)
-    first.run(["slipway", "token", "revoke", token_id])
+    first.run(["slipway", "token", "delete", token_id])
 
 
 @pytest.mark.parametrize("boundary", range(len(BOUNDARIES)))

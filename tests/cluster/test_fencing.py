@@ -141,7 +141,7 @@ def home(
     with nas.shared(image, cluster.members), ExitStack() as stack:
         for node in cluster.members:
             Guests(Shell(node)).prepare(guest_initrd)
-        first.run(["slipway", "ha", "group", "add", "lease", "node2=200", "node1=100"])
+        first.run(["slipway", "ha", "group", "create", "lease", "node2=200", "node1=100"])
         define(second, domain("lease", DEVICES, boot=BOOT, mebibytes=MEBIBYTES))
         wait_for_owner(third, "lease", "node2")
         second.run(["slipway", "ha", "add", "lease", "--group", "lease"])

@@ -93,8 +93,8 @@ def test_libvirt_of_members_answers_members_alone(lab: Laboratory, members: Memb
 
 def test_a_guest_goes_where_its_group_prefers(members: Members) -> None:
     first, second, third = members
-    first.run(["slipway", "ha", "group", "add", "prod", "node2=200", "node1=100"])
-    assert "not a member" in refused(first, "ha", "group", "add", "other", "node9=1")
+    first.run(["slipway", "ha", "group", "create", "prod", "node2=200", "node1=100"])
+    assert "not a member" in refused(first, "ha", "group", "create", "other", "node9=1")
     plan = second.run(["slipway", "ha", "add", "web", "--group", "prod", "--explain"]).stdout
     assert "pcs resource" not in plan and '<primitive class="ocf" id="vm-web"' in plan
     assert said(first, "ha", "list")["guests"] == []
@@ -129,7 +129,7 @@ def test_other_priorities_move_it_alive(members: Members) -> None:
     first, _, third = members
     why = refused(first, "migrate", "web", "node3")
     assert "would fail back at once: its group prod prefers node2, node1" in why
-    group = ["slipway", "ha", "group", "add", "prod", "node3=300", "node2=200"]
+    group = ["slipway", "ha", "group", "create", "prod", "node3=300", "node2=200"]
     first.run(group)
     wait_for_ha(first, "web", "node3")
     wait_for_owner(first, "web", "node3")
@@ -192,7 +192,7 @@ def test_disks_of_one_node_keep_a_guest_out_of_ha(members: Members) -> None:
     second = members[1]
     why = refused(second, "ha", "add", "mail")
     assert f"no replica on node1, node3: vda ({'/var/lib/libvirt/images/mail.qcow2'})" in why
-    assert "not on ZFS: vda" in refused(second, "replicate", "add", "mail", "node1")
+    assert "not on ZFS: vda" in refused(second, "replicate", "create", "mail", "node1")
 
 
 def test_replication_has_keys_and_a_timer_where_the_guest_is(members: Members) -> None:
@@ -202,7 +202,7 @@ def test_replication_has_keys_and_a_timer_where_the_guest_is(members: Members) -
         node.run(["systemctl", "start", "ssh.service"])
     define(first, domain("db", VOLUME))
     wait_for_owner(first, "db", "node1")
-    first.run(["slipway", "replicate", "add", "db", "node2", "--every", "5m"])
+    first.run(["slipway", "replicate", "create", "db", "node2", "--every", "5m"])
     timers = first.run(["systemctl", "list-timers", "--all", "--no-pager"]).stdout
     assert "slipway-replicate-vm-db.timer" in timers
     trusted = "/etc/slipway/replication/authorized_keys"
@@ -232,7 +232,7 @@ def test_replication_has_keys_and_a_timer_where_the_guest_is(members: Members) -
         "age": None,
         "bytes": None,
     }
-    first.run(["slipway", "replicate", "remove", "db"])
+    first.run(["slipway", "replicate", "delete", "db"])
     assert said(second, "replicate", "list") == {"jobs": [], "newer": []}
     timers = first.run(["systemctl", "list-timers", "--all", "--no-pager"]).stdout
     assert "slipway-replicate" not in timers

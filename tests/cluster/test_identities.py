@@ -31,7 +31,7 @@ NEW_VM = "--memory 128M --no-kvm --node node1"
 EQUIP = """pool add shop {0}
 acl grant viewer --user nobody --guest {0}
 firewall rule add accept --guest {0} --protocol tcp --ports 22
-backup schedule of-{0} {0} --to /srv --on *-02-29
+backup job create of-{0} {0} --to /srv --on *-02-29
 backup run {0} --to /srv
 maintenance rule {0} stop"""
 
@@ -58,7 +58,7 @@ def upgraded(lab, tmp_path_factory):
             slipway(first, line)
     slipway(first, "ha add web --max-restarts 3")
     slipway(first, "vm stop web --force")
-    slipway(first, "backup schedule typo wbe --to /srv --on *-02-29")
+    slipway(first, "backup job create typo wbe --to /srv --on *-02-29")
     before = {name: read_settings(first, name) for name in ("web", "mail")}
     publish_build(builds, 1)
     for node in members:

@@ -91,7 +91,7 @@ def test_a_node_that_was_off_catches_up(nodes):
     first, second, third = nodes
     third.power_off()
     wait_online(first, {"node1", "node2"})
-    assert "not confirmed by node3" in slipway(second, "sign-in remove anna").stderr
+    assert "not confirmed by node3" in slipway(second, "sign-in delete anna").stderr
     assert read_secret(first, "anna") == ""
     secret, codes = enrol(first, "anna")
     assert cockpit(second, "anna", ANNA, codes[0])

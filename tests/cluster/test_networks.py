@@ -34,7 +34,7 @@ def members(lab):
     lab.form(made, lab.kit(lab.nodes, ha=True))
     start_hosts(made)
     made[0].run(["systemctl", "enable", "--now", "lxc.service"])
-    slipway(made[2], "network add lab --nat 10.10.0.1/24 --nodes node1,node2")
+    slipway(made[2], "network create lab --nat 10.10.0.1/24 --nodes node1,node2")
     for node in made[:2]:
         wait_for(lambda node=node: has_network(node), f"the network on {node.name}")
     return made
@@ -79,9 +79,9 @@ def test_a_container_gets_a_lease_nat_and_a_forwarded_port(members):
     first.run(["systemctl", "stop", "shop-server"])
     wait_for_owner(third, "shop", "node1")
     assert "lab is not a bridge" in refusal(first, "container migrate shop node3")
-    assert "container shop on node1" in refusal(third, "network remove lab")
+    assert "container shop on node1" in refusal(third, "network delete lab")
     slipway(first, "container stop shop --force")
-    slipway(first, "container remove shop")
+    slipway(first, "container delete shop")
 
 
 def test_a_vm_moves_only_to_nodes_with_its_network(members):
@@ -93,10 +93,10 @@ def test_a_vm_moves_only_to_nodes_with_its_network(members):
         assert "node3 lacks the network lab" in refusal(second, line)
     slipway(second, "migrate web node1")
     assert "vnet" in first.run(["ls", "/sys/class/net/lab/brif"]).stdout
-    slipway(first, "ha group add pair node1=1 node2=1 --restricted")
+    slipway(first, "ha group create pair node1=1 node2=1 --restricted")
     slipway(first, "ha add web --group pair")
     wait_for_ha(first, "web", "node1")
-    wider = "ha group add pair node1=1 node2=1 node3=1 --restricted"
+    wider = "ha group create pair node1=1 node2=1 node3=1 --restricted"
     assert "node3 lacks the network lab" in refusal(first, wider)
     assert "moves under HA" in slipway(first, "maintenance on node1 --dry-run").stdout
     slipway(first, "ha remove web")

@@ -88,7 +88,7 @@ def test_each_operation_with_each_role(members):
 
 def test_a_role_applies_to_the_guests_of_other_nodes(members):
     first, second, _ = members
-    for user, line in (("viewer", "guest stop mail"), ("operator1", "container remove mail")):
+    for user, line in (("viewer", "guest stop mail"), ("operator1", "container delete mail")):
         refused = slipway(second, line, user=user, check=False)
         assert refused.status == 1 and "may not run" in refused.stderr, refused
     slipway(second, "guest stop mail", user="operator1")
@@ -110,9 +110,9 @@ def test_guest_and_container_commands(members):
     slipway(second, "container clone shop shop2")
     assert "shop2" in slipway(third, "container list --node node1").stdout
     assert "writer" in slipway(third, "template list --node node1").stdout
-    assert slipway(third, "container remove shop2 --dry-run").stdout
+    assert slipway(third, "container delete shop2 --dry-run").stdout
     for name in ("shop2", "shop"):
-        slipway(third, f"container remove {name}")
+        slipway(third, f"container delete {name}")
     assert [row["name"] for row in said(first, "container", "list")] == ["mail"]
     slipway(second, "container stop mail")
     assert "mail" not in running(first)
@@ -125,7 +125,7 @@ def test_guest_and_container_commands(members):
 
 def test_storage_and_backup_commands(members):
     first, second, third = members
-    slipway(second, "storage add directory disks --path /srv --node node1")
+    slipway(second, "storage create directory disks --path /srv --node node1")
     assert "disks" in slipway(third, "storage list --node node1").stdout
     assert "disks" not in slipway(second, "storage list").stdout
     slipway(second, "backup run db mail --to disks")
@@ -133,16 +133,16 @@ def test_storage_and_backup_commands(members):
     assert {line.split()[-1] for line in listed.splitlines()} == {"db", "mail"}
     slipway(third, "backup restore db --from disks --as restored --node node1")
     assert first.run(["virsh", "domstate", "restored"]).stdout.strip() == "shut off"
-    slipway(second, f"backup schedule rare --on yearly --to {BACKUPS}")
+    slipway(second, f"backup job create rare --on yearly --to {BACKUPS}")
     wait_for(lambda: "rare" in slipway(third, "backup status --node node1").stdout, "a schedule")
-    slipway(third, "backup schedule rare --remove")
-    slipway(third, "storage remove disks --node node1")
+    slipway(third, "backup job delete rare")
+    slipway(third, "storage delete disks --node node1")
     assert "disks" not in slipway(first, "storage list").stdout
 
 
 def test_ha_migration_and_replication_commands(members):
     first, second, third = members
-    slipway(second, "ha group add rack node1=2 node2=1")
+    slipway(second, "ha group create rack node1=2 node2=1")
     slipway(second, "ha remove web")
     assert said(third, "ha", "list")["guests"] == []
     slipway(third, "ha add web --group rack")
@@ -159,11 +159,11 @@ def test_ha_migration_and_replication_commands(members):
     assert writers.starts([Shell(node) for node in members], "db", "web") == [1, 1]
 
     replicas.replicated_machine("spare", first, second)
-    slipway(third, "replicate add spare node2 --every 2h")
+    slipway(third, "replicate create spare node2 --every 2h")
     replicas.disk("spare", first).write_text("data")
     replicas.replicate("spare", third)
     assert replicas.disk("spare", second).read_text() == "data"
-    slipway(third, "replicate remove spare")
+    slipway(third, "replicate delete spare")
     assert said(second, "replicate", "list")["jobs"] == []
 
 

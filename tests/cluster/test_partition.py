@@ -38,7 +38,7 @@ for _ in range(5):
 
 
 def schedule(node, name):
-    argv = ["slipway", "backup", "schedule", name, "--on", "yearly", "--to", "/srv"]
+    argv = ["slipway", "backup", "job", "create", name, "--on", "yearly", "--to", "/srv"]
     return node.run(argv, check=False, timeout=300)
 
 
@@ -50,7 +50,7 @@ def members(lab):
 def test_a_command_is_forwarded_to_another_member(members):
     first, second, _ = members
     first.run(["useradd", "--groups", "sudo", "admin"])
-    command = ["runuser", "-u", "admin", "--", "slipway", "template", "remove", "absent"]
+    command = ["runuser", "-u", "admin", "--", "slipway", "template", "delete", "absent"]
     failed = first.run([*command, "--node", second.name], check=False)
     assert failed.status == 1 and "absent" in failed.stderr, failed
     event = said(second, "events", "--here")[-1]

@@ -55,7 +55,7 @@ def test_wrong_expired_revoked_and_foreign_tokens(
         # Also where the token's own word is changed, the members' record counts.
         forged = JoinToken.decode(other).model_copy(update={"node": "node3"})
         assert "is refused" in refused(lab, third, forged)
-        first.run(["slipway", "token", "revoke", good.id])
+        first.run(["slipway", "token", "delete", good.id])
         assert "is refused" in refused(lab, third, good)
     assert good.id not in first.run(["slipway", "token", "list"]).stdout
 

@@ -91,7 +91,7 @@ def test_a_repository_is_managed_and_its_backup_restored(node: Node, page: Cockp
     submit(page, "vault has no damage", delete_damaged=True)
     page.shows("repository-backups", "has no backups", LIMIT)
 
-    type_in(node, "slipway backup schedule nightly --remove")
+    type_in(node, "slipway backup job delete nightly")
     page.act("repository-vault", "remove")
     submit(page, "Removed repository", confirmation="vault")
     assert said(node, "backup", "repository", "list") == []

@@ -80,20 +80,20 @@ def test_existing_storages_are_taken_over(members):
 
 def test_a_storage_is_added_and_removed_on_one_member(members):
     first, second, third = members
-    slipway(first, "storage add directory disks --path /srv/disks")
+    slipway(first, "storage create directory disks --path /srv/disks")
     wait_for_paths(members, "disks", ["/srv/disks"] * 3)
     second.run(["virsh", "vol-create-as", "disks", "web", "1M"])
     define(second, domain("web", DISK))
     wait_for_owner(first, "web", "node2")
     wait_for(lambda: any(first.root.glob("var/lib/slipway/definitions/*web*")), "the VM's copy")
-    refused = slipway(first, "storage remove disks --all-nodes", check=False)
+    refused = slipway(first, "storage delete disks --all-nodes", check=False)
     assert refused.status == 1 and "web" in refused.stderr
     second.run(["virsh", "undefine", "web"])
     wait_for(lambda: not any(first.root.glob("var/lib/slipway/definitions/*web*")), "no copy")
-    slipway(first, "storage remove disks --all-nodes")
+    slipway(first, "storage delete disks --all-nodes")
     wait_for_paths(members, "disks", [None] * 3)
     assert (second.root / "srv/disks/web").exists()
-    slipway(first, "storage add directory some --path /srv/some --nodes node2,node3")
+    slipway(first, "storage create directory some --path /srv/some --nodes node2,node3")
     wait_for_paths(members, "some", [None, "/srv/some", "/srv/some"])
     assert export(third)["storages"]["some"]["nodes"] == ["node2", "node3"]
 
@@ -101,10 +101,10 @@ def test_a_storage_is_added_and_removed_on_one_member(members):
 def test_a_script_that_runs_on_each_node_keeps_working(members):
     paths = ["/srv/a", "/srv/b", "/srv/a"]
     for node, path in zip(members, paths):
-        slipway(node, f"storage add directory each --path {path}")
+        slipway(node, f"storage create directory each --path {path}")
     assert find_paths(members, "each") == paths
     for number, node in enumerate(members, start=1):
-        slipway(node, "storage remove each")
+        slipway(node, "storage delete each")
         assert find_paths(members, "each") == [None] * number + paths[number:]
 
 

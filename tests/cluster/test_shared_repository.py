@@ -32,7 +32,7 @@ REPOSITORY = ("slipway", "backup", "repository")
 def start_cluster(lab: Laboratory, share: Path) -> list[Node]:
     nodes = recovery.new_cluster(lab, share, 3)
     for node in nodes:
-        node.run(["slipway", "storage", "add", "directory", "nas", "--path", recovery.SHARE])
+        node.run(["slipway", "storage", "create", "directory", "nas", "--path", recovery.SHARE])
         node.run(["systemctl", "start", "slipway-overview.socket"])
     return nodes
 

@@ -112,7 +112,7 @@ def test_after_a_power_cut_a_container_starts_with_its_late_storage(
     lab: Laboratory, host: Host
 ) -> None:
     node = lab.nodes[1]
-    node.run(["slipway", "storage", "add", "directory", "late", "--path", "/srv/late"])
+    node.run(["slipway", "storage", "create", "directory", "late", "--path", "/srv/late"])
     Containers(host.ssh, "late").create("waits", "--disk", "1G", "--start-at-boot")
     node.run(["mv", "/srv/late", "/srv/away"])
     node.power_off()

@@ -122,7 +122,7 @@ def test_accounts_of_the_node_need_a_code_once_they_are_enrolled(node: Node, ssh
     assert not ssh("local", PASSWORD)
     assert cockpit(node, "local", PASSWORD, code(secret))
     assert ssh("local", PASSWORD, codes[0])
-    node.run(["slipway", "sign-in", "remove", "local"])
+    node.run(["slipway", "sign-in", "delete", "local"])
     assert ssh("local", PASSWORD)
 
 

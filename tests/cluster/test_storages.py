@@ -82,7 +82,7 @@ def test_vm_commands_on_ceph(host: Host, ceph: Path) -> None:
 
 def test_gluster(lab, host: Host, address: str) -> None:
     with servers.gluster(empty_folder("gluster"), address) as files:
-        add = ("slipway", "storage", "add", "gluster", "brick")
+        add = ("slipway", "storage", "create", "gluster", "brick")
         absent = lab.switch.address(250, 0)
         host.run(*add, "--server", absent, "--server", address, "--volume", servers.SHARE)
         image = f"gluster://{address}/{servers.SHARE}/on-brick.qcow2"
@@ -93,4 +93,4 @@ def test_gluster(lab, host: Host, address: str) -> None:
         assert host.guests.read("on-brick") == "far"
         assert (files / "on-brick.qcow2").exists()
         host.guests.remove(["on-brick"])
-        host.run("slipway", "storage", "remove", "brick")
+        host.run("slipway", "storage", "delete", "brick")

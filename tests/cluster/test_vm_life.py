@@ -39,7 +39,7 @@ def test_a_local_disk_moves_to_shared_storage_under_ha(members: list[Node]) -> N
     def slipway(words: str) -> None:
         third.run(["slipway", *words.split()], timeout=900)
 
-    slipway("ha group add first node1=1 --restricted")
+    slipway("ha group create first node1=1 --restricted")
     slipway("vm create db --node node1 --disk 4M --memory 64M --no-kvm --start")
     slipway("ha add db --group first")
     wait_for_ha(third, "db", first.name)
@@ -49,6 +49,6 @@ def test_a_local_disk_moves_to_shared_storage_under_ha(members: list[Node]) -> N
     assert first.run(["cat", "/run/libvirt/qemu/db.pid"]).stdout == process
     assert [each["group"] for each in said(third, "ha", "list")["guests"]] == ["first"]
     assert "--copy-storage-all" not in first.run(["cibadmin", "--query"]).stdout
-    slipway("ha group add first node1=1 node2=1 --restricted")
+    slipway("ha group create first node1=1 node2=1 --restricted")
     slipway("vm migrate db node2")
     assert running(second) == ["db"]

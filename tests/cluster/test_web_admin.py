@@ -104,7 +104,7 @@ def test_an_error_is_at_its_field_and_an_edit_keeps_the_other_settings(
     node: Node, page: Cockpit
 ) -> None:
     node.run(["mkdir", "/srv/backups"])
-    slipway(node, *"backup schedule nightly web --on daily --to /srv/backups --keep 3".split())
+    slipway(node, *"backup job create nightly web --on daily --to /srv/backups --keep 3".split())
     page.go("backups/jobs")
     page.act("backup-job-nightly", "edit")
     with pytest.raises(AssertionError, match="dialog-input-calendar-note"):

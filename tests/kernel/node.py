@@ -104,7 +104,7 @@ def add_storage(name):
     elif name == "drbd":
         import_module("tests.kernel.mirror").create_mirror()
     elif name != "local":
-        slipway(f"storage add {name} {name} {prepare(name)}")
+        slipway(f"storage create {name} {name} {prepare(name)}")
     if name == "shared-lvm":
         sh(f"vgcreate --setautoactivation n san /dev/disk/by-id/dm-uuid-mpath-{SAN_WWIDS[0]}")
 

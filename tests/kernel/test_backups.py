@@ -37,7 +37,7 @@ def confined():
 def add_repository():
     add_storage("nfs")
     SECRET.write_text("the password of this test")
-    slipway(f"backup repository add vault storage:nfs/vault --password-file {SECRET}")
+    slipway(f"backup repository create vault storage:nfs/vault --password-file {SECRET}")
 
 
 @pytest.mark.parametrize("storage", [*COMMON, "lvm"])

@@ -110,7 +110,7 @@ def test_a_thin_pool_that_is_missing_at_boot_is_inactive_until_it_returns(capsys
     add_storage("local")
     sh(f"vgcreate fast {take_disk()} {(second := take_disk())}")
     sh("lvcreate --yes --type thin-pool --size 1200M --name data fast")
-    slipway("storage add lvm-thin fast --volume-group fast --thin-pool data")
+    slipway("storage create lvm-thin fast --volume-group fast --thin-pool data")
     Vms().create("late", "fast")
     sh("virsh autostart late")
     # As after a boot without the group: libvirt has started the pool on the empty mount point.
@@ -234,5 +234,5 @@ def test_commands_do_not_wait_for_a_dead_file_server(storage, port, tmp_path, ca
         slipway("vm delete near")
         slipway(f"storage delete {storage}", status=int(storage == "smb"))
     if storage == "nfs":
-        slipway(f"storage add nfs nfs {prepare(storage)}")
+        slipway(f"storage create nfs nfs {prepare(storage)}")
     iso.unlink()

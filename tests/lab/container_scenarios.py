@@ -79,7 +79,7 @@ def test_a_container_comes_back_from_a_backup(host: Host, saved: Containers) -> 
 
 def test_a_backup_that_is_stopped_leaves_nothing(host: Host, saved: Containers) -> None:
     before = saved.disks()
-    schedule = ("slipway", "backup", "schedule", "stopped")
+    schedule = ("slipway", "backup", "job", "create", "stopped")
     host.run(*schedule, "saved", "--to", PLACE, "--on", "2099-01-01")
     host.run("systemctl", "start", "--no-block", "slipway-backup-stopped.service")
     host.until(
@@ -90,7 +90,7 @@ def test_a_backup_that_is_stopped_leaves_nothing(host: Host, saved: Containers) 
     )
     host.run("systemctl", "stop", "slipway-backup-stopped.service", limit=300)
     shown = host.run("systemctl", "show", "-p", "KillMode,Result", "slipway-backup-stopped.service")
-    host.run(*schedule, "--remove")
+    host.run("slipway", "backup", "job", "delete", "stopped")
     assert saved.disks() == before
     assert set(shown.split()) == {"KillMode=mixed", "Result=success"}
     assert host.run("ls", f"{PLACE}/container/saved") == ""
@@ -104,7 +104,7 @@ def able(host: Host) -> str:
 
 def test_a_schedule_that_comes_due(host: Host, saved: Containers) -> None:
     """Every minute all guests, virtual machines and containers; one backup of each stays."""
-    schedule = ("slipway", "backup", "schedule", "often")
+    schedule = ("slipway", "backup", "job", "create", "often")
     host.run(*schedule, "--to", PLACE, "--on", "*:0/1", "--keep", "1")
     seen: set[str] = set()
 
@@ -116,7 +116,7 @@ def test_a_schedule_that_comes_due(host: Host, saved: Containers) -> None:
     try:
         host.until(again, SCHEDULE_LIMIT, "two backups of the schedule", where="node", interval=5)
     finally:
-        host.run(*schedule, "--remove", limit=300)
+        host.run("slipway", "backup", "job", "delete", "often", limit=300)
     kinds = host.run("slipway", "backup", "list", "--from", PLACE).splitlines()
     assert sorted((line.split()[0], line.split()[2]) for line in kinds) == [
         ("container", "saved"),

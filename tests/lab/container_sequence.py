@@ -123,7 +123,7 @@ class Sequence:
         self.slipway(f"container clone {NAME} {CLONE}0")
         self.slipway(f"container rename {CLONE}0 {CLONE}")
         if not self.storage:
-            self.slipway(f"storage add directory {FILES} --path /var/lib/{FILES}")
+            self.slipway(f"storage create directory {FILES} --path /var/lib/{FILES}")
         self.slipway(f"container disk move {CLONE} /srv {'local' if self.storage else FILES}")
         self.slipway(f"container start {CLONE}")
         assert self.inside(f"cat {PROBE} /etc/hostname", CLONE).split() == ["42", CLONE]
@@ -166,4 +166,4 @@ class Sequence:
         for login in self.nodes.values():
             assert login.run(["sh", "-c", FIND_DISKS], check=False).stdout == ""
         if not self.storage:
-            self.slipway(f"storage remove {FILES}")
+            self.slipway(f"storage delete {FILES}")

@@ -36,7 +36,7 @@ class Containers:
     def discard(self, name: str) -> None:
         """Remove a container, whatever it does."""
         self.slipway("stop", name, "--force", check=False)
-        self.slipway("remove", name)
+        self.slipway("delete", name)
 
     def inside(self, name: str, *words: str, check: bool = True) -> ProcessResult:
         """Run a program in a container."""

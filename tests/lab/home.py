@@ -128,16 +128,16 @@ class Home:
     def add_storages(self, node: str) -> None:
         """Add the NFS export as `nas`, and the SMB share as `share`."""
         nfs = ("--server", servers.ADDRESS, "--export", servers.EXPORT, "--version", "4.2")
-        smb = ["slipway", "storage", "add", "smb", "share", "--server", servers.ADDRESS]
+        smb = ["slipway", "storage", "create", "smb", "share", "--server", servers.ADDRESS]
         smb += ["--share", servers.SHARE, "--username", servers.ACCOUNT, "--secret-file", "-"]
-        self.slipway(node, "storage", "add", "nfs", "nas", *nfs)
+        self.slipway(node, "storage", "create", "nfs", "nas", *nfs)
         self.members[node].ssh.run(smb, input=servers.PASSWORD, limit=COMMAND_LIMIT)
 
     def replicate(self, node: str, name: str) -> None:
         """Replicate a guest to the other nodes, and wait for the job's first run."""
         targets = [each for each in self.members if each != node]
         # No second scheduled run may copy what a test expects to be in no replica.
-        self.slipway(node, "replicate", "add", name, *targets, "--every", "12h")
+        self.slipway(node, "replicate", "create", name, *targets, "--every", "12h")
 
         def replicated() -> bool | None:
             rows = self.said(targets[-1], "replicate", "list")["jobs"]
@@ -158,7 +158,7 @@ class Home:
         self.known("node1")
         for node in self.members:
             for storage in ("nas", "share"):
-                self.slipway(node, "storage", "remove", storage)
+                self.slipway(node, "storage", "delete", storage)
 
 
 @contextmanager

@@ -32,7 +32,7 @@ mkfs.btrfs --quiet --label pair --data raid1 --metadata raid1 "${part}3" "$(loop
 mount "${part}3" /mnt
 vgcreate --yes small "$(loop thin 400M)"
 lvcreate --yes --type thin-pool --extents 100%FREE --name data small
-slipway storage add lvm-thin small --volume-group small --thin-pool data
+slipway storage create lvm-thin small --volume-group small --thin-pool data
 """
 FILL = """
 lvcreate --yes --virtualsize 1G --thinpool small/data --name filler
@@ -53,7 +53,7 @@ REMOVE = """
 umount /mnt
 zpool destroy pair
 mdadm --stop /dev/md9
-slipway storage remove small
+slipway storage delete small
 vgremove --yes --force small
 losetup --detach-all
 rm /srv/{md,zfs,btrfs,thin}.img

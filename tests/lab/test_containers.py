@@ -97,7 +97,7 @@ def test_templates_of_the_answer(host: InstalledHost) -> None:
     reached = json.loads(ssh.output("slipway", "status", "--json"))
     assert reached["ready"] is True
     assert "missing/1/amd64" in reached["steps"]["templates"]["reason"]
-    said = ssh.run(["slipway", "template", "fetch", "missing/1/amd64"], check=False, limit=300)
+    said = ssh.run(["slipway", "template", "download", "missing/1/amd64"], check=False, limit=300)
     assert said.status == 1
     assert "gone: " in said.stderr and "own: has no such template" in said.stderr
 

@@ -121,7 +121,7 @@ def test_slipways_firewall_with_real_guests(host: Host, other: list[str]) -> Non
     def slipway(line: str) -> None:
         host.run("slipway", *line.split(), limit=600)
 
-    slipway("network add lab --nat 10.25.0.1/24")
+    slipway("network create lab --nat 10.25.0.1/24")
     other.append("walled")
     host.guests.create("walled", "size=0.25", network="bridge=lab")
     containers.create("inside", *LIMITS, "--bridge", "lab")

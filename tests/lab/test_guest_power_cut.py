@@ -45,7 +45,7 @@ def containers(host: InstalledHost) -> Iterator[Containers]:
 def test_what_comes_back(host: InstalledHost, containers: Containers) -> None:
     folder = empty_folder(f"power-cut-{host.layout}")
     with servers.nfs(folder, host.node.spec.dilation):
-        add = ("slipway", "storage", "add", "nfs", "nas")
+        add = ("slipway", "storage", "create", "nfs", "nas")
         host.run(*add, "--server", servers.ADDRESS, "--export", servers.EXPORT)
         host.guests.create(SERVED, "pool=nas,size=0.25,format=qcow2")
         host.guests.write(SERVED, "far")
@@ -74,7 +74,7 @@ def test_what_comes_back(host: InstalledHost, containers: Containers) -> None:
         host.guests.wait_for(SERVED)
         assert host.guests.read(SERVED) == "far"
         host.guests.remove([SERVED])
-        host.run("slipway", "storage", "remove", "nas")
+        host.run("slipway", "storage", "delete", "nas")
 
 
 def check_that_they_run(host: InstalledHost, containers: Containers) -> None:

@@ -23,19 +23,19 @@ MIB = 1 << 20
 def test_nfs(host: InstalledHost) -> None:
     dilation = host.node.spec.dilation
     with servers.nfs(empty_folder(f"nfs-{host.layout}"), dilation) as files:
-        add = ("slipway", "storage", "add", "nfs", "nas")
+        add = ("slipway", "storage", "create", "nfs", "nas")
         host.run(*add, "--server", servers.ADDRESS, "--export", servers.EXPORT)
         host.guests.create("on-nas", "pool=nas,size=0.25,format=qcow2")
         host.guests.write("on-nas", "far")
         assert host.guests.read("on-nas") == "far"
         assert (files / "on-nas.qcow2").stat().st_blocks * 512 < 32 * MIB
         host.guests.remove(["on-nas"])
-        host.run("slipway", "storage", "remove", "nas")
+        host.run("slipway", "storage", "delete", "nas")
     assert "nas" not in host.run("slipway", "storage", "list")
 
 
 def test_a_server_that_is_not_there_leaves_nothing(host: Host) -> None:
-    add = ["slipway", "storage", "add", "nfs", "nowhere"]
+    add = ["slipway", "storage", "create", "nfs", "nowhere"]
     refused = host.ssh.run(
         [*add, "--server", servers.ADDRESS, "--export", servers.EXPORT], check=False
     )
@@ -47,7 +47,7 @@ def test_a_server_that_is_not_there_leaves_nothing(host: Host) -> None:
 def test_smb(host: Host) -> None:
     with servers.smb(empty_folder(f"smb-{host.layout}")) as files:
         account = ("--username", servers.ACCOUNT, "--secret-file", "-")
-        add = ["slipway", "storage", "add", "smb", "share", "--server", servers.ADDRESS]
+        add = ["slipway", "storage", "create", "smb", "share", "--server", servers.ADDRESS]
         host.ssh.run([*add, "--share", servers.SHARE, *account], input=servers.PASSWORD)
         assert servers.PASSWORD not in host.run("cat", "/etc/slipway/storages/share.toml")
         host.guests.create("on-share", "pool=share,size=0.25,format=qcow2")
@@ -55,12 +55,12 @@ def test_smb(host: Host) -> None:
         assert host.guests.read("on-share") == "far"
         assert (files / "on-share.qcow2").exists()
         host.guests.remove(["on-share"])
-        host.run("slipway", "storage", "remove", "share")
+        host.run("slipway", "storage", "delete", "share")
 
 
 def test_iscsi(host: Host) -> None:
     with servers.iscsi(empty_folder(f"iscsi-{host.layout}"), 64 * MIB) as lun:
-        add = ("slipway", "storage", "add", "iscsi", "san", "--portal", servers.ADDRESS)
+        add = ("slipway", "storage", "create", "iscsi", "san", "--portal", servers.ADDRESS)
         host.run(*add, "--target", servers.TARGET)
         volumes = host.guests.virsh("vol-list", "san").splitlines()
         volume = next(line.split()[0] for line in volumes if "lun-1" in line)
@@ -69,7 +69,7 @@ def test_iscsi(host: Host) -> None:
         assert lun.read_bytes().startswith(b"far\n")
         host.ssh.run(["virsh", "destroy", "on-lun"])
         host.ssh.run(["virsh", "undefine", "on-lun"])
-        host.run("slipway", "storage", "remove", "san")
+        host.run("slipway", "storage", "delete", "san")
 
 
 test_a_directory = storage_scenarios.test_a_directory
@@ -87,13 +87,13 @@ def disk(host: Host) -> Iterator[str]:
 
 def test_a_volume_group(host: Host, disk: str) -> None:
     host.run("vgcreate", "--yes", "san1", disk)
-    host.run("slipway", "storage", "add", "lvm", "san1", "--volume-group", "san1")
+    host.run("slipway", "storage", "create", "lvm", "san1", "--volume-group", "san1")
     host.guests.create("on-group", "pool=san1,size=0.25")
     host.guests.write("on-group", "near")
     assert host.guests.read("on-group") == "near"
     assert host.run("lvs", "--noheadings", "-o", "segtype", "san1") == "linear"
     host.guests.remove(["on-group"])
-    host.run("slipway", "storage", "remove", "san1")
+    host.run("slipway", "storage", "delete", "san1")
     host.run("vgremove", "--yes", "san1")
 
 
@@ -101,12 +101,12 @@ def test_a_thin_pool(host: Host, disk: str) -> None:
     host.run("vgcreate", "--yes", "fast", disk)
     host.run("lvcreate", "--yes", "--type", "thin-pool", "--size", "1G", "--name", "data", "fast")
     pool = ("--volume-group", "fast", "--thin-pool", "data")
-    host.run("slipway", "storage", "add", "lvm-thin", "fast", *pool)
+    host.run("slipway", "storage", "create", "lvm-thin", "fast", *pool)
     host.guests.create("on-pool", "pool=fast,size=0.25,format=qcow2")
     host.guests.write("on-pool", "near")
     assert host.guests.read("on-pool") == "near"
     host.guests.remove(["on-pool"])
-    host.run("slipway", "storage", "remove", "fast")
+    host.run("slipway", "storage", "delete", "fast")
     host.run("vgremove", "--yes", "fast")
 
 
@@ -114,14 +114,14 @@ def test_a_thin_pool(host: Host, disk: str) -> None:
 def test_a_dataset(host: Host, disk: str) -> None:
     host.run("zpool", "create", "tank", disk)
     host.run("zfs", "create", "-o", "slipway:thin=on", "tank/guests")
-    host.run("slipway", "storage", "add", "zfs", "tank", "--dataset", "tank/guests")
+    host.run("slipway", "storage", "create", "zfs", "tank", "--dataset", "tank/guests")
     host.guests.create("on-tank", "pool=tank,size=0.25")
     host.guests.write("on-tank", "near")
     assert host.guests.read("on-tank") == "near"
     sizes = ("-H", "-p", "-t", "volume", "-o", "refreservation", "-r")
     assert host.run("zfs", "list", *sizes, "tank/guests") == "0"
     host.guests.remove(["on-tank"])
-    host.run("slipway", "storage", "remove", "tank")
+    host.run("slipway", "storage", "delete", "tank")
     host.run("zpool", "destroy", "tank")
 
 
@@ -139,7 +139,7 @@ def test_shared_lvm_with_one_path_lost(host: Host) -> None:
     with servers.iscsi(empty_folder(f"multipath-{host.layout}"), 512 * MIB):
         paths = ("--portal", servers.ADDRESS, "--portal", other, "--target", servers.TARGET)
         group = ("--volume-group", "san", "--wwid", wwid)
-        host.run("slipway", "storage", "add", "shared-lvm", "san", *group, *paths, limit=300)
+        host.run("slipway", "storage", "create", "shared-lvm", "san", *group, *paths, limit=300)
         host.run("vgcreate", "--setautoactivation", "n", "san", f"/dev/mapper/{wwid}")
         host.guests.create("on-san", "pool=local,size=0.25,format=qcow2")
         host.run("slipway", "vm", "disk", "move", "on-san", "vda", "san", limit=600)
@@ -155,7 +155,7 @@ def test_shared_lvm_with_one_path_lost(host: Host) -> None:
         wait_until(lambda: has_alert() or None, 300, "the alert", where="the node", interval=10)
         host.guests.virsh("destroy", "on-san")
         host.run("slipway", "vm", "delete", "on-san", limit=300)
-        host.run("slipway", "storage", "remove", "san", limit=300)
+        host.run("slipway", "storage", "delete", "san", limit=300)
     host.run("nft", "delete table ip san")
 
 
@@ -168,7 +168,7 @@ def test_zfs_over_iscsi(host: Host) -> None:
     key = host.run("cat", "/etc/ssh/ssh_host_ed25519_key.pub")
     host.ssh.run(["tee", "--append", "/root/.ssh/authorized_keys"], input=f"{key}\n")
     host.run("zfs", "create", "rpool/exported")
-    add = ["slipway", "storage", "add", "zfs-iscsi", "tank", "--server", servers.LOOPBACK]
+    add = ["slipway", "storage", "create", "zfs-iscsi", "tank", "--server", servers.LOOPBACK]
     place = ["--host-key", key, "--dataset", "rpool/exported", "--target", servers.TARGET]
     host.ssh.run([*add, *place, "--secret-file", "-"], input=servers.PASSWORD)
     host.guests.create("on-lio", "pool=local,size=0.25,format=qcow2")
@@ -177,5 +177,5 @@ def test_zfs_over_iscsi(host: Host) -> None:
     assert host.run("head", "--bytes=3", "/dev/zvol/rpool/exported/on-lio-vda") == "far"
     host.guests.virsh("destroy", "on-lio")
     host.run("slipway", "vm", "delete", "on-lio", limit=300)
-    host.run("slipway", "storage", "remove", "tank")
+    host.run("slipway", "storage", "delete", "tank")
     host.run("zfs", "destroy", "rpool/exported")

@@ -37,7 +37,7 @@ def home(members: tuple[EmulatedMember, ...], guest_initrd: Path) -> Iterator[Ho
 def test_2_storages_on_every_node(home: Home) -> None:
     for node in home.members:
         home.add_storages(node)
-        home.slipway(node, "storage", "add", "directory", "backup", "--path", "/srv/backup")
+        home.slipway(node, "storage", "create", "directory", "backup", "--path", "/srv/backup")
         pools = home.guests(node).virsh("pool-list", "--name").split()
         assert {"nas", "share", "backup", "local", "tank"} <= set(pools)
 
@@ -52,7 +52,7 @@ def test_3_a_machine_on_each_kind_of_storage(home: Home) -> None:
 def test_4_groups_with_priorities(home: Home) -> None:
     """Those with shared disks move to node2 by themselves, and are not interrupted."""
     for name, nodes in GROUPS.items():
-        home.slipway("node1", "ha", "group", "add", name, *nodes)
+        home.slipway("node1", "ha", "group", "create", name, *nodes)
     refused = home.members["node1"].ssh.run(
         ["slipway", "ha", "add", "zfs", "--group", "zfs"], check=False, limit=COMMAND_LIMIT
     )
@@ -79,7 +79,7 @@ def test_6_replicas_of_the_disk_on_zfs(home: Home) -> None:
 def test_5_other_priorities_move_it_with_its_disk(home: Home) -> None:
     home.guests("node1").run("zfs", "mark=alive")
     home.guests("node1").write("zfs", "in-no-replica")
-    home.slipway("node2", "ha", "group", "add", "zfs", "node3=300", "node1=200", "node2=100")
+    home.slipway("node2", "ha", "group", "create", "zfs", "node3=300", "node1=200", "node2=100")
     home.measured("zfs moves to node3", home.wait_for_place("node2", "zfs", "node3"))
     assert home.guests("node3").run("zfs", "echo $mark") == "alive"
     assert home.guests("node3").read("zfs") == "in-no-replica"

@@ -84,7 +84,7 @@ def test_never_two_writers(home: Home) -> None:
     """A node that is cut off resets itself before its guest starts on another one."""
     disk = "pool=nas,size=0.0078125,format=raw,cache=none"
     home.guests("node2").create("lease", disk, network=NETWORK, arguments=COMMAND_LINE + LEASE)
-    home.slipway("node1", "ha", "group", "add", "lease", "node2=300", "node1=200", "node3=100")
+    home.slipway("node1", "ha", "group", "create", "lease", "node2=300", "node1=200", "node3=100")
     home.known("node2", COPIED, "lease")
     home.slipway("node2", "ha", "add", "lease", "--group", "lease")
     home.wait_for_place("node2", "lease", "node2")
@@ -141,6 +141,6 @@ def test_cold_start_of_all(home: Home) -> None:
 
 def _protect(home: Home, name: str, node: str, *others: str) -> None:
     """Put a guest under HA with failback. It runs on `node`, and prefers it."""
-    home.slipway(node, "ha", "group", "add", name, f"{node}=300", *others)
+    home.slipway(node, "ha", "group", "create", name, f"{node}=300", *others)
     home.slipway(node, "ha", "add", name, "--group", name, "--failback")
     home.wait_for_place(node, name, node)

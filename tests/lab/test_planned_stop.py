@@ -46,7 +46,7 @@ def nas(members: Members) -> Iterator[Path]:
         forgotten = f"while [ -e {definition_copy_path('vm-web')} ]; do sleep 1; done"
         for member in members:
             member.ssh.run(["sh", "-c", forgotten], limit=JOIN_TIMEOUT)
-            slipway(member, "storage", "remove", "nas")
+            slipway(member, "storage", "delete", "nas")
 
 
 def slipway(member: EmulatedMember, *words: str) -> str:
@@ -91,7 +91,7 @@ def test_machines(members: Members, nas: Path) -> None:
     )
     share = ("--server", servers.ADDRESS, "--export", servers.EXPORT, "--version", "4.2")
     with ThreadPoolExecutor() as pool:
-        list(pool.map(lambda one: slipway(one, "storage", "add", "nfs", "nas", *share), members))
+        list(pool.map(lambda one: slipway(one, "storage", "create", "nfs", "nas", *share), members))
     writers.make_disk(nas / "web.img")
     for name, disk in (("web", writers.in_file(f"{MOUNTS}/nas/web.img")), ("db", ""), ("card", "")):
         writers.define_machine(first.ssh, name, disk)
@@ -109,7 +109,7 @@ def test_containers(members: Members) -> None:
 def test_replicas(members: Members) -> None:
     first, _, third = members
     for name in REPLICATED:
-        slipway(first, "replicate", "add", name, "node2", "--every", "1h")
+        slipway(first, "replicate", "create", name, "node2", "--every", "1h")
 
     def replicated() -> bool | None:
         jobs = json.loads(slipway(third, "replicate", "list", "--json"))["jobs"]
@@ -121,7 +121,7 @@ def test_replicas(members: Members) -> None:
 
 def test_ha(members: Members) -> None:
     first = members[0]
-    slipway(first, "ha", "group", "add", "pair", "node1=100", "node2=100", "--restricted")
+    slipway(first, "ha", "group", "create", "pair", "node1=100", "node2=100", "--restricted")
     slipway(first, "ha", "add", "wiki", "--group", "pair")
     slipway(first, "ha", "add", "web")
     slipway(first, "maintenance", "rule", "card", "stop")

@@ -96,7 +96,7 @@ def test_data_survives_a_rollback(node: RunningNode, layout: str, second: Path) 
     def shell(line: str) -> str:
         return node.ssh.run(["sh", "-ec", line], limit=COMMAND_LIMIT).stdout.strip()
 
-    shell(f"{SRV[layout]} && mkdir /data && slipway storage add directory data --path /data")
+    shell(f"{SRV[layout]} && mkdir /data && slipway storage create directory data --path /data")
     shell("echo old | tee /data/before.raw /srv/before")
     before = system(node)
     # apt takes no release from its future, and the machine's clock is behind.

@@ -37,7 +37,7 @@ done
 ip netns exec wire sysctl -q net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.v20.rp_filter=0 \
     net.ipv4.conf.v30.rp_filter=0
 
-slipway network add dmz --vlan 20 --bridge trunk0
+slipway network create dmz --vlan 20 --bridge trunk0
 ip link add tenant0 up master dmz type veth peer name eth0 netns tenant
 ip -n tenant link set eth0 up
 ip -n tenant address add 10.25.0.100/24 dev eth0
@@ -64,6 +64,6 @@ slipway network apply
 reaches 10.25.0.30
 
 ip link delete tenant0
-slipway network remove dmz
+slipway network delete dmz
 [ -z "$(ip link show | grep -E ' (dmz|sn_)' || true)" ]
 [ "$kind" != ovs ] || [ "$(ovs-vsctl list-ports trunk0)" = cable ]

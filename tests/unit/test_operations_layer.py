@@ -17,8 +17,7 @@ from agent.service.preloading import EVERYDAY_MODELS
 from tests.places import TOP
 
 FILES = {str(path.relative_to(TOP)): path for path in sorted((TOP / "agent").rglob("*.py"))}
-CURRENT = [name for name in FILES if not name.startswith("agent/released")]
-COMMANDS = [name for name in CURRENT if name.startswith("agent/commands/")]
+COMMANDS = [name for name in FILES if name.startswith("agent/commands/")]
 FRONT_END = (
     "agent/__main__.py",
     "agent/commands/",
@@ -28,7 +27,7 @@ FRONT_END = (
     "agent/service/launcher/",
     "agent/service/command_worker.py",
 )
-LIBRARIES = [name for name in CURRENT if not name.startswith(FRONT_END)]
+LIBRARIES = [name for name in FILES if not name.startswith(FRONT_END)]
 OPERATIONS = {
     name: each
     for name, each in load_operations().items()
@@ -49,7 +48,6 @@ WITHOUT_OPERATION = {
         "enrolment serve",
         "template serve",
         "enrolment sign",
-        "overview serve",
         "task run",
         "usage record",
         "watch run",
@@ -124,7 +122,7 @@ def test_nothing_runs_or_parses_slipways_command_line():
     program = re.compile(r"[(\[]*'(/usr/bin/)?slipway'")
     wrong = [
         f"{name}:{node.lineno}"
-        for name in CURRENT
+        for name in FILES
         for node in ast.walk(parse(name))
         if isinstance(node, ast.Call)
         and ast.unparse(node.func) in starts
@@ -162,7 +160,7 @@ def test_no_command_runs_a_change_past_the_router():
     [(features.OPERATIONS, r"(?m)(^@|= )operation\("), (features.SECTIONS, r"= Section[(\[]")],
 )
 def test_each_module_that_registers_something_is_listed(listed, pattern):
-    found = (x for x in CURRENT if re.search(pattern, FILES[x].read_text()))
+    found = (x for x in FILES if re.search(pattern, FILES[x].read_text()))
     assert sorted(x.removesuffix(".py").replace("/", ".") for x in found) == list(listed)
 
 
@@ -193,4 +191,4 @@ def test_operators_can_only_start_stop_and_migrate():
 
 @pytest.mark.parametrize("prefix", EVERYDAY_MODELS)
 def test_the_preloaded_models_have_their_current_names(prefix):
-    assert any(name.startswith(prefix.replace(".", "/")) for name in CURRENT)
+    assert any(name.startswith(prefix.replace(".", "/")) for name in FILES)

@@ -256,7 +256,7 @@ def resume_container(request: ContainerRequest) -> Plan:
 def remove_container(request: ContainerRequest) -> Plan:
     """Delete a container with its disks and snapshots, or what a migration has left of it here."""
     name, dry_run = request.name, request.dry_run
-    with lock_guest(name, "container remove", skip=dry_run):
+    with lock_guest(name, "container delete", skip=dry_run):
         if commands := leftovers.plan_discard(name):
             return _apply(request, commands)
         return changes.delete_guest("container", name, "remove", dry_run=dry_run)

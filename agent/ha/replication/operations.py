@@ -62,7 +62,7 @@ def list_replicas(_request: Request) -> ReplicationStatus:
 @operation("replicate.add", role=Role.ADMINISTRATOR, changes=True, locate=_locate)
 def add_replication_job(request: AddJobRequest) -> Plan:
     """Create or change a job."""
-    with lock_guest(request.guest, "replicate add", skip=request.dry_run):
+    with lock_guest(request.guest, "replicate create", skip=request.dry_run):
         return jobs.save_job(request.guest, request.nodes, request.every, dry_run=request.dry_run)
 
 
@@ -74,7 +74,7 @@ def add_replication_job(request: AddJobRequest) -> Plan:
 )
 def remove_replication_job(request: JobRequest) -> Plan:
     """Remove a job. This changes only records, so it also works while the guest's node is down."""
-    with lock_guest(request.guest, "replicate remove", skip=request.dry_run):
+    with lock_guest(request.guest, "replicate delete", skip=request.dry_run):
         return jobs.delete_job(request.guest, dry_run=request.dry_run)
 
 

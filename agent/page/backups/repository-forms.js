@@ -163,5 +163,5 @@ export const repairRepositoryForm = ({ name }) => ({
 export const removeRepositoryForm = ({ name }) => ({
     title: `Remove repository ${name}?`, submit: "Remove", confirm: name, success: `Removed repository ${name}; its data was kept`,
     danger: `The stored password of ${name} will be deleted. Its backups are kept, but can be read only with that password or the key of the backup certificate.`,
-    operation: "backup.repository.remove", request: { name },
+    operation: "backup.repository.remove", command: ["backup repository delete"], request: { name },
 });

@@ -34,7 +34,7 @@ export function haGroupForm(members, taken, group) {
 
 export const removeHaGroupForm = ({ name }) => ({
     title: `Delete HA group ${name}?`, danger: `The group ${name} and its priorities will be deleted.`, submit: "Delete",
-    success: `Deleted HA group ${name}`, operation: "ha.group.remove", request: { name },
+    success: `Deleted HA group ${name}`, operation: "ha.group.remove", command: ["ha group delete"], request: { name },
 });
 
 function groupsCard({ groups }) {

@@ -10,7 +10,7 @@ const KINDS = [{ value: "vlan", label: "VLAN on a bridge of the nodes" }, { valu
 /* `network` is undefined for a new one. */
 export const networkForm = (members, network) => ({
     title: network ? `Edit network ${network.name}` : "Add a network", edit: Boolean(network), success: "Saved the network",
-    operation: network ? "network.set" : "network.add",
+    operation: network ? "network.set" : "network.add", command: [network ? "network set" : "network create"],
     fields: ({ kind = network?.nat ? "nat" : "vlan" }) => [
         !network && nameField([], { errors: /name|already exists/ }),
         !network && { name: "kind", label: "Type", type: "select", options: KINDS, value: "vlan", required: true },
@@ -32,7 +32,7 @@ export const networkForm = (members, network) => ({
 
 export const removeNetworkForm = ({ name }) => ({
     title: `Delete network ${name}?`, danger: `The network ${name} will be deleted on all nodes, with its port forwards and reservations.`,
-    submit: "Delete", success: `Deleted network ${name}`, operation: "network.remove", request: { name },
+    submit: "Delete", success: `Deleted network ${name}`, operation: "network.remove", command: ["network delete"], request: { name },
 });
 
 export const addForwardForm = ({ name }) => ({

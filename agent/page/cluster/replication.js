@@ -35,7 +35,7 @@ export const replicateNowForm = guest => ({
 
 export const removeReplicationForm = guest => ({
     title: `Stop replicating ${guest}?`, danger: `The job will be deleted for all target nodes, so ${guest} can no longer fail over to a replica.`,
-    submit: "Delete job", success: "Deleted the replication job", operation: "replicate.remove", request: { guest },
+    submit: "Delete job", success: "Deleted the replication job", operation: "replicate.remove", command: ["replicate delete"], request: { guest },
 });
 
 function age(job) {

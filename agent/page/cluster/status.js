@@ -41,7 +41,7 @@ export const joinTokenForm = () => ({
 
 export const revokeJoinTokenForm = ({ id }) => ({
     title: "Revoke the join token?", danger: `No node will be able to join with the token ${id}.`, submit: "Revoke",
-    success: "Revoked the join token", operation: "token.revoke", request: { id },
+    success: "Revoked the join token", operation: "token.revoke", command: ["token delete"], request: { id },
 });
 
 function virtualIp({ address, node }) {

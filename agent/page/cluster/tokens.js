@@ -34,7 +34,7 @@ export const createTokenForm = user => ({
 
 export const revokeTokenForm = ({ user, name }) => ({
     title: `Revoke API token ${name}?`, danger: `Programs that use the token ${name} of ${user} will lose their access.`, submit: "Revoke",
-    success: `Revoked API token ${name}`, operation: "api.token.revoke", request: { user, name },
+    success: `Revoked API token ${name}`, operation: "api.token.revoke", command: ["api token delete"], request: { user, name },
 });
 
 function expiry({ expires }) {

@@ -68,7 +68,7 @@ export function deleteForm(guest, { protected: isProtected }) {
             // Pacemaker would restart a container that is only killed.
             !isProtected && guest.ha && kind === "container" && { operation: "ha.remove", request: { guest: name } },
             !isProtected && isActive(guest) && guestStep(guest, "stop", { force: true }),
-            onOwnNode(guest, guestStep(guest, kind === "vm" ? "delete" : "remove")),
+            onOwnNode(guest, { ...guestStep(guest, "delete"), operation: kind === "vm" ? "vm.delete" : "container.remove" }),
         ],
         done: thenGo(() => ["guests"]),
     };

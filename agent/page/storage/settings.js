@@ -50,7 +50,7 @@ export const editStorageForm = ({ name, kind, storage, nodes: limited }, members
 });
 
 export const removeStorageForm = name => ({
-    title: `Remove storage ${name}?`, submit: "Remove", success: `Removed storage ${name}; its data was kept`, operation: "storage.remove",
+    title: `Remove storage ${name}?`, submit: "Remove", success: `Removed storage ${name}; its data was kept`, operation: "storage.remove", command: ["storage delete"],
     danger: `All nodes will disconnect from ${name}, and its settings and stored password will be deleted. The data on it is kept.`,
     request: { name, all_nodes: true },
 });

@@ -15,7 +15,7 @@ export const fetchTemplateForm = (members, listOffers) => ({
         { name: "name", label: "Template", required: true, options: listOffers?.() ?? [], help: "A name such as debian/13/amd64." },
         { name: "nodes", label: "Nodes", type: "checkboxes", options: members, value: members, required: true },
     ],
-    steps: ({ name, nodes: chosen }) => chosen.map(node => ({ operation: "template.fetch", node, request: { names: [name] } })),
+    steps: ({ name, nodes: chosen }) => chosen.map(node => ({ operation: "template.fetch", command: ["template download"], node, request: { names: [name] } })),
 });
 
 /* The command line cannot replace a template. taken: the names of the existing templates. */
@@ -36,7 +36,7 @@ function describeUpload(members, taken) {
 export const removeTemplateForm = (name, holders) => ({
     title: `Delete template ${name}?`, submit: "Delete", success: `Deleted template ${name}`,
     danger: `The template will be deleted from ${holders.join(", ")}. Containers that were created from it are not affected.`,
-    steps: () => holders.map(node => ({ operation: "template.remove", node, request: { name } })),
+    steps: () => holders.map(node => ({ operation: "template.remove", command: ["template delete"], node, request: { name } })),
 });
 
 function listRows() {

@@ -62,12 +62,12 @@ def test_every_command_has_a_manual_page(tmp_path: Path) -> None:
     assert requests == {".TH", ".SH", ".nf", ".fi", ".PP", ".TP", ".B", ".BR"}
     shown = (tmp_path / MAN_DIR / "slipway-container.8").read_text()
     assert ".B \\-\\-dry\\-run, \\-\\-explain" in shown
-    # An option of one kind of storage, below `storage add`.
+    # An option of one kind of storage, below `storage create`.
     assert ".B \\-\\-thin\\-pool" in (tmp_path / MAN_DIR / "slipway-storage.8").read_text()
 
 
 def test_completion_offers_what_the_command_line_has() -> None:
-    line = "slipway template fetch --wa"
+    line = "slipway template download --wa"
     asked = {
         "_ARGCOMPLETE": "1",
         "_ARGCOMPLETE_STDOUT_FILENAME": "/dev/stdout",

@@ -19,7 +19,7 @@ COMMANDS = (
     "maintenance on node1",
     "maintenance rule web stop",
     "maintenance status",
-    "replicate add web node2",
+    "replicate create web node2",
 )
 
 

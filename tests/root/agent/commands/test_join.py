@@ -50,7 +50,7 @@ def test_a_failed_join_is_audited_without_its_token(events, monkeypatch, capsys)
 
 
 def test_a_token_given_in_place_of_its_id_is_not_repeated(events, capsys):
-    assert main(("token", "revoke", TOKEN)) == 1
+    assert main(("token", "delete", TOKEN)) == 1
     assert TOKEN not in repr((capsys.readouterr(), events))
 
 

@@ -26,7 +26,7 @@ COMMANDS = {
     "snapshot": "container snapshot web now",
     "forget": "container snapshot web before --remove",
     "roll back": "container rollback web before",
-    "remove": "container remove web",
+    "remove": "container delete web",
 }
 GIVEN_UP = {
     "forget": {"web before"},
@@ -124,7 +124,7 @@ def attempt(capsys, node, what, how, number):
     assert what == "remove" or node.has_disk("web"), (how, number)
     node.tools.mounted.clear()
     if what in MAKING:
-        main(["container", "remove", "old"])
+        main(["container", "delete", "old"])
     assert wanted <= node.texts(), (how, number, "removed", capsys.readouterr().err)
     status = main(words)
     assert wanted <= node.texts(), (how, number, "again", capsys.readouterr().err)

@@ -96,7 +96,7 @@ def started(containers, monkeypatch):
     return DISKS / "container-web"
 
 
-@pytest.mark.parametrize("words", [("remove", "web"), ("rollback", "web", "before")])
+@pytest.mark.parametrize("words", [("delete", "web"), ("rollback", "web", "before")])
 @pytest.mark.parametrize(
     ("change", "why"), [(taken, "the disk was replaced"), (started, "is in use")]
 )

@@ -120,7 +120,7 @@ def test_listing_runs_no_program_for_each_container(storage, monkeypatch, capsys
         ("container create web --template debian", ErrorCode.CONFLICT),
         ("container create new --template debian --disk big", ErrorCode.INVALID),
         ("container create new --template other", ErrorCode.NOT_FOUND),
-        ("template fetch", ErrorCode.INVALID),
+        ("template download", ErrorCode.INVALID),
     ],
 )
 def test_error_codes(line, code):
@@ -134,4 +134,4 @@ def test_error_codes(line, code):
 def test_the_templates_unit_records_no_task(monkeypatch):
     new_node(STORAGES["zfs"])
     monkeypatch.setattr("agent.runtime.tasks.runner.TaskFiles", None)
-    slipway("template fetch --wanted")
+    slipway("template download --wanted")

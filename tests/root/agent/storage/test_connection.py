@@ -73,7 +73,7 @@ def test_a_storage_that_cannot_be_used_is_not_declared(
     """A guest waits for it already."""
     (tmp_path / "file").touch()
     define("web", DISK.format("file", f"file='{tmp_path}/file/web'", "vda"))
-    words = ["storage", "add", "directory", "more", "--path", f"{tmp_path}/file"]
+    words = ["storage", "create", "directory", "more", "--path", f"{tmp_path}/file"]
     assert main(words) == 1
     run(["virsh", "undefine", "web"])
     assert "mkdir -p" in capsys.readouterr().err
@@ -81,15 +81,15 @@ def test_a_storage_that_cannot_be_used_is_not_declared(
 
 
 def test_a_pool_that_does_not_start_is_taken_back(node: None) -> None:
-    assert main(["storage", "add", "lvm", "more", "--volume-group", "missing"]) == 1
+    assert main(["storage", "create", "lvm", "more", "--volume-group", "missing"]) == 1
     assert registry.load() == {} and "more" not in hypervisor.read_pool_states()
 
 
 def test_a_storage_can_be_added_and_removed_after_power_cuts(node: None, tmp_path: Path) -> None:
     """After each program that a command runs; what is on the storage stays."""
     (tmp_path / "disk").write_text("data")
-    adding = ("storage", "add", "directory", "more", "--path", str(tmp_path))
-    removing = ("storage", "remove", "more")
+    adding = ("storage", "create", "directory", "more", "--path", str(tmp_path))
+    removing = ("storage", "delete", "more")
     for words in (adding, removing):
         for number in count():
             if words == removing:

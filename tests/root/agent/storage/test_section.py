@@ -27,7 +27,7 @@ NODES = ("node1", "node2", "node3")
 NAS = Nfs(server="192.0.2.9", export="/guests")
 OTHER = Nfs(server="192.0.2.10", export="/guests")
 SHARE = Smb(server="192.0.2.9", share="guests", username="node")
-ADD = "add nfs nas --server 192.0.2.9 --export /guests"
+ADD = "create nfs nas --server 192.0.2.9 --export /guests"
 ADD_OTHER = ADD.replace(".9", ".10")
 VM = "<domain><devices><disk><source file='/var/lib/slipway/storages/nas/a'/></disk></devices>"
 
@@ -118,10 +118,10 @@ def test_a_storage_is_added_once_and_removed_once(cluster):
     assert cluster.run("node1", ADD) == 0
     assert cluster.sync() == {} and cluster.find() == [NAS] * 3
     assert cluster.limits() == {"nas": ()}
-    assert cluster.run("node2", "remove nas --all-nodes") == 0
+    assert cluster.run("node2", "delete nas --all-nodes") == 0
     assert cluster.sync() == {} and cluster.find() == [None] * 3
     assert all(pools == {"local"} for pools in cluster.pools.values())
-    assert cluster.run("node2", "remove nas --all-nodes") == 1
+    assert cluster.run("node2", "delete nas --all-nodes") == 1
 
 
 def test_set_changes_the_nodes_of_a_storage(cluster):
@@ -152,7 +152,7 @@ def test_a_script_that_runs_on_each_node_keeps_working(cluster, second, synchron
     assert cluster.limits() == ({"nas": ()} if second == ADD else split)
     assert [cluster.run(node, ADD) for node in NODES] == [1, 1, 1]
     for number, node in enumerate(NODES, start=1):
-        assert cluster.run(node, "remove nas") == 0
+        assert cluster.run(node, "delete nas") == 0
         assert not synchronized or cluster.sync() == {}
         assert cluster.find().count(None) == number
     assert cluster.limits() == {}
@@ -166,13 +166,13 @@ def test_a_storage_can_be_limited_to_some_nodes(cluster, capsys):
     assert cluster.sync() == {} and cluster.find() == [None, NAS, None]
     assert cluster.run("node1", f"{ADD_OTHER} --nodes node1,node2") == 1
     assert cluster.run("node2", f"{ADD} --nodes node2,node3") == 0
-    assert cluster.run("node1", "remove nas --nodes node2") == 0
+    assert cluster.run("node1", "delete nas --nodes node2") == 0
     assert cluster.sync() == {} and cluster.find() == [None, None, NAS]
 
 
 @pytest.mark.parametrize("kind", ["lvm", "lvm-thin --thin-pool data"])
 def test_a_volume_group_is_not_given_to_other_nodes_unasked(cluster, kind):
-    assert cluster.run("node2", f"add {kind} fast --volume-group fast") == 0
+    assert cluster.run("node2", f"create {kind} fast --volume-group fast") == 0
     assert cluster.limits() == {"fast": ("node2",)}
 
 
@@ -198,7 +198,7 @@ def test_an_upgrade_changes_no_node(cluster):
 def test_a_joining_node_keeps_its_storages_and_gets_the_others(cluster):
     cluster.members.standalone = {"node3"}
     assert cluster.run("node3", ADD_OTHER) == 0
-    assert cluster.run("node3", "add directory disks --path /srv") == 0
+    assert cluster.run("node3", "create directory disks --path /srv") == 0
     cluster.put("node1", "share", SHARE, "hunter2")
     cluster.put("node2", "share", SHARE, "hunter2")
     assert cluster.run("node1", ADD) == 0
@@ -217,7 +217,7 @@ def test_a_storage_that_a_guest_uses_stays(cluster):
     assert cluster.run("node2", ADD_OTHER) == 1
     with pytest.raises(SlipwayError, match="these guests have disks on it: web"):
         change_section(SECTION, lambda _: {})
-    assert cluster.run("node1", "remove nas --all-nodes") == 0
+    assert cluster.run("node1", "delete nas --all-nodes") == 0
     assert "these guests have disks on it: web" in cluster.sync()["node2"][0]
     assert cluster.find() == [None, NAS, None] and "nas" in cluster.pools["node2"]
     cluster.busy = set()
@@ -248,8 +248,8 @@ def test_a_failed_replacement_keeps_the_received_storage(cluster):
 def test_without_quorum_nothing_changes(cluster):
     assert cluster.run("node1", ADD) == 0
     cluster.members.quorate = False
-    assert cluster.run("node1", "remove nas") == 1
-    assert cluster.run("node1", "add directory disks --path /srv") == 1
+    assert cluster.run("node1", "delete nas") == 1
+    assert cluster.run("node1", "create directory disks --path /srv") == 1
     assert cluster.pools["node1"] == {"local", "nas"} and registry.load() == {"nas": NAS}
 
 
@@ -265,12 +265,12 @@ def test_files_that_were_written_manually_are_kept(cluster):
     cluster.sync()
     cluster.put("node2", "nas", OTHER)
     cluster.put("node3", "own", OTHER)
-    assert cluster.run("node1", "add directory disks --path /srv") == 0
+    assert cluster.run("node1", "create directory disks --path /srv") == 0
     assert "differ from the configuration" in cluster.sync()["node2"][0]
-    assert cluster.run("node1", "remove nas --all-nodes") == 0
+    assert cluster.run("node1", "delete nas --all-nodes") == 0
     assert cluster.sync() == {}
     assert cluster.find() == [None, OTHER, None] and cluster.find("own") == [None, None, OTHER]
-    assert cluster.run("node3", "remove own") == 0 and cluster.find("own") == [None] * 3
+    assert cluster.run("node3", "delete own") == 0 and cluster.find("own") == [None] * 3
 
 
 def test_a_password_can_be_changed_while_a_guest_uses_the_storage(cluster):
@@ -287,7 +287,7 @@ def test_a_password_can_be_changed_while_a_guest_uses_the_storage(cluster):
 
 @pytest.mark.parametrize("kind", EXISTING_KINDS)
 def test_every_type_survives_an_export(kind):
-    words = ["storage", "add", kind, *shlex.split(_EXAMPLES[kind])]
+    words = ["storage", "create", kind, *shlex.split(_EXAMPLES[kind])]
     storage = parse_storage_options(make_parser("storage").parse_args(words))
     text = format_document({"storages": dump_value(SECTION, {"a": make_entry(storage, "")})})
     assert f'type = "{kind}"' in text and "_" not in text

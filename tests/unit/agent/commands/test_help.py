@@ -54,7 +54,7 @@ def test_examples_parse_and_fill_the_messages(name, monkeypatch):
 
 def test_internal_commands_are_not_listed():
     assert "guest start" in LISTED
-    assert not {"guest sync", "agent run", "overview serve"} & set(LISTED)
+    assert not {"guest sync", "agent run", "api serve"} & set(LISTED)
 
 
 def test_dry_run_and_explain_are_one_option():

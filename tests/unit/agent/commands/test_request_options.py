@@ -101,13 +101,12 @@ def test_an_option_of_the_request_hides_that_of_a_nested_model(sent):
     )
 
 
-@pytest.mark.parametrize("option", ["--nameserver", "--nameservers"])
 @pytest.mark.parametrize(
     ("text", "servers"), [("::1,::2", ("::1", "::2")), ("none", ()), ("''", ())]
 )
-def test_vms_and_containers_have_the_same_dns_options(sent, option, text, servers):
-    assert sent(f"vm set web {option} {text}").cloud_init.nameservers == servers
-    assert sent(f"container set web {option} {text}").nameservers == servers
+def test_vms_and_containers_have_the_same_dns_options(sent, text, servers):
+    assert sent(f"vm set web --nameserver {text}").cloud_init.nameservers == servers
+    assert sent(f"container set web --nameserver {text}").nameservers == servers
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""`slipway storage add`: its options are the fields of each kind."""
+"""`slipway storage create`: its options are the fields of each kind."""
 
 from __future__ import annotations
 
@@ -53,18 +53,18 @@ TARGET = "iqn.2026-11.org.example:disks"
     ],
 )
 def test_a_storage_from_the_command_line(line: str, storage: StorageKind) -> None:
-    options = make_parser("storage").parse_args(["storage", "add", *line.split()])
+    options = make_parser("storage").parse_args(["storage", "create", *line.split()])
     assert parse_storage_options(options) == storage
 
 
 def test_portals_need_a_target() -> None:
-    line = f"storage add shared-lvm a --volume-group san --wwid {'3' * 33} --portal nas"
+    line = f"storage create shared-lvm a --volume-group san --wwid {'3' * 33} --portal nas"
     with pytest.raises(SlipwayError, match="--target is required"):
         parse_storage_options(make_parser("storage").parse_args(line.split()))
 
 
 def test_an_option_that_cannot_be() -> None:
-    words = ["storage", "add", "nfs", "a", "--server", "nas", "--export", "a"]
+    words = ["storage", "create", "nfs", "a", "--server", "nas", "--export", "a"]
     with pytest.raises(SlipwayError, match="--export cannot be 'a'"):
         parse_storage_options(make_parser("storage").parse_args(words))
 
@@ -72,7 +72,7 @@ def test_an_option_that_cannot_be() -> None:
 @pytest.mark.parametrize("kind", EXISTING_KINDS)
 def test_help_tells_what_each_option_is(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
-        main(["storage", "add", kind, "--help"])
+        main(["storage", "create", kind, "--help"])
     said = " ".join(capsys.readouterr().out.split())
     for field in list_storage_fields(kind).values():
         assert field.description and " ".join(field.description.split()) in said

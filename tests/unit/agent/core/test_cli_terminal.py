@@ -18,13 +18,13 @@ from agent.node import second_factor
 DELETING = [
     "cluster leave",
     "cluster remove node2",
-    "container remove web",
+    "container delete web",
     "container rollback web before",
     "container snapshot web before --remove",
     "disk replace missing /dev/sdb --wipe",
-    "sign-in remove anna",
-    "storage remove nas",
-    "template remove debian",
+    "sign-in delete anna",
+    "storage delete nas",
+    "template delete debian",
 ]
 
 
@@ -85,7 +85,7 @@ def test_deleting_needs_a_yes_on_a_terminal(line):
 def test_any_other_answer_deletes_nothing(typed, monkeypatch):
     monkeypatch.setattr(second_factor, "delete_second_factor", pytest.fail)
     with terminal(typed), pytest.raises(SlipwayError, match="nothing was changed"):
-        dispatch(["sign-in", "remove", "anna"])
+        dispatch(["sign-in", "delete", "anna"])
 
 
 @pytest.mark.parametrize("streams", [(), ("stdin",), ("stderr",)])
@@ -99,8 +99,8 @@ def test_scripts_get_no_question_and_no_report(line, streams, capsys):
 @pytest.mark.parametrize(
     "line",
     [
-        "container remove web --dry-run",
-        "container remove web --explain",
+        "container delete web --dry-run",
+        "container delete web --explain",
         "cluster leave --explain",
         "container snapshot web",
         "container snapshot web --remove",

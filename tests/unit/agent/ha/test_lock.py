@@ -25,7 +25,7 @@ def test_a_change_waits_for_that_of_another_member(monkeypatch, tmp_path):
     monkeypatch.setattr(
         lock, "lock_membership", partial(lock.lock_membership, file=tmp_path / "node1.lock")
     )
-    with lock.lock_ha_configuration("ha group add"):
+    with lock.lock_ha_configuration("ha group create"):
         assert attempts == ["node2"] * 3
         assert membership_lock.LOCK.read(store.texts())[0] == "node1"
     assert membership_lock.LOCK.read(store.texts()) is None

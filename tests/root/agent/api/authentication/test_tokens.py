@@ -67,7 +67,7 @@ def test_a_token_follows_its_account(create, node):
     assert identify(token) == "the account has expired"
     del node.users["anna"]
     assert identify(token) == "the account does not exist on this node"
-    assert main(["api", "token", "revoke", "ci", "--user", "anna"]) == 0
+    assert main(["api", "token", "delete", "ci", "--user", "anna"]) == 0
 
 
 def test_a_cached_account_follows_grants_and_local_files_at_once(create, node, monkeypatch):
@@ -187,7 +187,7 @@ def test_members_follow_a_change_before_pacemaker_has_saved_it(cluster, create, 
         assert identify(token).name == "anna"
     cluster.online.remove("node3")
     cluster.use("node2")
-    assert main(["api", "token", "revoke", "ci", "--user", "anna"]) == 0
+    assert main(["api", "token", "delete", "ci", "--user", "anna"]) == 0
     assert "node3 did not confirm the change" in capsys.readouterr().err
     cluster.use("node1")
     assert identify(token) == "invalid API token"

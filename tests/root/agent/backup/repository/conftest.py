@@ -44,7 +44,7 @@ class CommandLine:
         folder = folder or self.folder / name
         create_repository(folder, PASSWORD)
         password = ("--password-file", self.write(PASSWORD))
-        self.repository("add", name, location or folder, *password, *options)
+        self.repository("create", name, location or folder, *password, *options)
         return folder
 
     def read_records(self):

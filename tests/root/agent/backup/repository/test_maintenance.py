@@ -192,7 +192,7 @@ def test_the_directory_of_a_schedule_is_verified_monthly(slipway, tmp_path, monk
         (backup / "vda.copy.data").write_text("data")
         checksums.write_checksums(backup)
         flip(backup / "vda.copy.data")
-    slipway("backup", "schedule", "nightly", "--on", "daily", "--to", tmp_path / "place")
+    slipway("backup", "job", "create", "nightly", "--on", "daily", "--to", tmp_path / "place")
     said = slipway.repository("run-due")
     assert "vm web" in said and "other" not in said and slipway.repository("run-due") == ""
     assert list_alerts() == [("danger", "node1/damaged-backups")]

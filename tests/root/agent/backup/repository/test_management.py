@@ -25,11 +25,11 @@ def list_names(slipway):
 
 def test_without_a_certificate_the_password_is_shown_once(slipway, tmp_path):
     folder = tmp_path / "vault"
-    hidden = slipway.repository("add", "vault", folder, "--hide-password", status=1)
+    hidden = slipway.repository("create", "vault", folder, "--hide-password", status=1)
     assert "needs a password or a backup certificate" in hidden
-    assert "vault" in slipway.repository("add", "vault", folder, "--dry-run")
+    assert "vault" in slipway.repository("create", "vault", folder, "--dry-run")
     assert not folder.exists() and not list_names(slipway)
-    [password] = re.findall("Password: (.+)", slipway.repository("add", "vault", folder))
+    [password] = re.findall("Password: (.+)", slipway.repository("create", "vault", folder))
     run(["restic", "-r", folder, "--no-cache", "snapshots"], env={"RESTIC_PASSWORD": password})
     assert slipway.read_records().count(password) == 1
 
@@ -56,22 +56,22 @@ def test_without_a_certificate_the_password_is_shown_once(slipway, tmp_path):
 )
 def test_a_rejected_repository_changes_nothing(slipway, loopback, tmp_path, words, reason):
     slipway.add("vault")
-    assert reason in slipway.repository("add", *words.format(folder=tmp_path).split(), status=1)
+    assert reason in slipway.repository("create", *words.format(folder=tmp_path).split(), status=1)
     assert list_names(slipway) == ["vault"] and "hunter2" not in slipway.read_records()
 
 
 def test_no_repository_is_created_below_an_empty_mount_point(slipway, tmp_path):
     (tmp_path / "usb").mkdir()
     Path("/etc/fstab").write_text(f"LABEL=usb {tmp_path}/usb ext4 noauto 0 0\n")
-    assert "not mounted" in slipway.repository("add", "usb", tmp_path / "usb/vault", status=1)
+    assert "not mounted" in slipway.repository("create", "usb", tmp_path / "usb/vault", status=1)
 
 
 def test_an_existing_repository_needs_its_password_and_can_move(slipway, tmp_path):
     folder = slipway.add("vault", "--keep-last", "2")
     save("vault", "mail", day(1))
-    slipway.repository("remove", "vault")
-    assert "already has a repository" in slipway.repository("add", "old", folder, status=1)
-    add = ("add", "old", folder, "--keep-daily", "3", "--password-file")
+    slipway.repository("delete", "vault")
+    assert "already has a repository" in slipway.repository("create", "old", folder, status=1)
+    add = ("create", "old", folder, "--keep-daily", "3", "--password-file")
     assert "password is wrong" in slipway.repository(*add, slipway.write("other"), status=1)
     assert "Connected" in slipway.repository(*add, slipway.write(PASSWORD))
     move = ("set", "old", "--location", tmp_path / "moved", "--keep-daily", "")
@@ -86,18 +86,20 @@ def test_a_repository_in_use_is_not_removed(slipway):
     stand_in("systemctl", "")
     slipway.add("offsite")
     slipway.add("vault", "--copy-to", "offsite")
-    create = ("backup", "schedule", "nightly", "--on", "daily", "--to", "vault")
+    create = ("backup", "job", "create", "nightly", "--on", "daily", "--to", "vault")
     slipway(*create)
-    assert "nightly" in slipway.repository("remove", "vault", status=1)
-    assert "copied to offsite" in slipway.repository("remove", "offsite", status=1)
+    assert "nightly" in slipway.repository("delete", "vault", status=1)
+    assert "copied to offsite" in slipway.repository("delete", "offsite", status=1)
     assert list_names(slipway) == ["offsite", "vault"]
 
 
 def test_storages_and_repositories_have_different_names(slipway, tmp_path):
     registry.save("files", Directory(path=Path("/var/lib/files")), "")
     slipway.add("vault")
-    assert "already named" in slipway.repository("add", "files", tmp_path / "new", status=1)
-    assert "already named" in slipway(*"storage add directory vault --path /a/b".split(), status=1)
+    assert "already named" in slipway.repository("create", "files", tmp_path / "new", status=1)
+    assert "already named" in slipway(
+        *"storage create directory vault --path /a/b".split(), status=1
+    )
 
 
 def test_the_key_and_a_copy_recover_the_settings(slipway, key, tmp_path, monkeypatch):
@@ -114,7 +116,7 @@ def test_the_key_and_a_copy_recover_the_settings(slipway, key, tmp_path, monkeyp
     disaster_recovery.CERTIFICATE.unlink()
     monkeypatch.setattr(paths, "STATE", tmp_path / "new configuration")
     other = slipway.write(run(["openssl", "genpkey", "-algorithm", "RSA"]).stdout)
-    add = ("add", "old", "storage:files/copy", "--key")
+    add = ("create", "old", "storage:files/copy", "--key")
     assert "for this key" in slipway.repository(*add, other, status=1)
     # The certificate is public, so anyone who can add a file can seal another password.
     seal = "openssl cms -encrypt -binary -outform DER backup.crt | base64 -w0"
@@ -141,7 +143,7 @@ def test_a_recovery_keeps_the_new_location(slipway, key, tmp_path, monkeypatch):
     slipway("backup", "run", "--cluster", "--to", "vault")
     moved, found = lost.rename(tmp_path / "moved"), tmp_path / "found"
     monkeypatch.setattr(paths, "STATE", tmp_path / "new configuration")
-    slipway.repository("add", "vault", moved, "--key", key)
+    slipway.repository("create", "vault", moved, "--key", key)
     recover = ("backup", "recover", found, "--from", "vault")
     printed = slipway(*recover, "--key", key)
     assert "# on every node" not in printed

@@ -42,7 +42,7 @@ def test_a_failed_manual_test_is_shown_but_raises_no_alert(slipway):
     # Members with 0.4.0 would take these for tests of the newest backup.
     assert "restore-tests-vault" not in open_local_store().texts()
 
-    slipway.repository("remove", "vault")
+    slipway.repository("delete", "vault")
     assert not [name for name in open_local_store().texts() if "restore-tests" in name]
 
 
@@ -92,5 +92,5 @@ def test_an_unknown_guest_gives_one_warning_in_each_command(slipway, tmp_path):
     printed = slipway("config", "apply", "--dry-run", file)
     assert count_warnings(printed) == 1 and "no guest nope" in printed
     for options in (["--dry-run"], []):
-        words = ("add", "new", tmp_path / "new", "--test-vms", "wbe", *options)
+        words = ("create", "new", tmp_path / "new", "--test-vms", "wbe", *options)
         assert count_warnings(slipway.repository(*words)) == 1

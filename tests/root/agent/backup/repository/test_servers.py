@@ -65,7 +65,7 @@ def check_secrets(slipway, *secrets):
 @pytest.mark.parametrize("kind", ["sftp", "rest", pytest.param("s3", marks=pytest.mark.matrix)])
 def test_a_new_node_opens_a_repository_with_the_key(slipway, start, key, kind, monkeypatch):
     server = start(kind, 8001)
-    add = ("add", "vault", server.location, *server.options)
+    add = ("create", "vault", server.location, *server.options)
     slipway.repository(*add, "--dry-run")
     assert "Password" not in slipway.repository(*add)
     password = access.read_repository("vault").password.get_secret_value()

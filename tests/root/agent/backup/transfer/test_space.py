@@ -65,7 +65,7 @@ def test_a_read_only_repository_is_copied(tmp_path):
     back_up("web")
     (tmp_path / "password").write_text("password")
     create_repository(tmp_path / "new", "password")
-    add = ["add", "new", str(tmp_path / "new"), "--password-file", str(tmp_path / "password")]
+    add = ["create", "new", str(tmp_path / "new"), "--password-file", str(tmp_path / "password")]
     run(["mount", "--bind", "-o", "ro", tmp_path / "vault", tmp_path / "vault"])
     try:
         lines = ("set vault --copy-to new", "maintain vault", "set vault --read-only")

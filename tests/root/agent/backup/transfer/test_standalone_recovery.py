@@ -37,7 +37,7 @@ def test_guests_schedules_and_tokens_are_recovered(tmp_path, monkeypatch):
     for line in (
         "backup run web --to vault",
         "backup restore web --from vault --as shop --number 345",
-        "backup schedule nightly shop --to vault --on 02:00",
+        "backup job create nightly shop --to vault --on 02:00",
         "api token create ci --user root",
     ):
         assert main(line.split()) == 0

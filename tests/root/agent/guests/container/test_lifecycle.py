@@ -271,7 +271,7 @@ def test_a_disk_that_is_not_mounted_is_not_copied():
 def test_a_storage_with_the_disk_of_a_stopped_container_is_not_removed(capsys):
     container(f"{CREATE} --volume /srv:64M:nas")
     run(["umount", MOUNTS / "nas"])
-    assert main(["storage", "remove", "nas"]) == 1
+    assert main(["storage", "delete", "nas"]) == 1
     assert f"have disks on it: {WEB}" in capsys.readouterr().err
 
 

@@ -175,7 +175,7 @@ def test_a_vms_rules_change_while_it_runs(stations):
     assert node.is_blocked(guest, 83)
     firewall("rule add drop --guest web --position 1")
     assert node.is_blocked(guest, 80)
-    firewall("remove --guest web")
+    firewall("delete --guest web")
     node.connect(guest, 81)
     assert list_tables() == ["table inet slipway_node"]
 
@@ -300,8 +300,8 @@ def test_show_lists_everything(stations, capsys):
         ("rule add --use-group used --group other", "neither another group"),
         ("rule add --use-group used --protocol tcp", "no condition"),
         ("rule remove 0", "has no rule 0"),
-        ("remove --group used", "rule 1 of the cluster needs the security group used"),
-        ("remove --node absent", "no settings for the node absent"),
+        ("delete --group used", "rule 1 of the cluster needs the security group used"),
+        ("delete --node absent", "no settings for the node absent"),
     ],
 )
 def test_bad_input_changes_nothing(capsys, line, reason):

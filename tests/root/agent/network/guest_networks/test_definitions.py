@@ -43,14 +43,14 @@ def network(tmp_path, monkeypatch, capsys):
         return status, "".join(capsys.readouterr())
 
     with own_folders(tmp_path):
-        assert call("add lab --nat 10.10.0.1/24")[0] == 0
+        assert call("create lab --nat 10.10.0.1/24")[0] == 0
         assert call("forward add lab 8080 10.10.0.10:80")[0] == 0
         yield call
 
 
 def test_networks_are_added_changed_and_removed(network):
     for line in (
-        "add dmz --vlan 20 --nodes node1,node2",
+        "create dmz --vlan 20 --nodes node1,node2",
         "set dmz --vlan 30",
         "reservation add lab 52:54:00:AB:34:56 10.10.0.10",
         "forward add lab 8080 10.10.0.10:53 --protocol udp",
@@ -63,8 +63,8 @@ def test_networks_are_added_changed_and_removed(network):
         "forwards 8080/udp to 10.10.0.10:53",
         "reserves 10.10.0.10 for 52:54:00:ab:34:56",
     ]
-    assert "vlan = 30" in network("remove dmz --dry-run")[1]
-    for line in ("set dmz --nodes ''", "reservation remove lab 52:54:00:ab:34:56", "remove lab"):
+    assert "vlan = 30" in network("delete dmz --dry-run")[1]
+    for line in ("set dmz --nodes ''", "reservation remove lab 52:54:00:ab:34:56", "delete lab"):
         assert network(line)[0] == 0, line
     listed = json.loads(network("list --json")[1])["networks"]
     assert listed.keys() == {"dmz"} and listed["dmz"]["nodes"] == []
@@ -73,19 +73,19 @@ def test_networks_are_added_changed_and_removed(network):
 def test_bad_input_changes_nothing(network):
     before = network("list")
     for line, reason in {
-        "add lab --vlan 20": "already exists",
-        "add 'a\" drop' --vlan 20": "a network's name",
-        "add vmbr0 --vlan 20": "reserved",
-        "add eno1 --vlan 20": "another interface",
-        "add dmz --vlan 4095": "4094",
-        "add dmz --vlan 20 --bridge vmbr9": "no bridge vmbr9",
-        "add dmz --vlan 20 --bridge lab": "not a guest network",
-        "add dmz --vlan 20 --no-dhcp": "only a NAT network",
-        "add test --nat 10.11.0.0/24": "gateway's address",
-        "add test --nat 10.11.0.1": "gateway's address",
-        "add test --nat 127.0.0.1/24": "cannot use",
-        "add test --nat fd00::1/64": "IPv4",
-        "add test --nat 10.10.0.129/25": "overlap",
+        "create lab --vlan 20": "already exists",
+        "create 'a\" drop' --vlan 20": "a network's name",
+        "create vmbr0 --vlan 20": "reserved",
+        "create eno1 --vlan 20": "another interface",
+        "create dmz --vlan 4095": "4094",
+        "create dmz --vlan 20 --bridge vmbr9": "no bridge vmbr9",
+        "create dmz --vlan 20 --bridge lab": "not a guest network",
+        "create dmz --vlan 20 --no-dhcp": "only a NAT network",
+        "create test --nat 10.11.0.0/24": "gateway's address",
+        "create test --nat 10.11.0.1": "gateway's address",
+        "create test --nat 127.0.0.1/24": "cannot use",
+        "create test --nat fd00::1/64": "IPv4",
+        "create test --nat 10.10.0.129/25": "overlap",
         "set lab --vlan 20": "either vlan or nat",
         "set lab --nat 10.11.0.1/24": "10.10.0.10 is not an address for a guest",
         "set absent --vlan 20": "no guest network",
@@ -110,7 +110,7 @@ def test_bad_input_changes_nothing(network):
 def test_a_stopped_guest_keeps_its_network(network, path, text):
     Path(path).parent.mkdir(parents=True, exist_ok=True)
     Path(path).write_text(text)
-    for line in ("remove lab", "set lab --nodes node2"):
+    for line in ("delete lab", "set lab --nodes node2"):
         status, output = network(line)
         assert status == 1 and "in use by" in output and "web on node1" in output
     assert network("set lab --nodes node1")[0] == 0

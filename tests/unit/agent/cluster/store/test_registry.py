@@ -18,7 +18,6 @@ THE_STORE = (
     "agent/cluster/pacemaker/cib.py",
     "agent/cluster/local_store.py",
     "agent/cluster/volatile_records.py",
-    "agent/released/",
 )
 STORE_TYPES = re.compile(r"RecordStore|\bCib\b")
 RAW_WRITES = {"create", "replace", "delete", "commit", "compare_and_swap"}

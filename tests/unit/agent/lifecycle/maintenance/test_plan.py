@@ -21,7 +21,7 @@ from agent.lifecycle.maintenance.model import (
 from agent.lifecycle.maintenance.plan import GuestToDrain, check_drain_plan, plan_drain
 from agent.storage.space import Space
 
-FULL = ProblemWithRemedy(what="it has no storage nas", todo="on node2: slipway storage add")
+FULL = ProblemWithRemedy(what="it has no storage nas", todo="on node2: slipway storage create")
 SNAPSHOT = ProblemWithRemedy(what="it has the snapshot before", todo="remove them first")
 GUESTS = (
     GuestToDrain("vm-ha", managed=True),
@@ -62,7 +62,7 @@ def test_who_cannot_move_is_refused_with_the_reason_and_what_helps() -> None:
         check_drain_plan(plan_drain("node1", [*GUESTS, stuck], ("node2", "node3")))
     said = str(raised.value)
     assert "machine old cannot move: node2: it has the snapshot before; node3: it has no" in said
-    assert "slipway maintenance rule old stop, or: on node2: slipway storage add remove" in said
+    assert "slipway maintenance rule old stop, or: on node2: slipway storage create remove" in said
 
 
 def test_the_last_node_that_takes_guests_is_not_emptied() -> None:

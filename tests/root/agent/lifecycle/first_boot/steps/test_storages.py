@@ -107,18 +107,18 @@ def test_a_broken_file_waits_for_a_person(node: Node, tmp_path: Path) -> None:
 def test_a_storage_with_guests_is_not_given_up(
     node: Node, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert main(["storage", "remove", "nas"]) == 1
+    assert main(["storage", "delete", "nas"]) == 1
     assert "these guests have disks on it: a, b" in capsys.readouterr().err
     assert registry.load() == {"nas": NAS}
     node.guests.clear()
-    assert main(["storage", "remove", "nas"]) == 0
+    assert main(["storage", "delete", "nas"]) == 0
     assert registry.load() == {}
 
 
 def test_a_storage_that_cannot_be_used_is_not_registered(
     node: Node, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    words = ["storage", "add", "nfs", "other", "--server", "192.0.2.9", "--export", "/x"]
+    words = ["storage", "create", "nfs", "other", "--server", "192.0.2.9", "--export", "/x"]
     assert main(words) == 1
     assert "no server of 192.0.2.9:/x answers" in capsys.readouterr().err
     assert set(registry.load()) == {"nas"}
@@ -141,7 +141,7 @@ def test_a_storage_that_cannot_be_used_is_not_registered(
 def test_bad_input(
     node: Node, words: list[str], said: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert main(["storage", "add", *words]) == 1
+    assert main(["storage", "create", *words]) == 1
     assert said in capsys.readouterr().err
 
 
