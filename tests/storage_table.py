@@ -33,7 +33,7 @@ def describe_type(name):
     storages = NodeStorages({name: Pool(name, storage.POOL, True, folder, 0, 0)}, {name: storage})
     with (
         patch("agent.storage.reachability.find_reachable_server", return_value="server"),
-        patch("agent.storage.volumes.query.is_unmounted_share", return_value=False),
+        patch("agent.storage.volumes.query.is_unmounted_storage", return_value=False),
         patch("agent.node.hypervisor.find_volume_path", return_value=""),
     ):
         block = storages.get_volume(name, "a", QCOW2 if folder or name == "gluster" else RAW)

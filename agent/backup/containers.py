@@ -95,7 +95,7 @@ def read_backup_source(name: str) -> BackupSource:
         holder = own if isinstance(disk.storage, NamedStorage) else disk.storage
         if query.has_disk(copy := disk.name_for(clone), holder):
             leftovers += plan_delete_clone(copy, ContainerVolumes(holder))
-    volumes = query.read_volume_backend(seen.record.storage)
+    volumes = query.read_container_volumes(seen.record.storage)
     return BackupSource(seen, volumes, ContainerVolumes(own), (*release, *leftovers))
 
 
@@ -175,7 +175,7 @@ def plan_stable_disks(
     made = {x.source.name: DiskState(x.source.disk, x.name, x.volumes) for x in copies}
     record = seen.record.with_disks([each.disk for each in disks])
     # This is safe to delete, because no container can have this name.
-    clean_up = destructive_command(*delete_tree_argv(container_dir(clone)), proofs=())
+    clean_up = destructive_command(*delete_tree_argv(container_dir(clone)), preconditions=())
     cloning = plan_copies(seen.name, copies, running=seen.state == RUNNING)
     return StableDisks(
         disks=tuple(made.get(each.name, each) for each in disks),
@@ -200,13 +200,13 @@ def archive_argv(disk: DiskState, archive: Path | None) -> tuple[str, ...]:
 def require_mounted(container: str, disk: DiskState) -> tuple[Precondition, ...]:
     """Require that a disk which the running container has opened is still there."""
     stopped = f"the container {container} has stopped during its backup"
-    mounted = require_output("mountpoint", disk.path, says="", otherwise=stopped)
+    mounted = require_output("mountpoint", disk.path, contains="", otherwise=stopped)
     return (mounted,) if disk.is_open else ()
 
 
 def _plan_archive(container: str, disk: DiskState, folder: Path) -> Iterator[Command]:
     argv = archive_argv(disk, folder / get_archive_name(disk.disk))
-    archive = Command(argv, proofs=require_mounted(container, disk))
+    archive = Command(argv, preconditions=require_mounted(container, disk))
     yield from disk.plan_open()
     yield meter_archiving(
         replace(archive, warnings=EVERY_LINE), f"backing up {container}", disk.path

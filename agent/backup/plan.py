@@ -97,7 +97,7 @@ def plan_vm_backup(
             "test",
             "-s",
             get_virtnbdbackup_file_path(partial, disk),
-            says="",
+            contains="",
             otherwise=f"{disk} was not saved",
         )
         for disk in disks
@@ -113,7 +113,7 @@ def plan_vm_backup(
         # Not every file system can punch holes.
         *(replace(each, may_fail=True) for each in thin),
         plan_flush(end),
-        replace(end, proofs=saved),
+        replace(end, preconditions=saved),
     )
 
 
@@ -158,7 +158,7 @@ def plan_offline_vm_backup(
             for file in files
         ),
         plan_flush(end),
-        replace(end, proofs=(off,)),
+        replace(end, preconditions=(off,)),
     )
 
 
@@ -218,7 +218,7 @@ def plan_delete_backup(backup: Backup) -> tuple[Command, ...]:
     partial = backup.path.with_name(f"{backup.time}.{local_node_name()}{PARTIAL_SUFFIX}")
     return (
         command("mv", "--no-target-directory", backup.path, partial),
-        destructive_command(*delete_tree_argv(partial), proofs=()),
+        destructive_command(*delete_tree_argv(partial), preconditions=()),
     )
 
 
@@ -241,10 +241,10 @@ def plan_define_vm(name: str, restored: RestoredVm, disk: str) -> Iterator[Comma
         *("virsh", "define", "/dev/stdin"),
         # The firmware state is undone separately, because older state may have existed.
         undo=("virsh", "undefine", domain, *KEEP_FIRMWARE),
-        mine=require_output("virsh", "domblklist", domain, says=disk) if disk else None,
+        mine=require_output("virsh", "domblklist", domain, contains=disk) if disk else None,
     )
     yield from plan_restore_non_disk_data(vm, restored.state, restored.copies)
-    yield replace(defined, input=restored.xml, proofs=(free,))
+    yield replace(defined, input=restored.xml, preconditions=(free,))
     if restored.autostart:
         yield command("virsh", "autostart", domain)
 
@@ -264,7 +264,7 @@ def plan_restore_disk(
         return
     folder = (volume.folder if isinstance(volume, FileVolume) else SCRATCH_DIR) / f".restore-{name}"
     # This is safe to delete: one restore per name runs at a time, and it holds no VM's disk.
-    removal = destructive_command(*delete_tree_argv(folder), proofs=())
+    removal = destructive_command(*delete_tree_argv(folder), preconditions=())
     yield from () if isinstance(volume, FileVolume) else (CREATE_SCRATCH_DIR,)
     yield from (removal, plan_create_directory(folder, "0700"))
     if form == LZ4_FORMAT:

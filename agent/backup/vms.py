@@ -45,7 +45,7 @@ def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
     if not formats:
         # virtnbdbackup refuses a VM without disks. A start cannot spoil such a backup.
         *commands, end = plan.plan_offline_vm_backup(place, name, time, xml, {}, extras=extras)
-        return (*commands, replace(end, proofs=()))
+        return (*commands, replace(end, preconditions=()))
     if known:
         for disk in (disk for disk, form in formats.items() if form not in (RAW, "qcow2")):
             warn(f"{name}: {disk} cannot be restored from this backup; convert it to qcow2 or raw")

@@ -38,12 +38,12 @@ def converge(nodes: Collection[str]) -> None:
         pattern = f"^({'|'.join(sorted(nodes))})$"
         if present != {DEVICE: None} | dict.fromkeys(LEVELS, pattern):
             xpath, update = f"{guard.QUORATE_CIB}/configuration", build(pattern)
-            guard.write_cib_with_quorum_check(lambda: guard.modify_cib(xpath, update, check=True))
+            guard.run_with_quorum_check(lambda: guard.modify_cib(xpath, update, check=True))
     elif present and not nodes:
         # One write, because a device without its levels would have no fallback.
         xpath = f"//configuration//*[{' or '.join(f'@id={name!r}' for name in sorted(present))}]"
         argv = ["cibadmin", "--delete-all", "--force", "--xpath", xpath]
-        guard.write_cib_with_quorum_check(partial(run, argv, timeout=SECONDS))
+        guard.run_with_quorum_check(partial(run, argv, timeout=SECONDS))
 
 
 def build(pattern: str) -> Element:

@@ -38,7 +38,7 @@ class Command:
         about_input: A description to show instead of binary input.
         env: Additional environment variables.
         may_fail: Ignore the exit status.
-        proofs: Preconditions, checked immediately before the step runs.
+        preconditions: Checked immediately before the step runs.
         makes: The step creates something, and fails if it exists. Undo it only if it succeeded.
         mine: If given, undo only if this check shows that this run created the object.
         writes: A file that the step writes. Undo restores its previous content.
@@ -58,7 +58,7 @@ class Command:
     about_input: str = ""
     env: dict[str, str] = field(default_factory=dict)
     may_fail: bool = False
-    proofs: tuple[Precondition, ...] = ()
+    preconditions: tuple[Precondition, ...] = ()
     makes: bool = False
     mine: Precondition | None = None
     writes: str = ""
@@ -73,7 +73,7 @@ class Command:
     def __str__(self) -> str:
         """Format the step as a shell command."""
         settings = [f"{name}={shlex.quote(value)}" for name, value in self.env.items()]
-        line = " ".join([*map(str, self.proofs), *settings, shlex.join(self.argv)])
+        line = " ".join([*map(str, self.preconditions), *settings, shlex.join(self.argv)])
         line = f"{line} || true" if self.may_fail else line
         if self.about_input:
             about = "\n".join(f"#   {line}" for line in self.about_input.splitlines())
@@ -105,9 +105,9 @@ def plan_create_with_undo(
     return Command(_words(argv), _words(undo), makes=True, mine=mine)
 
 
-def destructive_command(*argv: Argument, proofs: Sequence[Precondition]) -> Command:
-    """Plan a command that deletes, erases or overwrites the object that `proofs` identify."""
-    return Command(_words(argv), proofs=tuple(proofs))
+def destructive_command(*argv: Argument, preconditions: Sequence[Precondition]) -> Command:
+    """Plan a command that deletes, erases or overwrites what `preconditions` identify."""
+    return Command(_words(argv), preconditions=tuple(preconditions))
 
 
 def _words(argv: Iterable[Argument]) -> tuple[str, ...]:
@@ -199,7 +199,7 @@ def _report_warnings(pattern: str, output: str) -> None:
 
 
 def _check_preconditions(each: Command, runner: Callable[..., object]) -> None:
-    for one in each.proofs:
+    for one in each.preconditions:
         if problem := one.problem(runner):
             where = shlex.join(each.argv)
             raise PreconditionError(
@@ -215,17 +215,19 @@ def _with_run_id(each: Command, run_id: str) -> Command:
     def words(argv: tuple[str, ...]) -> tuple[str, ...]:
         return tuple(word.replace(THIS_RUN, run_id) for word in argv)
 
-    def proof(one: Precondition) -> Precondition:
+    def precondition(one: Precondition) -> Precondition:
         return replace(
-            one, argv=words(one.argv), says=one.says and one.says.replace(THIS_RUN, run_id)
+            one,
+            argv=words(one.argv),
+            contains=one.contains and one.contains.replace(THIS_RUN, run_id),
         )
 
     return replace(
         each,
         argv=words(each.argv),
         undo=words(each.undo),
-        proofs=tuple(map(proof, each.proofs)),
-        mine=each.mine and proof(each.mine),
+        preconditions=tuple(map(precondition, each.preconditions)),
+        mine=each.mine and precondition(each.mine),
     )
 
 

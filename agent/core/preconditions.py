@@ -20,34 +20,36 @@ class Precondition:
 
     Attributes:
         argv: A read-only query.
-        says: Text that its output must contain, with whitespace collapsed. None means that the
+        contains: Text that its output must contain, with whitespace collapsed. None means that the
             query must fail, because the object must not exist.
         otherwise: The error message if the condition does not hold.
     """
 
     argv: tuple[str, ...]
-    says: str | None
+    contains: str | None
     otherwise: str = ""
 
     def __str__(self) -> str:
         """Format the check as a shell prefix for the command."""
         query = shlex.join(self.argv)
-        if self.says is None:
+        if self.contains is None:
             return f"! {query} >/dev/null 2>&1 &&"
-        return f"{query} | tr -s '[:space:]' ' ' | grep -qF {shlex.quote(self.says)} &&"
+        return f"{query} | tr -s '[:space:]' ' ' | grep -qF {shlex.quote(self.contains)} &&"
 
     def problem(self, runner: Callable[..., object]) -> str:
         """Run the query, and describe the mismatch. Returns "" if the condition holds."""
         result = runner(self.argv, check=False)
         status, output = getattr(result, "status", 0), getattr(result, "stdout", "")
-        if self.says is None:
+        if self.contains is None:
             # The first line names the object.
             name = output.strip().partition("\n")[0]
             return f"{name or 'it'} exists" if status == 0 else ""
         if status != 0:
             return "it no longer exists, or the query failed"
         return (
-            "" if self.says in " ".join(output.split()) else f"found: {output.strip() or 'nothing'}"
+            ""
+            if self.contains in " ".join(output.split())
+            else f"found: {output.strip() or 'nothing'}"
         )
 
 
@@ -56,6 +58,6 @@ def require_absent(*argv: Argument, otherwise: str) -> Precondition:
     return Precondition(tuple(map(str, argv)), None, otherwise)
 
 
-def require_output(*argv: Argument, says: str, otherwise: str = "") -> Precondition:
-    """Require that a query's output contains the text `says`."""
-    return Precondition(tuple(map(str, argv)), says, otherwise)
+def require_output(*argv: Argument, contains: str, otherwise: str = "") -> Precondition:
+    """Require that a query's output contains the text `contains`."""
+    return Precondition(tuple(map(str, argv)), contains, otherwise)

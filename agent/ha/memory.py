@@ -18,7 +18,7 @@ from agent.cluster.pacemaker.guard import (
     QUORATE_CIB,
     add_property,
     modify_cib,
-    write_cib_with_quorum_check,
+    run_with_quorum_check,
 )
 from agent.core.errors import SlipwayError
 from agent.core.host import read_ram_bytes
@@ -46,7 +46,7 @@ def reconcile_memory(own: str) -> None:
     """Record this node's RAM and the memory of its guests. Raises SlipwayError."""
     cib, guests, ram = read_configuration(), _read_sizes(list_ha_markers()), read_ram_bytes()
     if (change := plan_memory_update(cib, own, ram, guests)) is not None:
-        write_cib_with_quorum_check(lambda: modify_cib(*change))
+        run_with_quorum_check(lambda: modify_cib(*change))
     if managed := parse_ha_resources(cib).keys():
         others = _read_sizes(read_active_guests(list_local_keys(Request())).keys() - managed)
         attrd.write_private_attribute(OTHER_MEMORY, own, str(sum(others.values())))

@@ -15,7 +15,7 @@ from agent.cluster.pacemaker.guard import (
     QUORATE_CIB,
     modify_cib,
     plan_cib_write,
-    write_cib_with_quorum_check,
+    run_with_quorum_check,
 )
 from agent.core.command_plan import run_plan
 from agent.core.process import run
@@ -71,7 +71,7 @@ def reconcile_constraints(needs: Mapping[str, Collection[str]]) -> None:
     if missing := sorted(wanted - present.keys()):
         update = Element("constraints")
         update.extend([build_constraint(*pair) for pair in missing])
-        write_cib_with_quorum_check(partial(modify_cib, section, update))
+        run_with_quorum_check(partial(modify_cib, section, update))
     run_plan(
         plan_cib_write("cibadmin", "--delete", "--xpath", f"{section}/*[@id='{label}']")
         for pair, label in present.items()

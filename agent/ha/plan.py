@@ -169,7 +169,9 @@ def plan_ha_add(
         LIBVIRT_DEFINITIONS_DIR / f"{name}.xml",
         otherwise="libvirt has its definition",
     )
-    undefine = replace(undefine, proofs=(make_resource_exists_check(candidate.key),), reached=gone)
+    undefine = replace(
+        undefine, preconditions=(make_resource_exists_check(candidate.key),), reached=gone
+    )
     return (
         create,
         *((undefine,) if kind == "vm" and candidate.defined else ()),
@@ -233,7 +235,7 @@ def _plan_undefine_container(key: str) -> Command:
     """These files would stay behind when the container moves, and outlive its deletion."""
     folder = container_dir(parse_guest_key(key)[1])
     forget = command("rm", "--force", folder / CONFIG_FILE, folder / METADATA_FILE)
-    return replace(forget, proofs=(make_resource_exists_check(key),))
+    return replace(forget, preconditions=(make_resource_exists_check(key),))
 
 
 def build_migrate_options(copied: Sequence[str]) -> tuple[str, ...]:

@@ -36,4 +36,4 @@ def make_resource_exists_check(resource: str) -> Precondition:
     """Verify that the live CIB has the resource."""
     query = ("cibadmin", "--query", "--xpath", f"//resources//primitive[@id='{resource}']")
     missing = f"Pacemaker has no resource {resource}, so the guest is not HA-managed"
-    return require_output(*query, says=f'id="{resource}"', otherwise=missing)
+    return require_output(*query, contains=f'id="{resource}"', otherwise=missing)

@@ -58,7 +58,7 @@ def create_container(source: ContainerSource, storage: str | None, *, dry_run: b
         commands = plan.plan_create(
             container,
             record,
-            query.read_volume_backend(record.storage),
+            query.read_container_volumes(record.storage),
             source.path,
             extract=lambda path, root: rootfs.plan_extract_foreign(
                 path, root, decompressor, CONFIG_FOLDER

@@ -12,7 +12,7 @@ from pathlib import Path
 from agent.cluster.names import local_node_name
 from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.pacemaker.guard import write_cib_with_quorum_check
+from agent.cluster.pacemaker.guard import run_with_quorum_check
 from agent.cluster.store.backend import RecordStore
 from agent.core.errors import TransientError
 from agent.core.files import write_atomically
@@ -138,7 +138,7 @@ class SyncExecutor:
         the copy, and would otherwise keep the guest listed as missing.
         """
         if keys:
-            claims = parse_claims(write_cib_with_quorum_check(self.shared.texts))
+            claims = parse_claims(run_with_quorum_check(self.shared.texts))
             if claimed := keys & claims.keys():
                 raise ClaimConflictError(claimed)
 

@@ -16,7 +16,7 @@ from agent.node.systemd import Systemd
 from agent.storage import activation, plan, reachability, registry, states
 from agent.storage.images import VmImageDirectoryMount
 from agent.storage.model import Drbd, Nfs, SharedGroup, SharedLvm, Storage, format_location
-from agent.storage.mounts import check_mounted, is_mounted, is_unmounted_share
+from agent.storage.mounts import check_mounted, is_mounted, is_unmounted_storage
 from agent.storage.users import load_users, start_waiting_containers
 
 
@@ -42,7 +42,7 @@ def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Pl
         check_mounted(storage.path, "path")
     _check_single_use(name, storage)
     state = read_pool_state(name)
-    is_active = state.active and not is_unmounted_share(name, storage)
+    is_active = state.active and not is_unmounted_storage(name, storage)
     # Read first, because `connect_all` in another process marks the storage once it is active.
     was_used = is_active or states.is_used_since_boot(name)
     done = Plan()
@@ -178,7 +178,7 @@ def list_inactive_storages() -> tuple[str, ...]:
     return tuple(
         name
         for name, storage in declared.items()
-        if not pools.get(name) or is_unmounted_share(name, storage)
+        if not pools.get(name) or is_unmounted_storage(name, storage)
     )
 
 

@@ -35,7 +35,7 @@ def plan_connect_luns(name: str, storage: SharedLvm, server: str) -> Iterator[Co
             *("test", "-e", f"/dev/disk/by-id/scsi-{wwid}-part1"),
             otherwise=f"the disk {wwid} has partitions, but a shared volume group uses whole LUNs",
         )
-        yield Command(("mkdir", "-p", str(_multipath_path(name).parent)), proofs=(whole,))
+        yield Command(("mkdir", "-p", str(_multipath_path(name).parent)), preconditions=(whole,))
         yield command("multipath", "-a", wwid)
     settings = render("agent/storages/multipath.conf", name=name, storage=storage)
     yield plan_replace_file(_multipath_path(name), settings, 0o644)
@@ -47,11 +47,11 @@ def plan_connect_luns(name: str, storage: SharedLvm, server: str) -> Iterator[Co
     for wwid, device in zip(storage.wwids, storage.lun_paths, strict=True):
         appeared = require_output(
             *("udevadm", "wait", f"--timeout={DEVICE_SECONDS}", device),
-            says="",
+            contains="",
             otherwise=f"the LUN {wwid} has not appeared; check its WWID, and that the storage "
             "server exports it to this node",
         )
-        yield Command(("test", "-b", device), proofs=(appeared,))
+        yield Command(("test", "-b", device), preconditions=(appeared,))
 
 
 def plan_hide_volumes(name: str, storage: SharedGroup) -> Iterator[Command]:

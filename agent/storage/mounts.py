@@ -56,7 +56,7 @@ def is_mounted(name: str, table: Path = TABLE) -> bool:
     return str(MOUNTS / name) in (line.split()[1] for line in table.read_text().splitlines())
 
 
-def is_unmounted_share(name: str, storage: Storage | None, table: Path = TABLE) -> bool:
+def is_unmounted_storage(name: str, storage: Storage | None, table: Path = TABLE) -> bool:
     """Return whether a share, or the file system of a thin pool or a directory, is unmounted.
     After a boot, libvirt mistakes its empty mount point for the pool.
     """

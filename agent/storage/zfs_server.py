@@ -47,14 +47,14 @@ class ZfsServer:
     def plan_remotely(self, step: Command) -> Command:
         """Move a step to the server, with its preconditions and its undo."""
 
-        def move(proof: Precondition) -> Precondition:
-            return replace(proof, argv=self.ssh_argv(*proof.argv))
+        def move(precondition: Precondition) -> Precondition:
+            return replace(precondition, argv=self.ssh_argv(*precondition.argv))
 
         return replace(
             step,
             argv=self.ssh_argv(*step.argv),
             undo=step.undo and self.ssh_argv(*step.undo),
-            proofs=tuple(map(move, step.proofs)),
+            preconditions=tuple(map(move, step.preconditions)),
             mine=step.mine and move(step.mine),
         )
 

@@ -45,7 +45,7 @@ class Incident:
     def meet(self, function: Callable[[], object]) -> object:
         """Call the function; gives None after a power cut. Raises what it raises."""
         with pytest.MonkeyPatch.context() as patched:
-            patched.setattr(command_plan, "_check_preconditions", self._prove)
+            patched.setattr(command_plan, "_check_preconditions", self._check_preconditions)
             patched.setattr(command_plan, "_run", self._run)
             patched.setattr(
                 command_plan._StartedStep, "undo", lambda *given: self._take_back(*given)
@@ -55,7 +55,7 @@ class Incident:
             except PowerCut:
                 return None
 
-    def _prove(self, each, runner):
+    def _check_preconditions(self, each, runner):
         self.begun += 1
         if self.begun == self.number:
             self.change()

@@ -7,7 +7,7 @@ import pytest
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.wait import wait_until
-from agent.guest_model.lxc.query import choose_storage, read_volume_backend
+from agent.guest_model.lxc.query import choose_storage, read_container_volumes
 from agent.node import config
 from agent.storage.volumes.model import Ability
 from agent.storage.volumes.query import read_storages
@@ -99,7 +99,7 @@ def test_a_block_volume(storage):
 def test_a_file_system(storage):
     add_storage(storage)
     before = list_everything(storage)
-    volumes = read_volume_backend(choose_storage(config.load(), storage))
+    volumes = read_container_volumes(choose_storage(config.load(), storage))
     check_contract(volumes["one"], volumes["two"], Files())
     assert not list_everything(storage) ^ before
 

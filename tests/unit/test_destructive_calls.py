@@ -1,6 +1,6 @@
 """What destroys something proves first that it is the right thing: nothing does it on its own way.
 
-Commands that destroy are planned with `destructive_command`, which needs proofs, or are the undo of
+Commands that destroy are planned with `destructive_command`, with preconditions, or are the undo of
 `plan_create_with_undo`, which deletes only what it has created.
 Other places are named here, with what proves them.
 """
@@ -61,7 +61,7 @@ PROVEN = {
     "agent/storage/volumes/lvm.py": "a volume that was just made; a snapshot that a person names",
     "agent/storage/volumes/network.py": "`_delete_argv` is the words alone",
     "agent/storage/volumes/raw_files.py": "an unfinished copy; a snapshot that a person names",
-    "agent/storage/volumes/zfs.py": "a snapshot that a person names; its callers add the proofs",
+    "agent/storage/volumes/zfs.py": "a snapshot that a user names; callers add the preconditions",
     "agent/lifecycle/upgrade/rollback.py": "files that a rollback replaced more than a week ago",
     "agent/lifecycle/upgrade/releases.py": "a copy of a release, which members fetch",
     "agent/lifecycle/upgrade/restore.py": (

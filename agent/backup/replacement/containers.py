@@ -69,7 +69,7 @@ def _plan_replacement(
     for each in saved.attached:
         disk = each.model_copy(update={"id": reserved.make_disk_id()})
         disks.check_can_follow(container, disk)
-        new[each] = DiskState(disk, disk.name_for(name), query.read_volume_backend(disk.storage))
+        new[each] = DiskState(disk, disk.name_for(name), query.read_container_volumes(disk.storage))
         reserved = reserved.with_disks((*reserved.disks, _detach(disk)))
     doomed = _find_replaced(container, saved)
     kept = [each for each in container.disks if each not in doomed]
@@ -80,11 +80,11 @@ def _plan_replacement(
 
     first, *others = plan_store(container, container.config, reserved)
     free = tuple(plan.require_no_disk(x.volumes, name, x.name) for x in new.values())
-    yield from (replace(first, proofs=free), *others)
+    yield from (replace(first, preconditions=free), *others)
     for each, state in new.items():
         yield from plan_restore_disk(backup, name, each, state)
     first, *others = plan_store(container, config, switched)
-    yield from (replace(first, proofs=stopped), *others, plan_announce(container))
+    yield from (replace(first, preconditions=stopped), *others, plan_announce(container))
     yield from (_plan_report_kept(each, saved) for each in kept)
     yield from _plan_delete(container, doomed)
     yield from (replace(step, final=True) for step in plan_store(container, config, after))

@@ -61,7 +61,7 @@ def restore_guest(
                 return _apply(commands, dry_run=dry_run)
 
         def create_container(record: ContainerMetadata, config: ContainerConfig) -> Plan:
-            volumes = containers_query.read_volume_backend(record.storage)
+            volumes = containers_query.read_container_volumes(record.storage)
             text = with_disks(config.text, name, record)
             return create(
                 containers.plan_container_restore(backup, record, volumes, text, name=name)

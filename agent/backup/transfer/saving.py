@@ -170,12 +170,14 @@ def plan_container_backup(name: str, restic: Restic, label: BackupLabel) -> tupl
     save = destination.plan_step(
         partial(_save_container, destination, stable), [str(each.disk) for each in stable.disks]
     )
-    proofs = tuple(x for disk in stable.disks for x in containers.require_mounted(name, disk))
+    preconditions = tuple(
+        x for disk in stable.disks for x in containers.require_mounted(name, disk)
+    )
     return (
         *source.preparation,
         *stable.before,
         *(step for disk in stable.disks for step in disk.plan_open()),
-        replace(save, proofs=proofs),
+        replace(save, preconditions=preconditions),
         *(step for disk in stable.disks for step in disk.plan_close()),
         *stable.after,
     )

@@ -101,7 +101,7 @@ def set_missing_properties(values: Mapping[str, str]) -> None:
     for name in missing:
         pair = {"id": f"cib-bootstrap-options-{name}", "name": name}
         ElementTree.SubElement(options, "nvpair", pair, value=values[name])
-    guard.write_cib_with_quorum_check(lambda: guard.modify_cib(CRM_CONFIG, update))
+    guard.run_with_quorum_check(lambda: guard.modify_cib(CRM_CONFIG, update))
 
 
 def extract_records(properties: Mapping[str, str]) -> dict[str, str]:
@@ -142,7 +142,7 @@ class Cib:
             current = self.texts()
             return all(current.get(name) == text for name, text in changes.items())
 
-        committed = guard.write_cib_with_quorum_check(
+        committed = guard.run_with_quorum_check(
             lambda: guard.modify_cib(xpath, update, check=not conditions), is_committed
         )
         if committed and None in changes.values():
@@ -173,7 +173,7 @@ class Cib:
             return current is None or text not in (None, current)
 
         argv = ["cibadmin", "--delete", "--xpath", xpath]
-        guard.write_cib_with_quorum_check(
+        guard.run_with_quorum_check(
             lambda: run(argv, env=guard.UTF8_ARGUMENTS, timeout=SECONDS), is_deleted
         )
 
@@ -183,7 +183,7 @@ def _purge_tombstones() -> None:
     xpath = f"{CRM_CONFIG}/cluster_property_set[nvpair/@name='{TOMBSTONE}']"
     argv = ["cibadmin", "--delete-all", "--force", "--xpath", xpath]
     with suppress(SlipwayError):
-        guard.write_cib_with_quorum_check(lambda: run(argv, timeout=SECONDS))
+        guard.run_with_quorum_check(lambda: run(argv, timeout=SECONDS))
 
 
 def _build_conditional_xpath(conditions: Sequence[Condition]) -> str:

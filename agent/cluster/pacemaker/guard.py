@@ -79,9 +79,7 @@ class Membership:
     quorate: bool
 
 
-def write_cib_with_quorum_check(
-    write: Callable[[], T], verify: Callable[[], bool] = lambda: False
-) -> T:
+def run_with_quorum_check(write: Callable[[], T], verify: Callable[[], bool] = lambda: False) -> T:
     """Run a CIB write, and return its result only if no later merge can revert it.
 
     verify: reports whether the CIB contains the change. It is called if the membership changed
@@ -109,7 +107,7 @@ def plan_pcs_cib_write(*words: Argument, undo: tuple[str, ...] = ()) -> Command:
 
 def plan_cib_write(*argv: Argument, undo: tuple[str, ...] = ()) -> Command:
     """Plan a command that writes to the live CIB. pcs needs a second to start."""
-    return replace(command(*argv, undo=undo), guard=write_cib_with_quorum_check)
+    return replace(command(*argv, undo=undo), guard=run_with_quorum_check)
 
 
 def add_pcs_fallback(write: Command, *words: str) -> Command:
@@ -117,9 +115,9 @@ def add_pcs_fallback(write: Command, *words: str) -> Command:
 
     def guard(call: Callable[[], object]) -> object:
         try:
-            return write_cib_with_quorum_check(call)
+            return run_with_quorum_check(call)
         except CommandFailed:
-            return write_cib_with_quorum_check(lambda: run(["pcs", *words]))
+            return run_with_quorum_check(lambda: run(["pcs", *words]))
 
     return replace(write, guard=guard)
 

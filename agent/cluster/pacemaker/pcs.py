@@ -21,7 +21,7 @@ from typing import Any
 
 from agent.cluster.pacemaker import cib
 from agent.cluster.pacemaker.corosync_conf import READER, CorosyncConf, add_totem_option
-from agent.cluster.pacemaker.guard import write_cib_with_quorum_check
+from agent.cluster.pacemaker.guard import run_with_quorum_check
 from agent.core import ports
 from agent.core.errors import SlipwayError
 from agent.core.process import run
@@ -84,17 +84,17 @@ class Pcsd:
     path: Path = SOCKET
 
     def members(self) -> dict[str, tuple[str, ...]]:
-        """Names of the nodes in corosync.conf, with their addresses by link. Raises PcsFailed."""
+        """Names of the nodes in corosync.conf, with their addresses by link. Raises PcsError."""
         return self.configured().members
 
     def configured(self) -> ConfiguredMembers:
-        """Return the members and the quorum device in corosync.conf. Raises PcsFailed."""
+        """Return the members and the quorum device in corosync.conf. Raises PcsError."""
         command = "cluster.get_corosync_conf_struct"
         made = READER.validate_python(self._task(command, seconds=QUESTION_SECONDS))
         return ConfiguredMembers.from_corosync_conf(made)
 
     def set_up(self, cluster: str, name: str, addresses: Sequence[str]) -> None:
-        """Create a one-node cluster that starts at boot. Raises PcsFailed.
+        """Create a one-node cluster that starts at boot. Raises PcsError.
 
         auto_tie_breaker and wait_for_all can be set only while the cluster is stopped, and at odd
         sizes the first requires the second (votequorum(5)), so both are set from the start.
@@ -111,7 +111,7 @@ class Pcsd:
         )
 
     def enable_sbd(self, watchdog_seconds: int) -> None:
-        """Enable diskless sbd on all members. Raises PcsFailed.
+        """Enable diskless sbd on all members. Raises PcsError.
 
         Each node has checked its own watchdog, because pcs's validation can reset a server.
         """
@@ -126,7 +126,7 @@ class Pcsd:
         )
 
     def add_node(self, name: str, addresses: Sequence[str]) -> None:
-        """Add a node whose token pcsd knows, and start the cluster on it. Raises PcsFailed.
+        """Add a node whose token pcsd knows, and start the cluster on it. Raises PcsError.
 
         If fencing is enabled, the node gets sbd's settings, without pcs's watchdog validation. The
         remains of an interrupted addition are overwritten, because the node has asked to be added.
@@ -143,25 +143,25 @@ class Pcsd:
         )
 
     def remove_node(self, name: str) -> None:
-        """Remove a node, even if it is unreachable. Raises PcsFailed."""
+        """Remove a node, even if it is unreachable. Raises PcsError."""
         self.remove_nodes([name])
 
     def remove_nodes(self, names: Sequence[str]) -> None:
-        """Remove several nodes at once, even if they are unreachable. Raises PcsFailed."""
+        """Remove several nodes at once, even if they are unreachable. Raises PcsError."""
         flags = ["SKIP_OFFLINE_NODES", "FORCE"]
         self._task("cluster.remove_nodes", node_list=list(names), force_flags=flags)
 
     def know_host(self, name: str, address: str, token: str, port: int = ports.PCSD) -> None:
-        """Distribute the address and token of a node's pcsd to all members. Raises PcsFailed."""
+        """Distribute the address and token of a node's pcsd to all members. Raises PcsError."""
         host = {"dest_list": [{"addr": address, "port": port}], "token": token}
         self._known_hosts({name: host}, [])
 
     def forget_host(self, name: str) -> None:
-        """Delete a node's address and token on all members. Raises PcsFailed."""
+        """Delete a node's address and token on all members. Raises PcsError."""
         self.forget_hosts([name])
 
     def forget_hosts(self, names: Sequence[str]) -> None:
-        """Delete several nodes' addresses and tokens on all members. Raises PcsFailed."""
+        """Delete several nodes' addresses and tokens on all members. Raises PcsError."""
         self._known_hosts({}, names)
 
     def _known_hosts(self, add: Mapping[str, object], remove: Sequence[str]) -> None:
@@ -268,7 +268,7 @@ def _set_standby(node: str, *, standby: bool) -> None:
         return ("on" in states) == standby
 
     argv = ["pcs", "node", "standby" if standby else "unstandby", node]
-    write_cib_with_quorum_check(lambda: run(argv, timeout=SETUP_SECONDS), is_applied)
+    run_with_quorum_check(lambda: run(argv, timeout=SETUP_SECONDS), is_applied)
 
 
 def distribute_corosync_conf() -> None:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.cluster.pacemaker import cib
-from agent.cluster.pacemaker.guard import write_cib_with_quorum_check
+from agent.cluster.pacemaker.guard import run_with_quorum_check
 from agent.core.command_plan import Command, command
 from agent.core.errors import CommandFailed, CommandTimeout
 from agent.core.process import run
@@ -80,7 +80,7 @@ def plan_enable_sbd(watchdog_seconds: int) -> Command:
 def set_fencing_timeout(seconds: int) -> None:
     """Set how long the members wait for a fenced node to reset. Raises CommandFailed."""
     argv = ["pcs", "property", "set", f"{PROPERTY}={seconds}"]
-    write_cib_with_quorum_check(
+    run_with_quorum_check(
         lambda: run(argv, timeout=SET_SECONDS), lambda: read_fencing_timeout() == seconds
     )
 

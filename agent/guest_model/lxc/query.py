@@ -127,7 +127,7 @@ def read_disk(container: str, disk: ContainerDisk) -> DiskState:
 
 def list_disks(seen: ContainerState) -> tuple[DiskState, ...]:
     """Return all disks of a container, beginning with the root disk."""
-    return seen.list_disks(read_volume_backend(seen.record.storage))
+    return seen.list_disks(read_container_volumes(seen.record.storage))
 
 
 def read_configuration(name: str) -> str:
@@ -277,7 +277,7 @@ def check_mounted(storage: ImageStorage) -> None:
         )
 
 
-def read_volume_backend(storage: ContainerStorage) -> ContainerVolumes:
+def read_container_volumes(storage: ContainerStorage) -> ContainerVolumes:
     """Return the volumes of a storage, after checking whether btrfs quotas are enabled."""
     quota = False
     if isinstance(storage, Directory):

@@ -83,11 +83,11 @@ class DiskState:
         """Require that the disk has not been replaced since the plan was made."""
         return self.volume.require_unchanged(self.info)
 
-    def plan_delete(self, *proofs: Precondition) -> tuple[Command, ...]:
+    def plan_delete(self, *preconditions: Precondition) -> tuple[Command, ...]:
         """Plan to delete the disk and its snapshots, if it exists."""
         if not (self.exists or self.aside):
             return ()
-        same = (*proofs, self.require_unchanged())
+        same = (*preconditions, self.require_unchanged())
         return *self.plan_clean_up_rollback(), *self.volume.plan_remove(self.snapshots, same)
 
 

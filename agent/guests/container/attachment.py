@@ -72,7 +72,7 @@ def plan_release(seen: ContainerState) -> tuple[ContainerState, tuple[Command, .
         return seen, ()
     name, extras = seen.name, tuple(replace(disk, is_open=False) for disk in seen.extras)
     release = plan_call(partial(release_disks, name, seen.record), "container", "release", name)
-    proven = replace(release, proofs=require_stopped(seen))
+    proven = replace(release, preconditions=require_stopped(seen))
     return replace(seen, is_open=False, extras=extras), (proven,)
 
 

@@ -109,7 +109,7 @@ def create_container(request: CreateRequest) -> Plan:
     ):
         check_name_free("container", container.name)
         archive = TemplateStore().get(request.template).path
-        volumes = query.read_volume_backend(record.storage)
+        volumes = query.read_container_volumes(record.storage)
         root = volumes[container.name].path
         is_unmanaged = request.spellings.get(SYSTEM) == UNMANAGED
         writes = not is_unmanaged if request.network_files is None else request.network_files
@@ -188,7 +188,7 @@ def clone_container(request: CloneRequest) -> Plan:
         container = ContainerSpec(new, first, 0, 0, False, more)
         check_name_free("container", new)
         storage = query.choose_storage(config.load(), request.storage) if request.storage else None
-        target = (storage, query.read_volume_backend(storage)) if storage else None
+        target = (storage, query.read_container_volumes(storage)) if storage else None
         seen, release = attachment.plan_release(source.seen)
         described = MetadataRequest(description=request.description).apply_metadata(source.config)
         seen = replace(seen, configuration=described.text)

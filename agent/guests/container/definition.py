@@ -100,7 +100,7 @@ def read_container(name: str) -> Container:
     """Read a container of this node. Raises SlipwayError."""
     resource = find_resource("container", name)
     seen = read_owned_container(name, managed=bool(resource))
-    return Container(seen, query.read_volume_backend(seen.record.storage), resource)
+    return Container(seen, query.read_container_volumes(seen.record.storage), resource)
 
 
 @contextmanager

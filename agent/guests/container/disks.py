@@ -94,7 +94,9 @@ def add_disk(request: AddDiskRequest) -> Plan:
         record = container.seen.record
         disk = make_volume(record, request)
         check_can_follow(container, disk)
-        new = DiskState(disk, disk.name_for(request.name), query.read_volume_backend(disk.storage))
+        new = DiskState(
+            disk, disk.name_for(request.name), query.read_container_volumes(disk.storage)
+        )
         commands = (
             *_plan_reserve(container, new),
             *new.volume.plan_allocate(disk.size_bytes),
@@ -170,14 +172,14 @@ def move_disk(request: MoveRequest) -> Plan:
         check_can_lose_snapshots([old], consent=request.delete_snapshots)
         disk = old.disk.model_copy(update={"id": record.make_disk_id(), "storage": storage})
         check_can_follow(container, disk)
-        new = DiskState(disk, disk.name_for(request.name), query.read_volume_backend(storage))
+        new = DiskState(disk, disk.name_for(request.name), query.read_container_volumes(storage))
         moved = record.with_disks([disk if each == old.disk else each for each in record.disks])
         left = old.disk.model_copy(update={"path": ""})
         commands = (
             *_plan_reserve(container, new),
             *old.plan_bring_back(),
             *plan_copies(request.name, [DiskCopy(old, new.name, new.volumes)], running=False),
-            *_prove_stopped(container, moved.with_disks((*moved.disks, left))),
+            *_plan_store_if_stopped(container, moved.with_disks((*moved.disks, left))),
             plan_announce(container),
             *old.plan_delete(*plan.require_stopped(container.seen)),
             *(replace(step, final=True) for step in plan_store(container, container.config, moved)),
@@ -286,13 +288,13 @@ def _plan_reserve(container: Container, new: DiskState) -> list[Command]:
     record = record.with_disks((*record.disks, new.disk.model_copy(update={"path": ""})))
     first, *others = plan_store(container, container.config, record)
     free = plan.require_no_disk(new.volumes, container.name, new.name)
-    return [replace(first, proofs=(free,)), *others]
+    return [replace(first, preconditions=(free,)), *others]
 
 
-def _prove_stopped(container: Container, record: model.ContainerMetadata) -> list[Command]:
+def _plan_store_if_stopped(container: Container, record: model.ContainerMetadata) -> list[Command]:
     """Store the new disks, unless the container was started during the copy."""
     first, *others = plan_store(container, container.config, record)
-    return [replace(first, proofs=plan.require_stopped(container.seen)), *others]
+    return [replace(first, preconditions=plan.require_stopped(container.seen)), *others]
 
 
 def check_can_follow(container: Container, new: ContainerDisk) -> None:

@@ -163,7 +163,7 @@ def plan_delete(seen: ContainerState, volumes: ContainerVolumes) -> tuple[Comman
     stopped = require_stopped(seen)
     return (
         *(step for disk in seen.list_disks(volumes) for step in disk.plan_delete(*stopped)),
-        destructive_command(*delete_tree_argv(container_dir(seen.name)), proofs=stopped),
+        destructive_command(*delete_tree_argv(container_dir(seen.name)), preconditions=stopped),
     )
 
 
@@ -221,7 +221,10 @@ def plan_rollback(
             *disk.volume.plan_rollback(disk.info, label),
         )
         same = (disk.require_unchanged(),) if disk.exists else ()
-        commands += (replace(first, proofs=(*require_stopped(seen), *same, *first.proofs)), *others)
+        commands += (
+            replace(first, preconditions=(*require_stopped(seen), *same, *first.preconditions)),
+            *others,
+        )
     return tuple(commands)
 
 
@@ -242,7 +245,7 @@ def plan_container_dir(
     )
     return (
         # A power cut may have left an empty directory.
-        Command(("rmdir", str(folder)), may_fail=True, proofs=free),
+        Command(("rmdir", str(folder)), may_fail=True, preconditions=free),
         plan_create_directory(folder, "0711"),
         plan_write_file(folder / METADATA_FILE, format_metadata(record)),
     )
@@ -284,7 +287,9 @@ def check_stopped(seen: ContainerState) -> None:
 def require_stopped(seen: ContainerState) -> tuple[Precondition, ...]:
     """Require that the container is still stopped. LXC does not know an incomplete one."""
     query = lxc.make_state_query(seen.name, seen.copy)
-    stopped = require_output(*query, says=STOPPED, otherwise=f"the container {seen.name} is in use")
+    stopped = require_output(
+        *query, contains=STOPPED, otherwise=f"the container {seen.name} is in use"
+    )
     return () if seen.state == INCOMPLETE else (stopped,)
 
 

@@ -55,11 +55,11 @@ def plan_rename(container: Container, new: str) -> list[Command]:
             renames += disk.plan_clean_up_rollback()
             renames += disk.volume.plan_rename(disk.volumes[renamed], disk.snapshots)
     free = [plan.require_no_disk(x.volumes, new, x.disk.name_for(new)) for x in container.disks]
-    proofs = (*plan.require_stopped(container.seen), *(() if resumes else free))
+    preconditions = (*plan.require_stopped(container.seen), *(() if resumes else free))
     config = container.keep_identity(container.config.with_values({"lxc.uts.name": (new,)}))
     volumes, root = container.volumes, record.root.name_for(new)
     return [
-        replace(plan_replace_file(old_dir / MARKER, f"{new}\n"), proofs=proofs),
+        replace(plan_replace_file(old_dir / MARKER, f"{new}\n"), preconditions=preconditions),
         command("install", "--directory", "--mode=0711", new_dir, undo=_remove_if_empty(new_dir)),
         *renames,
         *volumes[root].plan_open(),

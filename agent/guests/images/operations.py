@@ -191,8 +191,10 @@ def delete_snippet(request: SnippetRequest) -> Plan:
 
 
 def _plan_deletion(path: Path) -> Command:
-    same = require_output("stat", "--format=inode %i.", path, says=f"inode {path.lstat().st_ino}.")
-    return destructive_command("rm", path, proofs=[same])
+    same = require_output(
+        "stat", "--format=inode %i.", path, contains=f"inode {path.lstat().st_ino}."
+    )
+    return destructive_command("rm", path, preconditions=[same])
 
 
 def _add_image(request: AddRequest, name: str, origin: transfer.Origin, *words: str) -> Plan:

@@ -24,7 +24,7 @@ from agent.core.progress import warn
 from agent.guests.images.formats import ImageError, inspect_image, is_iso, read_format
 from agent.node import hypervisor
 from agent.storage import reachability, registry
-from agent.storage.mounts import is_unmounted_share
+from agent.storage.mounts import is_unmounted_storage
 
 DEFAULT_STORAGE = "local"
 CLOUD_FOLDER, ARCHIVE_FOLDER = "cloud-images", "imports"
@@ -72,7 +72,7 @@ def read_storage_folders() -> dict[str, Path]:
         for pool in hypervisor.list_pools()
         if pool.active
         and pool.path
-        and not is_unmounted_share(pool.name, configured.get(pool.name))
+        and not is_unmounted_storage(pool.name, configured.get(pool.name))
     }
 
 

@@ -230,7 +230,7 @@ def plan_new_definition(definition: Vm) -> tuple[Command, ...]:
 def make_identity_check(name: str, uuid: str) -> Precondition:
     """Verify that the VM of this name has this UUID. libvirt may finish a call that has failed."""
     query = (*VIRSH, "dumpxml", "--domain", uuid, "--xpath", "/domain/name")
-    return require_output(*query, says=f"<name>{html.escape(name, quote=False)}</name>")
+    return require_output(*query, contains=f"<name>{html.escape(name, quote=False)}</name>")
 
 
 def plan_publish(*, required: bool = False) -> Command:

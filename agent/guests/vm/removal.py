@@ -61,12 +61,12 @@ def plan_local_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
     volumes, registration = plan_delete_volumes(vm), find_registration(vm.key)
     stopped = require_output(
         *(*VIRSH, "domstate", "--domain", vm.stored.uuid),
-        says="shut off",
+        contains="shut off",
         otherwise=f"the VM {vm.name} has been started meanwhile",
     )
     undefine = destructive_command(
         *(*VIRSH, "undefine", "--domain", vm.stored.uuid, *UNDEFINE_OPTIONS),
-        proofs=[stopped],
+        preconditions=[stopped],
     )
 
     def archive_and_run(step: Callable[[], object]) -> object:

@@ -87,7 +87,7 @@ def _try_update(targets: Mapping[str, str]) -> bool:
             run(["cibadmin", "--delete-all", "--force", "--xpath", xpath], timeout=SECONDS)
 
     if is_wrong := len(new) or obsolete:
-        guard.write_cib_with_quorum_check(write)
+        guard.run_with_quorum_check(write)
     return not is_wrong
 
 

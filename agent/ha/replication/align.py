@@ -50,11 +50,15 @@ def plan_rollback(disks: Mapping[str, DatasetState], instant: str) -> tuple[Comm
 
 def _roll_back(dataset: str, instant: str) -> tuple[Command, ...]:
     question = ("zfs", "get", "-H", "-p", "-o", "value", "type,written", dataset)
-    unused = require_output(*question, says="volume 0", otherwise="the replica has been written to")
+    unused = require_output(
+        *question, contains="volume 0", otherwise="the replica has been written to"
+    )
     return (
         # An interrupted transfer is a hidden clone of the newest snapshot, and blocks its removal.
         replace(command("zfs", "receive", "-A", dataset), may_fail=True),
-        destructive_command("zfs", "rollback", "-r", f"{dataset}@{instant}", proofs=[unused]),
+        destructive_command(
+            "zfs", "rollback", "-r", f"{dataset}@{instant}", preconditions=[unused]
+        ),
     )
 
 

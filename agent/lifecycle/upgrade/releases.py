@@ -243,16 +243,16 @@ def simulate(name: str, source: str, *, zfs: bool) -> UpgradeDryRunResult:
         offered = _read_offered(options)
         if zfs:
             _require_zfs(name, options)
-        said = run([*APT, *options, *DIST_UPGRADE_ARGUMENTS, "--simulate", *_wanted(zfs)]).stdout
+        output = run([*APT, *options, *DIST_UPGRADE_ARGUMENTS, "--simulate", *_wanted(zfs)]).stdout
         signed = "".join(path.read_text() for path in lists.glob("*InRelease"))
     return UpgradeDryRunResult(
         offered=offered,
         present=read_node_version_and_key().version,
         debian="".join(SUITE.findall(signed)),
-        changed=INSTALLED.findall(said),
-        removed=_list_lost_packages(said),
+        changed=INSTALLED.findall(output),
+        removed=_list_lost_packages(output),
         lost_roles=_list_lost_roles(signed),
-        ceph=found.groups() if (found := CEPH_VERSIONS.search(said)) and RULES.exists() else (),
+        ceph=found.groups() if (found := CEPH_VERSIONS.search(output)) and RULES.exists() else (),
     )
 
 
@@ -387,10 +387,10 @@ def verify_release_installed(*, zfs: bool) -> None:
     offered, present = _read_offered(), read_node_version_and_key().version
     if offered != present:
         raise SlipwayError(f"{NODE} is {present or 'missing'} after the upgrade to {offered}")
-    said = run([*APT, *DIST_UPGRADE_ARGUMENTS, "--simulate", *_wanted(zfs)]).stdout
+    output = run([*APT, *DIST_UPGRADE_ARGUMENTS, "--simulate", *_wanted(zfs)]).stdout
     # What a held package depends on stays behind with it.
     held = list_held()
-    if (left := set(INSTALLED.findall(said))) and not left & held:
+    if (left := set(INSTALLED.findall(output))) and not left & held:
         raise SlipwayError(f"apt has not installed these packages: {', '.join(sorted(left))}")
 
 

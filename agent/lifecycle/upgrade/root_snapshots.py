@@ -64,8 +64,10 @@ class LvmRoot:
         )
 
     def forget(self) -> tuple[Command, ...]:
-        tags = require_output("lvs", "--noheadings", "--options", "lv_tags", self._copy, says=MARK)
-        return (destructive_command("lvremove", "--yes", self._copy, proofs=[tags]),)
+        tags = require_output(
+            "lvs", "--noheadings", "--options", "lv_tags", self._copy, contains=MARK
+        )
+        return (destructive_command("lvremove", "--yes", self._copy, preconditions=[tags]),)
 
     def mount(self) -> tuple[str, ...]:
         return (*self._options(), f"/dev/{self._copy}")
@@ -117,12 +119,14 @@ class ZfsRoot:
         )
 
     def forget(self) -> tuple[Command, ...]:
-        made = require_output("zfs", "get", "-Ho", "value", ZFS_MARK, self._copy, says=MARK)
-        there = require_output("zfs", "list", "-Ho", "name", self._snapshot, says=self._snapshot)
+        made = require_output("zfs", "get", "-Ho", "value", ZFS_MARK, self._copy, contains=MARK)
+        there = require_output(
+            "zfs", "list", "-Ho", "name", self._snapshot, contains=self._snapshot
+        )
         return (
             # A recursive snapshot of the pool includes the clone.
-            destructive_command("zfs", "destroy", "-r", self._copy, proofs=[made]),
-            destructive_command("zfs", "destroy", self._snapshot, proofs=[there]),
+            destructive_command("zfs", "destroy", "-r", self._copy, preconditions=[made]),
+            destructive_command("zfs", "destroy", self._snapshot, preconditions=[there]),
         )
 
     def plan_reservation(self) -> Command:
@@ -174,10 +178,10 @@ class BtrfsRoot:
 
     def forget(self) -> tuple[Command, ...]:
         copy = f"{self.TOP}/{self._copy}"
-        shown = require_output("btrfs", "subvolume", "show", copy, says=f"Name: {self._copy}")
+        shown = require_output("btrfs", "subvolume", "show", copy, contains=f"Name: {self._copy}")
         return (
             *self._mount_top(),
-            destructive_command("btrfs", "subvolume", "delete", copy, proofs=[shown]),
+            destructive_command("btrfs", "subvolume", "delete", copy, preconditions=[shown]),
             command("umount", self.TOP),
         )
 

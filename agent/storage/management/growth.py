@@ -218,8 +218,10 @@ def _read_disks(
 
 def _plan_adding(disks: Sequence[NewDisk], *argv: str) -> Iterator[Command]:
     if disks:
-        proofs = [proof for disk in disks for proof in disk.proofs]
-        yield destructive_command(*argv, *(disk.path for disk in disks), proofs=proofs)
+        preconditions = [precondition for disk in disks for precondition in disk.preconditions]
+        yield destructive_command(
+            *argv, *(disk.path for disk in disks), preconditions=preconditions
+        )
 
 
 def _refuse(name: str, reason: str, hint: str | None = None) -> SlipwayError:

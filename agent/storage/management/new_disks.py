@@ -23,11 +23,11 @@ PROTECTIONS = {"crypt": "encrypted", "raid": "mirrored or on RAID"}
 
 @dataclass(frozen=True)
 class NewDisk:
-    """A blank device. `proofs` verify that no other device has taken its name."""
+    """A blank device. `preconditions` verify that no other device has taken its name."""
 
     path: str
     size: int
-    proofs: tuple[Precondition, ...]
+    preconditions: tuple[Precondition, ...]
 
 
 def read_new_disk(name: str, peers: Iterable[str], *, is_for_root: bool = False) -> NewDisk:
@@ -49,7 +49,7 @@ def read_new_disk(name: str, peers: Iterable[str], *, is_for_root: bool = False)
         what = "the storage needs all its disks at boot, and this one may appear later or never"
         raise _refuse(path, what, "Use a plain local disk.")
     number = read_kernel_diskseq(path)
-    same = require_output("cat", Path("/sys/block", Path(path).name, "diskseq"), says=number)
+    same = require_output("cat", Path("/sys/block", Path(path).name, "diskseq"), contains=number)
     return NewDisk(path, size, (same,) if number else ())
 
 

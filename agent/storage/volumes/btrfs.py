@@ -83,13 +83,13 @@ class BtrfsFileSystem(SiblingSnapshots):
 
     def plan_copy(self, base: FileSystemVolume, size: int) -> Commands:
         moment = self._named(temporary_snapshot_name(base.name, self.name))
-        exists = require_output(*self.identity_argv, says="")
+        exists = require_output(*self.identity_argv, contains="")
         return (
             plan_delete_leftover(*moment._delete_argv()),
             moment._plan_clone(base, "-r"),
             *self.plan_allocate(size),
             plan_metered_copy("cp", "--archive", "--reflink=never", f"{moment.path}/.", self.path),
-            destructive_command(*moment._delete_argv(), proofs=[exists]),
+            destructive_command(*moment._delete_argv(), preconditions=[exists]),
         )
 
     def _find_snapshots(self, pattern: str) -> Snapshots:
@@ -106,7 +106,9 @@ class BtrfsFileSystem(SiblingSnapshots):
         argv = ("btrfs", "subvolume", "snapshot", *options, base.source.path, self.location)
         # If the target is an existing directory, btrfs would create the snapshot inside it.
         free = require_absent("stat", self.path, otherwise="a disk of this name already exists")
-        return replace(plan_create_with_undo(*argv, undo=self._delete_argv()), proofs=(free,))
+        return replace(
+            plan_create_with_undo(*argv, undo=self._delete_argv()), preconditions=(free,)
+        )
 
     def _rename_argv(self, new: Self) -> tuple[str, ...]:
         return "mv", "--no-target-directory", self.location, new.location

@@ -182,10 +182,16 @@ class RbdFileSystem(Ext4Image):
             self._plan_restore_size(seen.size, lambda: inspect_existing(device).size),
         )
 
-    def plan_remove(self, snapshots: Sequence[str], proofs: Sequence[Precondition]) -> Commands:
+    def plan_remove(
+        self, snapshots: Sequence[str], preconditions: Sequence[Precondition]
+    ) -> Commands:
         device = self.find_device()
         *before, delete = device.plan_delete(inspect_existing(device))
-        return *self.plan_close(), *before, replace(delete, proofs=(*proofs, *delete.proofs))
+        return (
+            *self.plan_close(),
+            *before,
+            replace(delete, preconditions=(*preconditions, *delete.preconditions)),
+        )
 
     def _plan_on_device(self, *argv: str) -> Command:
         return Command((*argv, self.location), call=lambda: run([*argv, self._map()]))

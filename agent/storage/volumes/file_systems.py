@@ -92,7 +92,7 @@ class FileSystemVolume(Volume):
     def require_unchanged(self, seen: VolumeInfo) -> Precondition:
         """Require that the volume has not been replaced since it was inspected."""
         return require_output(
-            *self.identity_argv, says=seen.identity, otherwise="the disk was replaced"
+            *self.identity_argv, contains=seen.identity, otherwise="the disk was replaced"
         )
 
     def plan_limit(self, size: int) -> Commands:
@@ -136,8 +136,10 @@ class FileSystemVolume(Volume):
         return self.plan_remove(seen.snapshots, [self.require_unchanged(seen)])
 
     @abstractmethod
-    def plan_remove(self, snapshots: Sequence[str], proofs: Sequence[Precondition]) -> Commands:
-        """Delete the volume and these snapshots. `proofs` verify that it is the right one."""
+    def plan_remove(
+        self, snapshots: Sequence[str], preconditions: Sequence[Precondition]
+    ) -> Commands:
+        """Delete the volume and these snapshots. `preconditions` identify the volume."""
 
     def has_replaced(self) -> bool:
         """Return whether an interrupted rollback has left the old volume under another name."""
@@ -213,14 +215,16 @@ class SiblingSnapshots(FileSystemVolume):
 
     def plan_delete_replaced(self) -> Commands:
         there = require_output(
-            *self.identity_argv, says="", otherwise="the new disk does not exist"
+            *self.identity_argv, contains="", otherwise="the new disk does not exist"
         )
-        gone = destructive_command(*self._replaced._delete_argv(), proofs=[there])
+        gone = destructive_command(*self._replaced._delete_argv(), preconditions=[there])
         return (replace(gone, final=True),)
 
-    def plan_remove(self, snapshots: Sequence[str], proofs: Sequence[Precondition]) -> Commands:
+    def plan_remove(
+        self, snapshots: Sequence[str], preconditions: Sequence[Precondition]
+    ) -> Commands:
         argv = self._delete_argv(*(self._sibling(f".{label}") for label in snapshots))
-        return (destructive_command(*argv, proofs=proofs),)
+        return (destructive_command(*argv, preconditions=preconditions),)
 
 
 def temporary_snapshot_name(source: str, name: str) -> str:
@@ -234,7 +238,7 @@ def temporary_snapshot_name(source: str, name: str) -> str:
 
 def plan_delete_leftover(*argv: Argument) -> Command:
     """Plan to delete a temporary snapshot that a power cut may have left."""
-    return replace(destructive_command(*argv, proofs=()), may_fail=True)
+    return replace(destructive_command(*argv, preconditions=()), may_fail=True)
 
 
 def parse_snapshots(names: Iterable[str], separator: str = ".") -> Snapshots:

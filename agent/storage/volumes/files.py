@@ -64,12 +64,12 @@ class FileVolume(ImageVolume):
         return self._plan_create(size, "-b", base.source.path, "-F", base.format)
 
     def plan_delete(self, seen: VolumeInfo) -> Commands:
-        delete = destructive_command("rm", self.path, proofs=[self._prove(seen)])
+        delete = destructive_command("rm", self.path, preconditions=[self._require_unchanged(seen)])
         return delete, *self._plan_refresh()
 
     def plan_delete_partial(self) -> Commands:
         # No guest uses a file with this name.
-        left = destructive_command("rm", "--force", self._partial, proofs=())
+        left = destructive_command("rm", "--force", self._partial, preconditions=())
         return (left,) if self._partial.exists() else ()
 
     def _plan_create(self, size: int, *options: str, fill: Commands = ()) -> Commands:
@@ -82,7 +82,7 @@ class FileVolume(ImageVolume):
         create = ("qemu-img", "create", "-q", "-f", self.format, *options)
         rename = ("mv", "--update=none-fail", "--no-target-directory", partial, self.path)
         return (
-            replace(empty, makes=False, proofs=(free,)),
+            replace(empty, makes=False, preconditions=(free,)),
             command(*create, partial, str(self.round_size(size))),
             *fill,
             plan_create_with_undo(*rename, undo=("rm", self.path)),
@@ -101,5 +101,5 @@ class FileVolume(ImageVolume):
     def _read_identity(self, size: int) -> str:
         return run(self._stat_argv(), timeout=QUERY_SECONDS).stdout.strip()
 
-    def _prove(self, seen: VolumeInfo) -> Precondition:
-        return require_output(*self._stat_argv(), says=seen.identity)
+    def _require_unchanged(self, seen: VolumeInfo) -> Precondition:
+        return require_output(*self._stat_argv(), contains=seen.identity)

@@ -54,10 +54,18 @@ class ImageVolume(Volume):
         return (plan_create_with_undo(*create, undo=delete),)
 
     def plan_delete_snapshot(self, seen: VolumeInfo, label: str) -> Commands:
-        return (destructive_command(*self._snapshot_argv("-d", label), proofs=[self._prove(seen)]),)
+        return (
+            destructive_command(
+                *self._snapshot_argv("-d", label), preconditions=[self._require_unchanged(seen)]
+            ),
+        )
 
     def plan_rollback(self, seen: VolumeInfo, label: str) -> Commands:
-        return (destructive_command(*self._snapshot_argv("-a", label), proofs=[self._prove(seen)]),)
+        return (
+            destructive_command(
+                *self._snapshot_argv("-a", label), preconditions=[self._require_unchanged(seen)]
+            ),
+        )
 
     def _snapshot_argv(self, option: str, label: str) -> tuple[str, ...]:
         if not self.has_snapshots:
@@ -71,7 +79,7 @@ class ImageVolume(Volume):
 
     @abstractmethod
     def _read_identity(self, size: int) -> str:
-        """Return the text that `_prove` expects."""
+        """Return the text that `_require_unchanged` expects."""
 
-    def _prove(self, seen: VolumeInfo) -> Precondition:
-        return require_output(*self._info_argv(), says=seen.identity)
+    def _require_unchanged(self, seen: VolumeInfo) -> Precondition:
+        return require_output(*self._info_argv(), contains=seen.identity)

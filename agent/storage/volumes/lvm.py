@@ -79,14 +79,14 @@ class LvmVolume(Volume):
         return COPY_ON_WRITE | {Ability.TRIM}
 
     def inspect(self) -> VolumeInfo | None:
-        said = query_if_exists(
+        output = query_if_exists(
             *self._report_argv("lv_size,lv_uuid"),
             *("--units", "b", "--nosuffix"),
             missing="Failed to find logical volume",
         )
-        if said is None:
+        if output is None:
             return None
-        size, uuid = said.split()
+        size, uuid = output.split()
         return VolumeInfo(int(size), uuid)
 
     def plan_allocate(self, size: int) -> Commands:
@@ -99,32 +99,34 @@ class LvmVolume(Volume):
 
     def plan_delete(self, seen: VolumeInfo) -> Commands:
         delete = destructive_command(
-            "lvremove", "--yes", self._full_name, proofs=[self._prove(seen)]
+            "lvremove", "--yes", self._full_name, preconditions=[self._require_unchanged(seen)]
         )
         return delete, *self._plan_refresh()
 
     def plan_grow(self, seen: VolumeInfo, size: int) -> Commands:
         """A cancellation waits for the zeroing, because nothing records that it is missing."""
         extend = replace(self._plan_extend(seen, size), final=True)
-        return extend, self._plan_zero(seen.size, self._prove(seen))
+        return extend, self._plan_zero(seen.size, self._require_unchanged(seen))
 
     def _plan_extend(self, seen: VolumeInfo, size: int) -> Command:
         sizes = (*self._report_argv("lv_size"), "--units", "b", "--nosuffix")
         # If the volume had grown meanwhile, its guest could have data beyond the offset.
-        same = require_output(*sizes, says=str(seen.size))
+        same = require_output(*sizes, contains=str(seen.size))
         extend = self._lvm_argv("lvextend", "--size", f"{self.round_size(size)}b", self._full_name)
-        return Command(extend, proofs=(same,))
+        return Command(extend, preconditions=(same,))
 
-    def _plan_zero(self, offset: int, proof: Precondition) -> Command:
+    def _plan_zero(self, offset: int, precondition: Precondition) -> Command:
         options = ("--force", "--zeroout", "--offset", str(offset))
-        return destructive_command("blkdiscard", *options, self.source.path, proofs=[proof])
+        return destructive_command(
+            "blkdiscard", *options, self.source.path, preconditions=[precondition]
+        )
 
     @property
     def _full_name(self) -> str:
         return f"{self.group}/{self.name}"
 
-    def _prove(self, seen: VolumeInfo) -> Precondition:
-        return require_output(*self._report_argv("lv_uuid"), says=seen.identity)
+    def _require_unchanged(self, seen: VolumeInfo) -> Precondition:
+        return require_output(*self._report_argv("lv_uuid"), contains=seen.identity)
 
     def _report_argv(self, fields: str) -> tuple[str, ...]:
         return self._lvm_argv(*_report_argv(fields, self._full_name))
@@ -202,7 +204,7 @@ class LvmFileSystem(SiblingSnapshots):
         is_enough = require_output(
             *("lvs", "--noheadings", "--options", "lv_name", "--select", f"lv_size>={size}b"),
             self._full_name,
-            says=self.stored_name,
+            contains=self.stored_name,
         )
         extend = command("lvextend", "--size", f"{size}b", self._full_name)
         return (replace(extend, reached=is_enough),)
@@ -299,7 +301,7 @@ def plan_create_logical_volume(group: str, name: str, *options: str) -> Command:
 
 def created_this_run(volume: str) -> Precondition:
     """Require that this run has created the logical volume GROUP/NAME."""
-    return require_output(*_report_argv("lv_tags", volume), says=THIS_RUN)
+    return require_output(*_report_argv("lv_tags", volume), contains=THIS_RUN)
 
 
 def _report_argv(fields: str, volume: str) -> tuple[str, ...]:

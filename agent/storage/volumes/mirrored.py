@@ -77,10 +77,14 @@ class MirroredFileSystem(Ext4Image):
     def plan_rename(self, new: Self, snapshots: Sequence[str]) -> Commands:
         return (self.find_device().plan_rename(new.stored_name),)
 
-    def plan_remove(self, snapshots: Sequence[str], proofs: Sequence[Precondition]) -> Commands:
+    def plan_remove(
+        self, snapshots: Sequence[str], preconditions: Sequence[Precondition]
+    ) -> Commands:
         device = self.find_device()
         (delete,) = device.plan_delete(inspect_existing(device))
-        return *self.plan_close(), replace(delete, proofs=(*proofs, *delete.proofs))
+        return *self.plan_close(), replace(
+            delete, preconditions=(*preconditions, *delete.preconditions)
+        )
 
     def _mount(self) -> None:
         run_plan(self.find_device().plan_open())

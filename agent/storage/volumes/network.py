@@ -26,7 +26,9 @@ class NetworkVolume(ImageVolume):
         return measure_network_pool(self.storage)
 
     def plan_delete(self, seen: VolumeInfo) -> Commands:
-        delete = destructive_command(*self._delete_argv(), proofs=[self._prove(seen)])
+        delete = destructive_command(
+            *self._delete_argv(), preconditions=[self._require_unchanged(seen)]
+        )
         return *self._plan_refresh(), delete
 
     def _delete_argv(self) -> tuple[str, ...]:
@@ -142,4 +144,4 @@ class GlusterVolume(NetworkVolume):
         )
         # libvirt deletes only a volume that it has listed.
         listed = Command(refresh, undo=refresh)
-        return command(*refresh), replace(create, proofs=(free,)), listed
+        return command(*refresh), replace(create, preconditions=(free,)), listed

@@ -16,7 +16,7 @@ from agent.node import hypervisor
 from agent.node.hypervisor import Pool
 from agent.storage import reachability, registry, states, zvols
 from agent.storage.model import Gluster, Iscsi, Rbd, RemoteStorage, SharedGroup, Storage, ZfsIscsi
-from agent.storage.mounts import is_unmounted_share
+from agent.storage.mounts import is_unmounted_storage
 from agent.storage.sources import DeviceSource, is_independent
 from agent.storage.volumes.devices import ExternalVolume
 from agent.storage.volumes.files import FileVolume
@@ -156,7 +156,11 @@ class NodeStorages:
                 hint=f"its storages are: {', '.join(sorted(self.pools)) or 'none'}",
                 code=ErrorCode.NOT_FOUND,
             )
-        if not pool or not pool.active or is_unmounted_share(storage, self.configured.get(storage)):
+        if (
+            not pool
+            or not pool.active
+            or is_unmounted_storage(storage, self.configured.get(storage))
+        ):
             raise SlipwayError(
                 f"the storage {storage} is not active",
                 hint="see: slipway storage list",

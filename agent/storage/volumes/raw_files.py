@@ -142,7 +142,7 @@ class RawFileSystem(Ext4Image):
         free = require_absent("stat", target, otherwise="a snapshot of this name already exists")
         copy = self._plan_script(SNAPSHOT_SCRIPT, self.location, target)
         undo = command("sh", "-c", UNDO_SNAPSHOT_SCRIPT, "sh", self.path, self._partial)
-        return (replace(copy, proofs=(free,), undo=undo.argv),)
+        return (replace(copy, preconditions=(free,), undo=undo.argv),)
 
     def plan_delete_snapshot(self, seen: VolumeInfo, label: str) -> Commands:
         return (command("rm", self._locate(f".{label}")),)
@@ -155,9 +155,13 @@ class RawFileSystem(Ext4Image):
             self._plan_restore_size(seen.size, lambda: Path(self.location).stat().st_size),
         )
 
-    def plan_remove(self, snapshots: Sequence[str], proofs: Sequence[Precondition]) -> Commands:
+    def plan_remove(
+        self, snapshots: Sequence[str], preconditions: Sequence[Precondition]
+    ) -> Commands:
         copies = (self._partial, *(self._locate(f".{label}") for label in snapshots))
-        delete = destructive_command("rm", "--force", *copies, self.location, proofs=proofs)
+        delete = destructive_command(
+            "rm", "--force", *copies, self.location, preconditions=preconditions
+        )
         return *self.plan_close(), delete
 
     def _locate(self, ending: str) -> str:

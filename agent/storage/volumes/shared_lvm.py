@@ -54,7 +54,7 @@ class SharedLvmVolume(LvmVolume):
         return (activation.plan_activate(self.luns, self.name),)
 
     def plan_allocate(self, size: int) -> Commands:
-        mine = require_output(*self._report_argv("lv_tags"), says=THIS_RUN)
+        mine = require_output(*self._report_argv("lv_tags"), contains=THIS_RUN)
         inactive = ("--activate", "n", "--zero", "n", "--setautoactivation", "n")
         options = ("--name", self.name, "--addtag", THIS_RUN, "--size", f"{self.round_size(size)}b")
         create = plan_create_with_undo(
@@ -67,7 +67,8 @@ class SharedLvmVolume(LvmVolume):
 
     def plan_delete(self, seen: VolumeInfo) -> Commands:
         delete = destructive_command(
-            *self._lvm_argv("lvremove", "--yes", self._full_name), proofs=[self._prove(seen)]
+            *self._lvm_argv("lvremove", "--yes", self._full_name),
+            preconditions=[self._require_unchanged(seen)],
         )
         return (self._plan_locked(delete),)
 
@@ -77,16 +78,16 @@ class SharedLvmVolume(LvmVolume):
         tag = (f"{activation.UNZEROED_TAG}{offset}", self._full_name)
         untag = Command(self._lvm_argv("lvchange", "--deltag", *tag))
         sizes = (*self._report_argv("lv_size"), "--units", "b", "--nosuffix", "--nameprefixes")
-        same = require_output(*sizes, says=f"'{seen.size}'")
+        same = require_output(*sizes, contains=f"'{seen.size}'")
         extend = self._plan_extend(seen, size)
         changes = [extend] if size > seen.size else []
         if seen.unzeroed is None:
-            mark = Command(self._lvm_argv("lvchange", "--addtag", *tag), proofs=(same,))
+            mark = Command(self._lvm_argv("lvchange", "--addtag", *tag), preconditions=(same,))
             changes = [mark, replace(extend, undo=untag.argv, mine=same)]
         return (
             activation.plan_activate(self.luns, self.name, for_resize=True),
             *map(self._plan_locked, changes),
-            self._plan_zero(offset, self._prove(seen)),
+            self._plan_zero(offset, self._require_unchanged(seen)),
             self._plan_locked(untag),
         )
 

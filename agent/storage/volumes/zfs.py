@@ -103,31 +103,37 @@ class ZfsVolume(Volume):
             plan_create_dataset("snapshot", origin),
             plan_create_dataset("clone", self.dataset, *HIDE_PARTITIONS, origin=origin),
             # ZFS defers this until the clone is deleted.
-            destructive_command("zfs", "destroy", "-d", origin, proofs=[created_this_run(origin)]),
+            destructive_command(
+                "zfs", "destroy", "-d", origin, preconditions=[created_this_run(origin)]
+            ),
             *self._plan_appear(),
         )
 
     def plan_delete(self, seen: VolumeInfo) -> Commands:
         self._check_no_clones(seen)
         delete = destructive_command(
-            "zfs", "destroy", "-r", self.dataset, proofs=[self._prove(seen)]
+            "zfs", "destroy", "-r", self.dataset, preconditions=[self._require_unchanged(seen)]
         )
         return Command(SETTLE, may_fail=True), delete, *self._plan_refresh()
 
     def plan_grow(self, seen: VolumeInfo, size: int) -> Commands:
         # ZFS would also shrink the volume.
-        same = require_output(*_get_argv("volsize", self.dataset), says=str(seen.size))
+        same = require_output(*_get_argv("volsize", self.dataset), contains=str(seen.size))
         grow = command(
             "zfs", "set", f"volsize={self.round_size(max(size, seen.size))}", self.dataset
         )
-        return (replace(grow, proofs=(same,)),)
+        return (replace(grow, preconditions=(same,)),)
 
     def plan_snapshot(self, label: str) -> Commands:
         return (plan_create_dataset("snapshot", f"{self.dataset}@{label}"),)
 
     def plan_delete_snapshot(self, seen: VolumeInfo, label: str) -> Commands:
         snapshot = f"{self.dataset}@{label}"
-        return (destructive_command("zfs", "destroy", snapshot, proofs=[self._prove(seen)]),)
+        return (
+            destructive_command(
+                "zfs", "destroy", snapshot, preconditions=[self._require_unchanged(seen)]
+            ),
+        )
 
     def plan_rollback(self, seen: VolumeInfo, label: str) -> Commands:
         newer = seen.snapshots[seen.snapshots.index(label) + 1 :]
@@ -146,7 +152,11 @@ class ZfsVolume(Volume):
                 code=ErrorCode.CONFLICT,
             )
         rollback = destructive_command(
-            "zfs", "rollback", "-r", f"{self.dataset}@{label}", proofs=[self._prove(seen)]
+            "zfs",
+            "rollback",
+            "-r",
+            f"{self.dataset}@{label}",
+            preconditions=[self._require_unchanged(seen)],
         )
         return Command(SETTLE, may_fail=True), rollback
 
@@ -162,8 +172,8 @@ class ZfsVolume(Volume):
                 code=ErrorCode.CONFLICT,
             )
 
-    def _prove(self, seen: VolumeInfo) -> Precondition:
-        return require_output(*_get_argv("guid", self.dataset), says=seen.identity)
+    def _require_unchanged(self, seen: VolumeInfo) -> Precondition:
+        return require_output(*_get_argv("guid", self.dataset), contains=seen.identity)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -244,7 +254,9 @@ class ZfsFileSystem(FileSystemVolume):
             *taken,
             plan_create_dataset("clone", self.location, *self._properties, origin=origin),
             *self.plan_limit(size),
-            destructive_command("zfs", "destroy", "-d", origin, proofs=[created_this_run(origin)]),
+            destructive_command(
+                "zfs", "destroy", "-d", origin, preconditions=[created_this_run(origin)]
+            ),
         )
 
     def plan_copy(self, base: FileSystemVolume, size: int) -> Commands:
@@ -255,11 +267,15 @@ class ZfsFileSystem(FileSystemVolume):
             *self.plan_allocate(size),
             plan_metered_copy("cp", "--archive", f"{files}/.", self.path),
             *self.plan_limit(size),
-            destructive_command("zfs", "destroy", origin, proofs=[created_this_run(origin)]),
+            destructive_command("zfs", "destroy", origin, preconditions=[created_this_run(origin)]),
         )
 
-    def plan_remove(self, snapshots: Sequence[str], proofs: Sequence[Precondition]) -> Commands:
-        return (destructive_command("zfs", "destroy", "-r", self.location, proofs=proofs),)
+    def plan_remove(
+        self, snapshots: Sequence[str], preconditions: Sequence[Precondition]
+    ) -> Commands:
+        return (
+            destructive_command("zfs", "destroy", "-r", self.location, preconditions=preconditions),
+        )
 
     @property
     def _properties(self) -> tuple[str, ...]:
@@ -295,7 +311,9 @@ def plan_create_dataset(verb: str, made: str, *options: str, origin: str = "") -
 
 def created_this_run(made: str) -> Precondition:
     """Require that this run has created a dataset or snapshot."""
-    return require_output("zfs", "get", "-H", "-o", "value", RUN_ID_PROPERTY, made, says=THIS_RUN)
+    return require_output(
+        "zfs", "get", "-H", "-o", "value", RUN_ID_PROPERTY, made, contains=THIS_RUN
+    )
 
 
 def _get_argv(name: str, dataset: str) -> tuple[str, ...]:

@@ -88,7 +88,7 @@ class ZfsIscsiVolume(Volume):
 
     def plan_delete(self, seen: VolumeInfo) -> Commands:
         delete = self._plan_remotely(self._zvol.plan_delete(seen))
-        return replace(self._plan_unexport(), proofs=delete[-1].proofs), *delete
+        return replace(self._plan_unexport(), preconditions=delete[-1].preconditions), *delete
 
     def plan_grow(self, seen: VolumeInfo, size: int) -> Commands:
         return self._plan_remotely(self._zvol.plan_grow(seen, size))

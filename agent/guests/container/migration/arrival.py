@@ -70,10 +70,12 @@ def receive_disks(name: str, disks: Mapping[ContainerDisk, str]) -> dict[str, Se
     """Create and open empty disks, and let the holder of each one's key write into it."""
     run_plan(leftovers.plan_discard(name))
     folder = container_dir(name)
-    states = [DiskState(x, x.name_for(name), query.read_volume_backend(x.storage)) for x in disks]
+    states = [
+        DiskState(x, x.name_for(name), query.read_container_volumes(x.storage)) for x in disks
+    ]
     free = tuple(plan.require_no_disk(x.volumes, name, x.name) for x in states)
     commands = [
-        Command(("install", "--directory", "--mode=0711", str(folder)), proofs=free),
+        Command(("install", "--directory", "--mode=0711", str(folder)), preconditions=free),
         leftovers.plan_mark(name, Leftover(disks=tuple(disks))),
         *(step for x in states for step in x.volume.plan_allocate(x.disk.size_bytes)),
     ]

@@ -236,7 +236,7 @@ class _Move:
         old = leftovers.Leftover(disks=tuple(each.disk for each in self.copied))
         yield leftovers.plan_mark(name, old)
         claim = self._plan_remote(partial(self._hand_over, stack), "claim")
-        yield replace(claim, proofs=plan.require_stopped(self.container.seen))
+        yield replace(claim, preconditions=plan.require_stopped(self.container.seen))
 
     def plan_finish(self) -> Iterator[Command]:
         """Plan the steps after the owner has changed."""

@@ -39,7 +39,7 @@ def clear_move(note: Note) -> None:
     if not controller.is_idle(controller.find_designated()):
         raise TransientError("Pacemaker is still moving guests")
     argv = ["cibadmin", "--delete", f"--xpath={guard.QUORATE_CIB}/configuration/constraints/{path}"]
-    guard.write_cib_with_quorum_check(lambda: run(argv, timeout=SECONDS))
+    guard.run_with_quorum_check(lambda: run(argv, timeout=SECONDS))
 
 
 def noting_departure(move: MigrationPlan, what: MigratingGuest, node: str) -> MigrationPlan:
@@ -121,9 +121,11 @@ def _is_defined(note: Note, uri: str) -> bool:
 
 def _undefine(note: Note, uri: str) -> None:
     log.info("undefining %s in %s after an interrupted migration", note.key, uri)
-    stopped = require_output("virsh", "--connect", uri, "domstate", note.identity, says="shut off")
+    stopped = require_output(
+        "virsh", "--connect", uri, "domstate", note.identity, contains="shut off"
+    )
     undefine = destructive_command(
         *("virsh", "--connect", uri, "undefine", note.identity, *hypervisor.KEEP_FIRMWARE),
-        proofs=[stopped],
+        preconditions=[stopped],
     )
     run_plan([undefine])

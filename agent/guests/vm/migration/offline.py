@@ -65,7 +65,9 @@ def require_not_started(name: str) -> Precondition:
     query = ("stat", "--format=log of %s bytes", log)
     if not log.exists():
         return require_absent(*query, otherwise=otherwise)
-    return require_output(*query, says=f"log of {log.stat().st_size} bytes", otherwise=otherwise)
+    return require_output(
+        *query, contains=f"log of {log.stat().st_size} bytes", otherwise=otherwise
+    )
 
 
 def plan_replication(name: str, node: str) -> Command:

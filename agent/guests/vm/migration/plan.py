@@ -266,7 +266,9 @@ def plan_migration(
     _check_target(moving, node, target)
     local, domain = _local(moving), choose_vm_identifier(name, moving.uuid)
     how = (*_migrate_arguments(moving, node, target.channel), "--persistent")
-    migrate = Command(("virsh", "migrate", *how, domain, member_uri(node)), proofs=moving.unchanged)
+    migrate = Command(
+        ("virsh", "migrate", *how, domain, member_uri(node)), preconditions=moving.unchanged
+    )
     # libvirt copies the disks, and continues when virsh is interrupted.
     abort = partial(run, ("virsh", "domjobabort", domain), check=False)
     firmware = plan_call(partial(send_firmware, name, node), "guest", "send-firmware", name, node)
@@ -407,7 +409,7 @@ def _delete_local_disks(
     volumes = [moving.volumes[disk.target] for disk in local]
     return tuple(
         destructive_command(
-            "virsh", "vol-delete", "--pool", v.pool, v.name, proofs=moving.unchanged
+            "virsh", "vol-delete", "--pool", v.pool, v.name, preconditions=moving.unchanged
         )
         for v in volumes
     )

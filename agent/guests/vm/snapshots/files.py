@@ -39,7 +39,7 @@ def get_work_directory(vm: Vm) -> Path:
 
 def plan_delete_work_directory(vm: Vm) -> Command:
     """Delete the work directory. Only the holder of the VM's lock uses it."""
-    return destructive_command(*delete_tree_argv(get_work_directory(vm)), proofs=())
+    return destructive_command(*delete_tree_argv(get_work_directory(vm)), preconditions=())
 
 
 @contextmanager

@@ -174,8 +174,10 @@ def _plan_revert(
     yield from plan_definition_change(stopped, begin)
     # From here on, libvirt's hook refuses a start. Pacemaker starts no disabled resource.
     query, otherwise = make_vm_argv("domstate", vm.name), f"the VM {vm.name} has started"
-    off = () if vm.resource else (require_output(*query, says="shut off", otherwise=otherwise),)
-    yield from (replace(step, final=True, proofs=(*off, *step.proofs)) for step in revert)
+    off = () if vm.resource else (require_output(*query, contains="shut off", otherwise=otherwise),)
+    yield from (
+        replace(step, final=True, preconditions=(*off, *step.preconditions)) for step in revert
+    )
     if state:
         paths = (str(path) for name, path in firmware.state_files(new).items() if name in state)
         about = f"write {', '.join(paths)}"

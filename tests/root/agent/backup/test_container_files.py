@@ -50,7 +50,7 @@ def root(disks, monkeypatch):
     monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
     monkeypatch.setattr(query, "check_bridge", lambda _: None)
     record = ContainerMetadata(storage=Directory(path=disks), disk_bytes=1 << 30, template="debian")
-    volume = query.read_volume_backend(record.storage)["mail"]
+    volume = query.read_container_volumes(record.storage)["mail"]
     run(["btrfs", "subvolume", "create", volume.path])
     (LXC_DIR / "mail").mkdir()
     (LXC_DIR / "mail/slipway.json").write_text(record.model_dump_json())
@@ -204,7 +204,7 @@ def test_symlinks_do_not_redirect_the_host_name_to_another_container(
         template = root.with_name("linked.tar")
         run(["tar", "--create", "--owner=0", "--group=0", "-f", template, "-C", root, "."])
         record = query.read_container("mail").record
-        volumes = query.read_volume_backend(record.storage)
+        volumes = query.read_container_volumes(record.storage)
         run_plan(plan_create(replace(CONTAINER, name="post"), record, volumes, template))
     assert describe_tree(other) == before
     # The file is where the new container will look for it.

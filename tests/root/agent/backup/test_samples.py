@@ -39,7 +39,7 @@ def test_a_backup_has_every_disk_and_names_what_it_lacks(name, monkeypatch, caps
     monkeypatch.setattr(hypervisor, "read_definition", lambda *_, **__: vm.xml)
     monkeypatch.setattr(hypervisor, "list_vms", tuple)
     commands = vms.plan_backup(name, Path("/backups"), TIME)
-    assert [Path(each.argv[-1]).name for each in commands[-1].proofs] == [
+    assert [Path(each.argv[-1]).name for each in commands[-1].preconditions] == [
         f"{disk}.copy.data" for disk in disks
     ]
     (copy,) = (each for each in commands if each.argv[0] == "virtnbdbackup")

@@ -227,10 +227,12 @@ def test_every_zfs_command_and_its_proof_run_on_the_server():
     delete = volume.plan_delete(seen)
     others = (volume.plan_allocate(MIB), volume.plan_grow(seen, 2 * MIB))
     for step in (*delete, *others[0], *others[1], *volume.plan_rollback(seen, "one")):
-        proofs = (*step.proofs, *filter(None, [step.mine]))
-        for argv in filter(None, (step.argv, step.undo, *(proof.argv for proof in proofs))):
+        preconditions = (*step.preconditions, *filter(None, [step.mine]))
+        for argv in filter(
+            None, (step.argv, step.undo, *(precondition.argv for precondition in preconditions))
+        ):
             assert (argv[0], argv[3]) == ("ssh", TANK.server)
-    assert "unexport" in delete[0].argv[-1] and delete[0].proofs[0].says == "42"
+    assert "unexport" in delete[0].argv[-1] and delete[0].preconditions[0].contains == "42"
     assert shlex.split(delete[-1].argv[-1]) == ["zfs", "destroy", "-r", "tank/my vms/web-vda"]
 
 

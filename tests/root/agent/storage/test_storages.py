@@ -32,7 +32,7 @@ from agent.storage.model import (
     format_location,
     secret_id,
 )
-from agent.storage.mounts import is_unmounted_share, read_mount_sources
+from agent.storage.mounts import is_unmounted_storage, read_mount_sources
 from agent.storage.plan import PoolState, secret_xml
 from tests.unit.agent.domain_xml import machine
 from tests.unit.agent.own_node import ACTIVE, install, own_folders
@@ -175,11 +175,11 @@ def test_a_share_that_is_only_a_folder_is_mounted_below_its_pool() -> None:
 def test_only_what_the_node_mounts_is_taken_for_its_folder(tmp_path: Path) -> None:
     table = tmp_path / "mounts"
     table.write_text("proc /proc proc rw 0 0\n")
-    assert is_unmounted_share("share", STORAGES["share"], table)
-    assert is_unmounted_share("thin", STORAGES["thin"], table)
-    assert not is_unmounted_share("nas", STORAGES["nas"], table)
+    assert is_unmounted_storage("share", STORAGES["share"], table)
+    assert is_unmounted_storage("thin", STORAGES["thin"], table)
+    assert not is_unmounted_storage("nas", STORAGES["nas"], table)
     table.write_text("//nas/guests /var/lib/slipway/storages/share cifs rw 0 0\n")
-    assert not is_unmounted_share("share", STORAGES["share"], table)
+    assert not is_unmounted_storage("share", STORAGES["share"], table)
 
 
 def test_the_password_of_a_share_is_in_no_argument() -> None:

@@ -66,8 +66,8 @@ def test_a_backup_is_on_disk_before_it_is_complete() -> None:
 
 def test_a_machine_that_has_started_meanwhile_has_no_backup_from_its_files() -> None:
     *_, end = plan.plan_offline_vm_backup(Path("/b"), "web", TIME, "<domain/>", {})
-    (proof,) = end.proofs
-    assert (proof.argv, proof.otherwise) == (
+    (precondition,) = end.preconditions
+    assert (precondition.argv, precondition.otherwise) == (
         ("virsh", "domid", "web"),
         "web has started during the backup",
     )

@@ -73,7 +73,7 @@ def test_what_replaces_something_stays_once_that_is_given_up(tmp_path):
     old, new = tmp_path / "old", tmp_path / "new"
     old.touch()
     give_up = replace(
-        destructive_command("sh", "-c", 'rm "$1"; false', "sh", old, proofs=()), final=True
+        destructive_command("sh", "-c", 'rm "$1"; false', "sh", old, preconditions=()), final=True
     )
     with pytest.raises(CommandFailed):
         run_plan([plan_create_directory(new), give_up])
@@ -114,7 +114,7 @@ def marked(path):
     return plan_create_with_undo(
         *("sh", "-c", f'[ -e "$1" ] || echo {THIS_RUN} >"$1"; false', "sh", path),
         undo=delete_tree_argv(path),
-        mine=require_output("cat", path, says=THIS_RUN),
+        mine=require_output("cat", path, contains=THIS_RUN),
     )
 
 
@@ -135,7 +135,7 @@ def test_only_what_was_planned_is_destroyed(tmp_path):
     disk = tmp_path / "disk"
     disk.write_text("serial  one\n")
     removal = destructive_command(
-        "rm", disk, proofs=[require_output("cat", disk, says="serial one")]
+        "rm", disk, preconditions=[require_output("cat", disk, contains="serial one")]
     )
     disk.write_text("serial two")
     with pytest.raises(PreconditionError, match="found: serial two"):
@@ -148,25 +148,25 @@ def test_only_what_was_planned_is_destroyed(tmp_path):
 
 def test_what_a_run_has_made_it_may_destroy(tmp_path):
     moment = tmp_path / "moment"
-    mine = require_output("cat", moment, says=THIS_RUN)
+    mine = require_output("cat", moment, contains=THIS_RUN)
     make_one = command("sh", "-c", f'echo {THIS_RUN} >"$1"', "sh", moment)
-    run_plan([make_one, destructive_command("rm", moment, proofs=[mine])])
+    run_plan([make_one, destructive_command("rm", moment, preconditions=[mine])])
     assert not moment.exists()
 
 
 def test_nothing_is_destroyed_when_it_cannot_be_asked_for(tmp_path):
     kept = tmp_path / "kept"
     kept.touch()
-    question = require_output("cat", tmp_path / "gone", says="")
+    question = require_output("cat", tmp_path / "gone", contains="")
     with pytest.raises(PreconditionError, match="the query failed"):
-        run_plan([destructive_command("rm", kept, proofs=[question])])
+        run_plan([destructive_command("rm", kept, preconditions=[question])])
     assert kept.exists()
 
 
 def test_absence_is_proven_right_before(tmp_path):
     new = tmp_path / "new"
     nobody = require_absent("cat", new, otherwise="there is a guest of this name")
-    writing = destructive_command("cp", "/dev/null", new, proofs=[nobody])
+    writing = destructive_command("cp", "/dev/null", new, preconditions=[nobody])
     with pytest.raises(PreconditionError, match="there is a guest"):
         run_plan([command("cp", "/etc/hostname", new), writing])
     assert new.read_text()
@@ -175,9 +175,15 @@ def test_absence_is_proven_right_before(tmp_path):
 def test_explained_proofs_are_shell_that_works(tmp_path):
     disk = tmp_path / "disk"
     disk.write_text("serial\n one")
-    right = destructive_command("rm", disk, proofs=[require_output("cat", disk, says="serial one")])
-    wrong = destructive_command("rm", disk, proofs=[require_output("cat", disk, says="another")])
-    missing = destructive_command("rm", disk, proofs=[require_absent("cat", disk, otherwise="")])
+    right = destructive_command(
+        "rm", disk, preconditions=[require_output("cat", disk, contains="serial one")]
+    )
+    wrong = destructive_command(
+        "rm", disk, preconditions=[require_output("cat", disk, contains="another")]
+    )
+    missing = destructive_command(
+        "rm", disk, preconditions=[require_absent("cat", disk, otherwise="")]
+    )
     for each, left in ((wrong, True), (missing, True), (right, False)):
         run_plan([command("sh", "-c", f"{format_plan([each])} || true")])
         assert disk.exists() is left

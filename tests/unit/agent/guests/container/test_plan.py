@@ -158,10 +158,13 @@ def test_what_runs_is_not_taken_away(storage: GuestStorage) -> None:
 def test_what_is_removed_is_asked_in_the_same_moment(storage: GuestStorage) -> None:
     """Somebody may have started the container, or given its name to another disk."""
     disk, folder = plan.plan_delete(seen(storage, disk="its-own-name"), ContainerVolumes(storage))
-    assert [proof.says for proof in disk.proofs] == ["STOPPED", "its-own-name"]
-    assert [proof.says for proof in folder.proofs] == ["STOPPED"]
+    assert [precondition.contains for precondition in disk.preconditions] == [
+        "STOPPED",
+        "its-own-name",
+    ]
+    assert [precondition.contains for precondition in folder.preconditions] == ["STOPPED"]
     first = plan.plan_rollback(seen(storage), "new", ContainerVolumes(storage))[0]
-    assert first.proofs[0].says == "STOPPED"
+    assert first.preconditions[0].contains == "STOPPED"
 
 
 @pytest.mark.parametrize("storage", (LVM, BTRFS), ids=lambda storage: storage.kind)
