@@ -425,7 +425,7 @@ def _cluster(cib: ElementTree.Element, restorer: _GuestRestorer) -> Iterator[str
     for group in parse_ha_groups(cib).values():
         nodes = [f"{node}={priority}" for node, priority in group.nodes.items()]
         restricted = ["--restricted"] if group.restricted else []
-        yield shlex.join(["slipway", "ha", "group", "add", group.name, *nodes, *restricted])
+        yield shlex.join(["slipway", "ha", "group", "create", group.name, *nodes, *restricted])
     for node in sorted({claim.node for claim in owners.values()}):
         yield f"# on {node}"
         for key in sorted(key for key, claim in owners.items() if claim.node == node):
@@ -433,7 +433,7 @@ def _cluster(cib: ElementTree.Element, restorer: _GuestRestorer) -> Iterator[str
             yield restorer.format_command(key)
             if job := copied.get(key):
                 every = ["--every", f"{max(job.every // 60, 1)}m"]
-                yield shlex.join(["slipway", "replicate", "add", name, *job.targets(node), *every])
+                yield shlex.join(["slipway", "replicate", "create", name, *job.targets(node), *every])
                 yield shlex.join(["slipway", "replicate", "run", name])
             if one := managed.get(key):
                 options = ["--group", one.group] if one.group else []
