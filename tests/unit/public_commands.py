@@ -68,7 +68,7 @@ def list_examples():
             found[line.strip()] = is_whole or found.get(line.strip(), False)
     for parser, is_listed in walk(PROGRAMS["agent"]):
         for line in test_docs.COMMAND.findall((parser.epilog or "").replace("\n", ";")) * is_listed:
-            found[line.partition("<")[0].strip()] = True
+            found[line.partition("<")[0].strip()] = "--help" not in line
     return dict(sorted(found.items()))
 
 
