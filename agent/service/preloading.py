@@ -28,7 +28,7 @@ EVERYDAY_MODELS = tuple(
         "cluster",
         "runtime",
         "core",
-        "definitions.guest_model",
+        "guest_model",
     )
 )
 
