@@ -105,8 +105,3 @@ def role_for_guest(caller: Caller, key: str) -> Role:
 def pool_of(key: str) -> str:
     """Return a guest's pool, or ""."""
     return read_rights().pool_of(key)
-
-
-def highest_role(caller: Caller) -> Role:
-    """Return the highest role that the caller has on the cluster, on a pool or on a guest."""
-    return caller.highest_role

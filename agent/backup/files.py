@@ -95,7 +95,10 @@ def read_firmware_state(folder: Path, vm: Vm) -> Mapping[str, bytes]:
 
 
 def read_image_size(path: Path) -> int:
-    """Return the size of the disk in a qcow2 image. Raises UnsafeBackup if it needs other files."""
+    """Return the size of the disk in a qcow2 image.
+
+    Raises UnsafeBackupError if it needs other files.
+    """
     with path.open("rb") as image:
         header = image.read(DATA_FILE_BYTE + 1)
     _check_header(header, path)
@@ -113,7 +116,7 @@ def read_disk_size_from_stream(path: Path, target: str) -> int | None:
     """Return the size of the disk in a stream; None if virtnbdrestore will reject the file.
 
     virtnbdrestore takes the name and format of the file that it creates from the stream's header.
-    Raises UnsafeBackup unless they are the expected ones.
+    Raises UnsafeBackupError unless they are the expected ones.
     """
     with path.open("rb") as stream:
         try:

@@ -15,7 +15,7 @@ from agent.node.storage import MOUNTS, Directory, LvmThin
 from agent.node.systemd import Systemd
 from agent.storage import activation, plan, reachability, registry, states
 from agent.storage.images import VmImageDirectoryMount
-from agent.storage.model import Drbd, Nfs, SharedGroup, SharedLvm, Storage, format_location
+from agent.storage.model import Drbd, Nfs, SharedGroup, SharedLvm, Storage
 from agent.storage.mounts import check_mounted, is_mounted, is_unmounted_storage
 from agent.storage.users import load_users, start_waiting_containers
 
@@ -34,7 +34,7 @@ def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Pl
     """
     server = reachability.find_reachable_server(storage)
     if server is None:
-        reason = f"no server of {format_location(storage)} answers"
+        reason = f"no server of {storage} answers"
         if isinstance(storage, Drbd):
             reason = "this node is not known to have the mirror's current data yet"
         raise StorageUnreachableError(reason, where=f"storage {name}")

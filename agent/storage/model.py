@@ -520,11 +520,6 @@ def needs_secret(storage: StorageKind) -> bool:
     return storage.SECRET is not None and getattr(storage, "username", None) is not None
 
 
-def format_location(storage: StorageKind) -> str:
-    """Return the storage's location for display, such as "192.0.2.9:/export/guests"."""
-    return str(storage)
-
-
 def secret_id(name: str) -> str:
     """The UUID of a storage's secret in libvirt, the same on every node."""
     return libvirt_uuid("secret", name)

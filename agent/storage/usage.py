@@ -13,7 +13,7 @@ from agent.node import hypervisor
 from agent.node.hypervisor import Pool
 from agent.storage import luns, registry, states
 from agent.storage.drbd.state import is_usable
-from agent.storage.model import Drbd, SharedGroup, Storage, ZfsIscsi, format_location
+from agent.storage.model import Drbd, SharedGroup, Storage, ZfsIscsi
 from agent.storage.mounts import is_unmounted_storage
 from agent.storage.reachability import is_dead_share
 from agent.storage.thin import read_mounted_pool_usage
@@ -49,7 +49,7 @@ def storage_usage() -> tuple[StorageUsage, ...]:
     for name in sorted({*declared, *pools}):
         storage, pool = declared.get(name), pools.get(name)
         kind = storage.kind if storage else pool.kind if pool else ""
-        place = format_location(storage) if storage else pool.path if pool else ""
+        place = str(storage) if storage else pool.path if pool else ""
         in_use = pool is not None and pool.active and not is_unmounted_storage(name, storage)
         in_use = in_use and not is_dead_share(name)
         thin = in_thin_pools.get(Path(pool.path)) if pool and in_use and pool.path else None

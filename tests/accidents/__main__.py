@@ -31,7 +31,7 @@ def main(seed: str, seconds: str, pool: str | None = None) -> None:
         node.parts.append(disks)
         with TemporaryDirectory(dir="/srv") as folder:
             node.parts.append(volumes := Volumes(node, Path(folder)))
-            said = node.work(float(seconds))
+            output = node.work(float(seconds))
             volumes.end()
         disks.end()
         for guests in both:
@@ -39,7 +39,7 @@ def main(seed: str, seconds: str, pool: str | None = None) -> None:
                 guests.end(name)
         for name in machines.storages:
             node.surely("storage", "delete", name)
-    print(said)
+    print(output)
 
 
 if __name__ == "__main__":

@@ -32,8 +32,8 @@ class Contents:
 
 
 def read(path: str) -> int:
-    said = run(["qemu-io", "-r", "-f", "qcow2", "-c", "read -v 0 1", path]).stdout
-    return int(said.split()[1], 16)
+    output = run(["qemu-io", "-r", "-f", "qcow2", "-c", "read -v 0 1", path]).stdout
+    return int(output.split()[1], 16)
 
 
 class Volumes:

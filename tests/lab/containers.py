@@ -50,7 +50,10 @@ class Containers:
         return found
 
     def wait_for_address(self, name: str) -> str:
-        """The IPv4 address that the container gets, as `list` shows it. Raises LabTimeout."""
+        """The IPv4 address that the container gets, as `list` shows it.
+
+        Raises EmulationTimeoutError.
+        """
         asked = ("lxc-info", "--name", name, "--ips", "--no-humanize")
 
         def attempt() -> str | None:

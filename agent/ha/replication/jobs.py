@@ -182,16 +182,9 @@ def _container_disks(key: str, claim: OwnershipClaim, text: str) -> GuestDisks:
     return GuestDisks(key, claim, others=(f"the container's files ({storage.kind})",))
 
 
-def save_job(
-    name: str,
-    nodes: Sequence[str],
-    every: int,
-    *,
-    dry_run: bool = False,
-    shared: RecordStore = Cib(),
-) -> Plan:
+def save_job(name: str, nodes: Sequence[str], every: int, *, dry_run: bool = False) -> Plan:
     """Add or change a job. Raises SlipwayError."""
-    own = local_node_name()
+    own, shared = local_node_name(), Cib()
     here, what = read_replication_cluster_state(own), read_guest_disks(name)
     made = plan.plan_job(what, nodes, every, here)
     before = here.jobs.get(what.key)
@@ -208,9 +201,9 @@ def save_job(
     return Plan()
 
 
-def delete_job(name: str, *, dry_run: bool = False, shared: RecordStore = Cib()) -> Plan:
+def delete_job(name: str, *, dry_run: bool = False) -> Plan:
     """Remove a job. Its replicas are not deleted. Raises SlipwayError."""
-    own = local_node_name()
+    own, shared = local_node_name(), Cib()
     key, claim = ha.find_guest_claim(name)
     here = read_replication_cluster_state(own)
     job = plan.require_removable_job(key, here)

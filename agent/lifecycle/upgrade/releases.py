@@ -273,11 +273,6 @@ def _list_lost_packages(simulated: str) -> list[str]:
     return [name for name in gone if name not in automatic]
 
 
-def would_remove(name: str, source: str, *, zfs: bool) -> list[str]:
-    """Return the packages that installing a release would remove. Raises SlipwayError."""
-    return list(simulate(name, source, zfs=zfs).removed)
-
-
 def refuse_unsupported(release: UpgradeDryRunResult, own: str) -> None:
     """Raise SlipwayError for a release that this node cannot install, whatever is accepted."""
     debian = platform.freedesktop_os_release().get("VERSION_CODENAME", "")

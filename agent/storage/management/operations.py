@@ -44,7 +44,7 @@ from agent.storage.management.plan import (
 )
 from agent.storage.management.section import SECTION
 from agent.storage.management.settings import SettingsList, read_settings
-from agent.storage.model import SharedLvm, Storage, Wwid, format_location, needs_secret
+from agent.storage.model import SharedLvm, Storage, Wwid, needs_secret
 from agent.storage.mounts import is_mounted, is_unmounted_storage
 from agent.storage.states import read_storage_states
 
@@ -133,7 +133,7 @@ def list_storage_states(_request: Request) -> tuple[StorageState, ...]:
     for name in sorted({*registered, *pools}):
         storage = registered.get(name)
         used = pools.get(name, False) and not is_unmounted_storage(name, storage)
-        kind, where = (storage.kind, format_location(storage)) if storage else ("", "")
+        kind, where = (storage.kind(storage)) if storage else ("", "")
         rows.append(StorageState(name, kind, used, where))
     return tuple(rows)
 

@@ -29,7 +29,6 @@ from agent.storage.model import (
     Smb,
     Storage,
     ThinPool,
-    format_location,
     secret_id,
 )
 from agent.storage.mounts import is_unmounted_storage, read_mount_sources
@@ -272,7 +271,7 @@ def test_any_server_of_several_is_enough(monkeypatch: pytest.MonkeyPatch) -> Non
     ],
 )
 def test_where_a_storage_is(name: str, place: str, servers: list[tuple[str, int]]) -> None:
-    assert format_location(STORAGES[name]) == place
+    assert str(STORAGES[name]) == place
     assert list(reachability.list_servers(STORAGES[name])) == servers
 
 

@@ -164,12 +164,12 @@ def test_what_is_held_is_fetched_and_what_would_go_is_named(node: Path, keys: Si
     run(["dpkg", "--install", build_metapackage(about, (f"{releases.NODE} (= 1.0)",), TOP, node)])
     run(["apt-mark", "hold", releases.NODE])
     newer, before = f"file:{publish(node, keys, '1.1')}", releases.SOURCES.read_text()
-    assert releases.would_remove("1.1", newer, zfs=False) == ["from-elsewhere"]
+    assert list(releases.simulate("1.1", newer, zfs=False).removed) == ["from-elsewhere"]
     assert releases.SOURCES.read_text() == before
     releases.download_release("1.1", newer, zfs=False)
     # As libc6-dev came for DKMS, on nodes of 0.1.0.
     run(["apt-mark", "auto", "from-elsewhere"])
-    assert releases.would_remove("1.1", newer, zfs=False) == []
+    assert list(releases.simulate("1.1", newer, zfs=False).removed) == []
 
 
 def upgrade(release: Path) -> None:
