@@ -6,14 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
-from agent.core.text_encoding import normalize_script
-from installer.answers.hooks import FirstBoot
-from installer.answers.prepared_iso import (
-    FIRST_BOOT_PATH,
-    MAXIMUM_PROGRAM_BYTES,
-    check_first_boot_program,
-)
-from installer.core.http_client import (
+from agent.core.http_client import (
     HttpError,
     HttpResponse,
     RetryPolicy,
@@ -22,7 +15,14 @@ from installer.core.http_client import (
     retry_request,
     send_request,
 )
-from installer.core.http_endpoint import HttpEndpoint
+from agent.core.http_endpoint import HttpEndpoint
+from agent.core.text_encoding import normalize_script
+from installer.answers.hooks import FirstBoot
+from installer.answers.prepared_iso import (
+    FIRST_BOOT_PATH,
+    MAXIMUM_PROGRAM_BYTES,
+    check_first_boot_program,
+)
 
 
 def fetch_first_boot_program(

@@ -18,7 +18,7 @@ import sushy
 from sushy import auth, connector, exceptions
 
 from agent.bmc.model import Bmc, BmcError, LoginRejectedError
-from agent.core.tls_pinning import PinnedAdapter
+from agent.core.http_session import create_session
 
 # The timeouts for a connection and for a response. A slow BMC needs half a minute to log in.
 TIMEOUTS = (5.0, 30.0)
@@ -30,18 +30,16 @@ MAX_REASON_CHARACTERS = 300
 logging.getLogger("sushy").setLevel(logging.CRITICAL)
 
 
-class _Adapter(PinnedAdapter):
-    def send(self, request: Any, *_: Any, **options: Any) -> Any:
-        return super().send(request, **options | {"timeout": TIMEOUTS})
-
-
 class _Connector(connector.Connector):  # type: ignore[misc]
     def __init__(self, url: str, fingerprint: str) -> None:
-        super().__init__(url, verify=not fingerprint)
-        # A redirect must not take the password to plain HTTP, nor a proxy anywhere else.
+        super().__init__(url)
+        self._session = create_session(TIMEOUTS, fingerprint=fingerprint)
+        # Some BMCs fail on persistent connections.
+        self._session.headers["Connection"] = "close"
+        # A redirect must not take the password to plain HTTP or to another host.
+        adapter = self._session.get_adapter(url)
         self._session.adapters.clear()
-        self._session.mount(f"{url}/", _Adapter(fingerprint))
-        self._session.trust_env = False
+        self._session.mount(f"{url}/", adapter)
 
     def patch(self, path: str, *, data: Any, headers: Any = None, etag: str | None = None) -> Any:
         # sushy retries without a refused ETag, but not one that it has put into the headers.

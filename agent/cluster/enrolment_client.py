@@ -14,22 +14,22 @@ import socket
 import ssl
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
-import requests
 from cryptography import x509
 from pydantic import ValidationError
-from requests.adapters import HTTPAdapter
 
 from agent.cluster.enrolment_protocol import MAXIMUM_BYTES, EnrolmentMessage, EnrolmentResponse
 from agent.cluster.trust import authority
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import OperatorRequiredError, SlipwayError, TransientError
+from agent.core.http_session import create_session
+from agent.core.tls_client import create_client_context
 
 CONNECT_SECONDS = 5.0
 # Adding a node takes up to two minutes, and other nodes may be ahead in the queue.
 ANSWER_SECONDS = 420.0
-# TCP keepalive: idle seconds before the first probe, seconds between probes, and their number.
+# TCP keepalive detects a dead member within half a minute, even while a response is pending: idle
+# seconds before the first probe, seconds between probes, and their number.
 KEEP_ALIVE = (
     (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
     (socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 10),
@@ -52,14 +52,6 @@ GUESTS_HINT = (
 
 class _UnusableMemberError(Exception):
     """This member cannot be used. The message gives the reason."""
-
-
-class _KeepAliveAdapter(HTTPAdapter):
-    """Detects a dead member within half a minute, even while a response is pending."""
-
-    def init_poolmanager(self, *args: Any, **options: Any) -> None:
-        alive = options | {"socket_options": KEEP_ALIVE}
-        super().init_poolmanager(*args, **alive)  # type: ignore[no-untyped-call]
 
 
 class ClusterWithoutQuorumError(TransientError):
@@ -145,18 +137,20 @@ class EnrolmentClient:
     def _ask_one(
         self, address: str, path: str, message: EnrolmentMessage, identified: bool
     ) -> EnrolmentResponse:
-        self._check_authority(address)
+        ca = self._check_authority(address)
         own = (str(self.folder.certificate), str(self.folder.key)) if identified else None
         try:
-            with requests.Session() as session:
-                session.mount("https://", _KeepAliveAdapter())
+            with create_session(
+                (CONNECT_SECONDS, ANSWER_SECONDS),
+                ca=ca,
+                use_environment=True,
+                socket_options=KEEP_ALIVE,
+            ) as session:
                 response = session.post(
                     f"https://{address}{path}",
                     data=message.model_dump_json(),
                     headers={"Content-Type": "application/json", "Connection": "close"},
-                    verify=str(self.folder.authority),
                     cert=own,
-                    timeout=(CONNECT_SECONDS, ANSWER_SECONDS),
                 )
         except OSError as error:
             raise _UnusableMemberError(_tls_reason(error, self.now())) from error
@@ -188,15 +182,17 @@ class EnrolmentClient:
             )
         return found, date
 
-    def _check_authority(self, address: str) -> None:
-        """Store a member's CA certificate if it matches the token and the clocks agree."""
+    def _check_authority(self, address: str) -> str:
+        """Store and return a member's CA if it matches the token and the clocks agree."""
         found, date = self._fetch_own_authority(address)
         if date and abs(date - self.now()) > CLOCK_DIFFERENCE:
             raise _UnusableMemberError(
                 f"the clock of this node is {format_clock_offset(self.now() - date)}"
             )
-        if self.folder.read(self.folder.authority) != authority.to_pem(found):
-            self.folder.write(self.folder.authority, authority.to_pem(found), secret=False)
+        pem = authority.to_pem(found)
+        if self.folder.read(self.folder.authority) != pem:
+            self.folder.write(self.folder.authority, pem, secret=False)
+        return pem
 
 
 def fetch_authority(address: str, issuer: str = "") -> tuple[str, datetime.datetime | None]:
@@ -205,13 +201,8 @@ def fetch_authority(address: str, issuer: str = "") -> tuple[str, datetime.datet
     `issuer` is the CA (PEM) that must have signed the member's certificate; without it, nothing is
     verified. Raises _UnusableMemberError.
     """
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    if issuer:
-        context.load_verify_locations(cadata=issuer)
-        context.verify_flags |= NO_CHECK_TIME
-    else:
-        context.verify_mode = ssl.CERT_NONE
+    context = create_client_context(ca=issuer, any_name=True, unverified=not issuer)
+    context.verify_flags |= NO_CHECK_TIME
     host, _, port = address.rpartition(":")
     connection = http.client.HTTPSConnection(
         host.strip("[]"), int(port), context=context, timeout=CONNECT_SECONDS

@@ -65,6 +65,7 @@ class Backoff:
         first: The first delay. Each further delay doubles.
         longest: The maximum delay.
         total: No attempt begins later than this.
+        failures: The number of consecutive attempts that may fail.
     """
 
     first: float
@@ -72,26 +73,37 @@ class Backoff:
     total: float = inf
     monotonic: Callable[[], float] = time.monotonic
     sleep: Callable[[float], None] = time.sleep
+    failures: float = inf
 
 
 def retry_with_backoff(
-    attempt: Callable[[], T], passing: type[E], retrying: Callable[[E, float], None], tries: Backoff
+    attempt: Callable[[], T],
+    passing: type[E],
+    retrying: Callable[[E, float], None],
+    tries: Backoff,
+    measure: Callable[[], int] = lambda: 0,
 ) -> T:
-    """Call `attempt` until it succeeds. After the total time, raise its last error.
+    """Call `attempt` until it succeeds. At a limit of `tries`, raise its last error.
 
     Args:
         passing: The transient error class. Any other error is raised immediately.
         retrying: Receives each transient error and the delay before the next attempt.
+        measure: Returns the progress. An attempt that sets a record is continued at once, and
+            resets the delay and the count of failures.
     """
     end = tries.monotonic() + tries.total
-    pause = tries.first
+    pause, failures, record = tries.first, 0, measure()
     while True:
         try:
             return attempt()
         except passing as error:
+            if measure() > record and tries.monotonic() < end:
+                pause, failures, record = tries.first, 0, measure()
+                continue
+            failures += 1
             # Jitter prevents a rack of servers from retrying in lockstep.
             wait = pause * JITTER.uniform(0.5, 1)
-            if tries.monotonic() + wait >= end:
+            if failures >= tries.failures or tries.monotonic() + wait >= end:
                 raise
             retrying(error, wait)
         tries.sleep(wait)

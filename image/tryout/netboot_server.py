@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import base64
 import json
-import ssl
 import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from urllib.request import Request, urlopen
 
+from agent.core.http_session import create_session
 from image.tryout.errors import EmulationError
 from image.tryout.install import INSTALLER_FAILED
 from image.tryout.segment import HOST_ADDRESS
@@ -74,13 +72,9 @@ def read_machine_install_states() -> list[str] | None:
 
 def _get(path: str) -> bytes | None:
     # The certificate is self-signed, and no other host can answer on the private segment.
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    credentials = base64.b64encode(f"admin:{PASSWORD}".encode()).decode()
-    request = Request(f"{SERVER_URL}{path}", headers={"Authorization": f"Basic {credentials}"})
     try:
-        with urlopen(request, timeout=REQUEST_SECONDS, context=context) as response:
-            return bytes(response.read())
+        with create_session(REQUEST_SECONDS, unverified=True) as session:
+            response = session.get(f"{SERVER_URL}{path}", auth=("admin", PASSWORD))
+            return response.content if response.ok else None
     except OSError:
         return None

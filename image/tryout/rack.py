@@ -13,11 +13,11 @@ from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from urllib.request import ProxyHandler, build_opener
 
 import tomlkit
 
 from agent.bmc.model import BootDevice
+from agent.core.http_session import create_session
 from agent.core.process import run
 from image.serve.certificate import load_self_signed
 from image.serve.paths import OUT
@@ -41,6 +41,7 @@ from image.tryout.spec import FirmwareName, TapNetwork
 from image.tryout.ssh import SshLogin, ensure_key_pair
 
 # QEMU's IDs of the devices that Redfish can boot from.
+DOWNLOAD_SECONDS = 600
 DEVICES = {"Pxe": "net0-device", "Cd": "virtual-cd"}
 # Emulated servers that share two cores can be silent for long.
 BOOT_TIMEOUT = 3600
@@ -67,8 +68,10 @@ class QemuBmc(EmulatedBmc):
         self.machine.qmp.execute("eject", id=DEVICES["Cd"], force=True)
         if url:
             copy = self.machine.paths.home / "virtual-cd.iso"
-            with build_opener(ProxyHandler({})).open(url) as source, copy.open("wb") as target:
-                shutil.copyfileobj(source, target)
+            with create_session(DOWNLOAD_SECONDS) as session, copy.open("wb") as target:
+                response = session.get(url, stream=True)
+                response.raise_for_status()
+                shutil.copyfileobj(response.raw, target)
             medium = {"filename": str(copy), "format": "raw"}
             self.machine.qmp.execute("blockdev-change-medium", id=DEVICES["Cd"], **medium)
 

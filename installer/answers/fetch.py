@@ -7,10 +7,7 @@ from collections.abc import Callable, Mapping
 from http import HTTPStatus
 
 from agent.core.errors import SlipwayError
-from agent.core.key_positions import DocumentFormat
-from installer.answers.locations import AnswerServer, AnswerSourceError
-from installer.answers.parse import MAX_ANSWER_BYTES
-from installer.core.http_client import (
+from agent.core.http_client import (
     HttpError,
     HttpResponse,
     RetryPolicy,
@@ -19,6 +16,9 @@ from installer.core.http_client import (
     retry_request,
     send_request,
 )
+from agent.core.key_positions import DocumentFormat
+from installer.answers.locations import AnswerServer, AnswerSourceError
+from installer.answers.parse import MAX_ANSWER_BYTES
 
 REQUEST_HEADERS = {"Accept": "application/json, application/toml;q=0.5"}
 SUCCESS_STATUSES = (200, 201)

@@ -13,7 +13,7 @@ from urllib.parse import unquote, urlsplit
 from pydantic import BaseModel, ConfigDict, SecretStr
 
 from agent.core.errors import SlipwayError
-from installer.core.http_endpoint import HttpEndpoint
+from agent.core.http_endpoint import HttpEndpoint
 from installer.inventory.disks import LIVE_MEDIUM_MOUNT_POINT
 
 DEFAULT_VOLUME_LABEL = "SLIPWAY"

@@ -12,6 +12,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from agent.core.errors import CommandFailed, ToolMissing
+from agent.core.http_client import RetryPolicy
 from agent.core.key_positions import DocumentFormat
 from agent.core.process import run
 from agent.core.urls import mask_secrets
@@ -39,7 +40,6 @@ from installer.answers.locations import (
     parse_answer_parameters,
 )
 from installer.answers.parse import MAX_ANSWER_BYTES
-from installer.core.http_client import RetryPolicy
 from installer.core.kernel_cmdline import find_kernel_parameter
 from installer.core.medium import NETBOOT_URL_PARAMETER
 from installer.inventory.probe import ANSWER_DEVICE_LINK, read_inventory

@@ -7,16 +7,23 @@ verified the live system, and the other files are downloaded on demand.
 from __future__ import annotations
 
 import hashlib
+import logging
 from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 
 from pydantic import BaseModel, ConfigDict, ValidationError
 
 from agent.core.errors import SlipwayError
-from installer.core.download import download_file
+from agent.core.http_client import HttpError, RetryPolicy, TransientHttpError
+from agent.core.http_download import Downloader
+from agent.core.urls import mask_secrets
 from installer.core.kernel_cmdline import CMDLINE_PATH, find_kernel_parameter
 from installer.inventory.disks import LIVE_MEDIUM_MOUNT_POINT
 
+log = logging.getLogger(__name__)
+
+# These are long enough for a server that is restarting or serving a whole rack.
+DOWNLOAD_RETRIES, DOWNLOAD_TIMEOUT = RetryPolicy(total=600, attempt=600), (10, 60)
 # Written by the builder into the live system.
 MANIFEST_PATH = Path("/usr/lib/slipway/medium.json")
 MEDIUM_DIR = Path(LIVE_MEDIUM_MOUNT_POINT)
@@ -125,7 +132,13 @@ class MediumManifest(BaseModel):
         path.parent.mkdir(parents=True, exist_ok=True)
         part = path.with_name(f"{path.name}.part")
         try:
-            found = download_file(url, part)
+            found = _download(url, part)
+        except HttpError as error:
+            raise SlipwayError(
+                f"the file cannot be downloaded: {error.message}",
+                where=url,
+                hint="No disk was changed.",
+            ) from None
         except OSError as error:
             part.unlink(missing_ok=True)
             raise SlipwayError(
@@ -141,6 +154,19 @@ class MediumManifest(BaseModel):
                 "No disk was changed.",
             )
         part.rename(path)
+
+
+def _download(url: str, path: Path) -> str:
+    """Download a file, and return its SHA-256. Raises HttpError or OSError."""
+
+    def retrying(reason: TransientHttpError, wait: float) -> None:
+        log.warning("%s: %s; trying again in %.1f s", mask_secrets(url), reason, wait)
+
+    web = Downloader(patience=DOWNLOAD_RETRIES, timeout=DOWNLOAD_TIMEOUT, retrying=retrying)
+    path.unlink(missing_ok=True)
+    web.download(url, path)
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 def read_medium_manifest(

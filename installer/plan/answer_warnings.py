@@ -5,6 +5,7 @@ from __future__ import annotations
 import ssl
 from collections.abc import Iterator
 
+from agent.core.tls_client import create_client_context
 from agent.node.boot.layout import strip_quotes
 from installer.answers.schema import Answer
 from installer.plan.join import list_required_dns_names
@@ -34,8 +35,7 @@ def collect_answer_warnings(answer: Answer) -> Iterator[str]:
 def _is_readable(ca: str) -> bool:
     """Whether OpenSSL accepts the certificates. It ignores comments, whatever they contain."""
     try:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.load_verify_locations(cadata=ca.encode("ascii", "replace").decode())
+        create_client_context(ca=ca)
     except ssl.SSLError:
         return False
     return True

@@ -8,7 +8,7 @@ import threading
 from collections.abc import Mapping
 
 from agent.core.errors import SlipwayError
-from installer.core.http_client import (
+from agent.core.http_client import (
     HttpError,
     RetryPolicy,
     TransientHttpError,
@@ -16,7 +16,7 @@ from installer.core.http_client import (
     retry_request,
     send_request,
 )
-from installer.core.http_endpoint import HttpEndpoint
+from agent.core.http_endpoint import HttpEndpoint
 
 # Retry for as long as the installation runs. Only Delivery.close sets a deadline.
 RETRY_POLICY = RetryPolicy(total=float("inf"), attempt=20, first=1, longest=10)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from pydantic import SecretStr
 
 from agent.core.errors import SlipwayError
-from installer.core.http_endpoint import HttpEndpoint
+from agent.core.http_endpoint import HttpEndpoint
 from installer.core.kernel_cmdline import find_kernel_parameter
 from installer.report.delivery import DeliveryQueue
 from installer.report.events import Event

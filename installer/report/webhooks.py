@@ -17,9 +17,9 @@ from typing import Literal
 from pydantic import BaseModel, SecretStr
 
 from agent.core.errors import SlipwayError
+from agent.core.http_endpoint import HttpEndpoint
 from agent.core.urls import split_credentials
 from installer.answers.schema import Answer
-from installer.core.http_endpoint import HttpEndpoint
 from installer.report.delivery import DeliveryQueue
 from installer.report.events import EventReporter
 

@@ -10,12 +10,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from agent.core.errors import SlipwayError
+from agent.core.http_client import HttpError, check_status, send_request
+from agent.core.http_endpoint import HttpEndpoint
 from agent.core.process import run
 from agent.core.template import render
 from agent.node.system_bus import retry_on_bus_error, system_bus
 from agent.node.systemd import SERVICE, Systemd
-from installer.core.http_client import HttpError, check_status, send_request
-from installer.core.http_endpoint import HttpEndpoint
 from installer.inventory.disks import HOLDS_ANSWER_REASON
 from installer.inventory.model import Inventory
 from installer.inventory.probe import read_inventory

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import http.client
 import socket
-import ssl
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -17,6 +16,7 @@ from typing import Literal
 
 from agent.cluster.enrolment_protocol import KIT_PATH, KitInquiry
 from agent.core import ports
+from agent.core.tls_client import create_client_context
 
 CONNECT_SECONDS = 2.0
 ANSWER_SECONDS = 120.0
@@ -52,9 +52,7 @@ def _is_listening(address: str, port: int) -> bool:
 
 
 def _ask(address: str, port: int, inquiry: KitInquiry) -> int:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
+    context = create_client_context(unverified=True)
     connection = http.client.HTTPSConnection(address, port, context=context, timeout=ANSWER_SECONDS)
     try:
         with closing(connection):

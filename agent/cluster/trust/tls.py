@@ -5,6 +5,8 @@ from __future__ import annotations
 import ssl
 from pathlib import Path
 
+from agent.core.tls_client import create_client_context
+
 
 def load_cluster_context(
     certificate: Path, key: Path, authority: Path, revoked: Path, *, server: bool
@@ -13,11 +15,14 @@ def load_cluster_context(
 
     Raises OSError.
     """
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)
+    if server:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.verify_mode = ssl.CERT_REQUIRED
+        context.load_verify_locations(authority)
+    else:
+        context = create_client_context(ca=authority)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
-    context.verify_mode = ssl.CERT_REQUIRED
     context.load_cert_chain(certificate, key)
-    context.load_verify_locations(authority)
     if revoked.exists() and revoked.stat().st_size:
         context.load_verify_locations(revoked)
         context.verify_flags |= ssl.VerifyFlags.VERIFY_CRL_CHECK_LEAF

@@ -8,6 +8,8 @@ from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.http_client import HttpError
+from agent.core.http_download import Downloader
 from agent.guests.images.compression import decompress_in_place
 from agent.guests.images.formats import ImageError
 from agent.guests.images.store import add_image, classify_name, make_file_name
@@ -21,8 +23,8 @@ from agent.guests.templates.catalogue import (
     find_template,
     is_digest,
 )
-from agent.guests.templates.download import HttpClient
 from agent.guests.templates.fetch import copy_local_template
+from agent.guests.templates.free_space import reserve_space
 from agent.guests.templates.node_fetcher import DownloadReporter
 from agent.guests.templates.sources import read_cloud_images
 from agent.node import config
@@ -33,7 +35,7 @@ Digests = tuple[tuple[str, str], ...]
 
 @dataclass(frozen=True)
 class Origin:
-    """The source of an image. `location` is a URL or an absolute path; `ca` is as in HttpClient."""
+    """The source of an image. `location` is a URL or an absolute path; `ca` is as in Downloader."""
 
     location: str
     digests: Digests = ()
@@ -78,7 +80,7 @@ def name_source_image(name: str) -> str:
     return f"{make_file_name(name.removesuffix(f'/{ARCHITECTURE}'))}.img"
 
 
-def read_offers() -> dict[config.TemplateSource, tuple[Template, ...] | TemplateError]:
+def read_offers() -> dict[config.TemplateSource, tuple[Template, ...] | SlipwayError]:
     """Return the cloud images of each template source, or the reason why it did not respond."""
     return {source: _read_offer(source) for source in _list_sources()}
 
@@ -88,7 +90,7 @@ def search_sources(name: str) -> Origin:
     reasons, code = [], ErrorCode.NOT_FOUND
     for source in _list_sources():
         offer = _read_offer(source)
-        if isinstance(offer, TemplateError):
+        if isinstance(offer, SlipwayError):
             reasons.append(f"{source.name}: {' '.join(str(offer).split())}")
             code = ErrorCode.UNAVAILABLE
         elif found := find_template(offer, name):
@@ -107,11 +109,12 @@ def write_verified_copy(origin: Origin, name: str, partial: Path) -> None:
         copy_local_template(Path(origin.location), partial)
     else:
         reporter = DownloadReporter()
-        HttpClient(origin.ca, config.load().templates.proxy).download(
+        Downloader(origin.ca, config.load().templates.proxy).download(
             origin.location,
             partial,
             origin.size_bytes,
             lambda done, size: reporter.show(name, done, size),
+            reserve_space,
         )
     verify_checksums(partial, origin)
 
@@ -144,8 +147,8 @@ def _list_sources() -> tuple[config.TemplateSource, ...]:
     return tuple(select_sources(config.load().templates.sources))
 
 
-def _read_offer(source: config.TemplateSource) -> tuple[Template, ...] | TemplateError:
+def _read_offer(source: config.TemplateSource) -> tuple[Template, ...] | SlipwayError:
     try:
-        return read_cloud_images(source, HttpClient(source.ca, config.load().templates.proxy))
-    except TemplateError as error:
+        return read_cloud_images(source, Downloader(source.ca, config.load().templates.proxy))
+    except (TemplateError, HttpError) as error:
         return error

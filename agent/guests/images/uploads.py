@@ -14,6 +14,7 @@ from pydantic import AfterValidator, NonNegativeInt, SecretStr
 
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.http_download import Downloader
 from agent.core.operation import ChangeRequest, Request, Secret, operation
 from agent.core.progress import report_output
 from agent.core.request_fields import Option
@@ -22,7 +23,7 @@ from agent.guests.images.compression import decompress_in_place
 from agent.guests.images.formats import require_regular_file
 from agent.guests.images.model import Checksum, Destination, PartialFile, RemoteFile
 from agent.guests.images.store import DEFAULT_STORAGE
-from agent.guests.templates.download import HttpClient
+from agent.guests.templates.free_space import reserve_space
 from agent.guests.templates.node_fetcher import DownloadReporter
 from agent.node import config
 
@@ -167,6 +168,7 @@ def download_file(request: DownloadRequest) -> None:
             partial,
             None,
             lambda done, size: reporter.show(destination.name, done, size),
+            reserve_space,
         )
         checksum = request.checksum
         if request.decompress:
@@ -210,5 +212,5 @@ def inspect_url(request: UrlRequest) -> RemoteFile:
     return RemoteFile(name=name, media_type=media_type, size_bytes=size)
 
 
-def _make_client() -> HttpClient:
-    return HttpClient(proxy=config.load().templates.proxy)
+def _make_client() -> Downloader:
+    return Downloader(proxy=config.load().templates.proxy)

@@ -12,6 +12,8 @@ from pathlib import Path
 
 from agent.core.cancellation import Cancelled
 from agent.core.errors import ErrorCode
+from agent.core.http_client import HttpError, RetryPolicy
+from agent.core.http_download import ONE_TRY, PATIENT, Downloader
 from agent.core.progress import Meter, metering
 from agent.guests.templates.catalogue import (
     Template,
@@ -19,7 +21,6 @@ from agent.guests.templates.catalogue import (
     expand_with_default_arch,
     find_template,
 )
-from agent.guests.templates.download import DownloadRetryPolicy, HttpClient
 from agent.guests.templates.free_space import NoSpaceError, reserve_space
 from agent.guests.templates.sources import read_catalogue
 from agent.guests.templates.store import StoredTemplate, TemplateStore
@@ -40,7 +41,7 @@ class TemplateFetcher:
         sources: Sequence[TemplateSource],
         *,
         proxy: str = "",
-        patience: DownloadRetryPolicy = DownloadRetryPolicy(),
+        patience: RetryPolicy = PATIENT,
         progress: FetchProgress = lambda name, done, size: None,
     ) -> None:
         self.store = store
@@ -75,7 +76,7 @@ class TemplateFetcher:
                 return self._fetch_from(source, name)
             except NoSpaceError:
                 raise
-            except TemplateError as error:
+            except (TemplateError, HttpError) as error:
                 reasons.append(f"{source.name}: {' '.join(str(error).split())}")
         raise TemplateError(
             f"the template {name} cannot be fetched",
@@ -84,7 +85,7 @@ class TemplateFetcher:
         )
 
     def available(self, source: TemplateSource) -> tuple[Template, ...]:
-        """Return the source's catalogue, which is cached. Raises TemplateError."""
+        """Return the source's catalogue, which is cached. Raises TemplateError or HttpError."""
         with self._reading:
             if source.name not in self._catalogues:
                 self._catalogues[source.name] = read_catalogue(source, self._web(source))
@@ -102,7 +103,7 @@ class TemplateFetcher:
             return self._obtain(source, template, name)
         except NoSpaceError:
             raise
-        except TemplateError:
+        except (TemplateError, HttpError):
             # The source may have replaced the file with a newer version since it was listed.
             with self._reading:
                 self._catalogues.pop(source.name, None)
@@ -151,7 +152,9 @@ class TemplateFetcher:
         try:
             if "://" in template.location:
                 web = self._web(source)
-                web.download(template.location, partial, template.size_bytes, progress)
+                web.download(
+                    template.location, partial, template.size_bytes, progress, reserve_space
+                )
             else:
                 copy_local_template(Path(template.location), partial)
         except OSError as error:
@@ -162,11 +165,11 @@ class TemplateFetcher:
             partial.unlink(missing_ok=True)
             raise NoSpaceError("the disk is full", where=str(partial.parent)) from error
 
-    def _web(self, source: TemplateSource) -> HttpClient:
+    def _web(self, source: TemplateSource) -> Downloader:
         if source.kind == "member":
             # Do not wait for a member that is offline.
-            return HttpClient(patience=DownloadRetryPolicy(tries=1))
-        return HttpClient(source.ca, self.proxy, self.patience)
+            return Downloader(patience=ONE_TRY)
+        return Downloader(source.ca, self.proxy, self.patience)
 
 
 def verify_digests(partial: Path, template: Template) -> None:

@@ -6,10 +6,10 @@ from collections.abc import Callable
 from pathlib import Path
 from urllib.parse import quote
 
+from agent.core.http_download import Downloader
 from agent.core.text_encoding import decode_text
 from agent.guests.templates import aplinfo, openpgp, sha256sums, simplestreams
 from agent.guests.templates.catalogue import Template, TemplateError
-from agent.guests.templates.download import HttpClient
 from agent.node.config import TemplateSource
 
 INDEX_LIMIT_BYTES = 64 << 20
@@ -17,8 +17,8 @@ SIGNATURE_LIMIT_BYTES = 1 << 20
 MAX_PRODUCT_LISTS = 16
 
 
-def read_catalogue(source: TemplateSource, web: HttpClient) -> tuple[Template, ...]:
-    """Return the source's templates. Raises TemplateError if it is unreachable or unverified."""
+def read_catalogue(source: TemplateSource, web: Downloader) -> tuple[Template, ...]:
+    """Return the source's templates. Raises HttpError or TemplateError."""
     require_verifiable_source(source)
     match source.kind:
         case "simplestreams":
@@ -29,8 +29,8 @@ def read_catalogue(source: TemplateSource, web: HttpClient) -> tuple[Template, .
             return sha256sums.parse_templates(_read_digests(source, web), source.url)
 
 
-def read_cloud_images(source: TemplateSource, web: HttpClient) -> tuple[Template, ...]:
-    """Return the source's cloud images. Raises TemplateError if it is unreachable or unverified."""
+def read_cloud_images(source: TemplateSource, web: Downloader) -> tuple[Template, ...]:
+    """Return the source's cloud images. Raises HttpError or TemplateError."""
     require_verifiable_source(source)
     match source.kind:
         case "simplestreams":
@@ -62,7 +62,7 @@ def require_verifiable_source(source: TemplateSource) -> None:
 
 def _simplestreams(
     source: TemplateSource,
-    web: HttpClient,
+    web: Downloader,
     parse: Callable[[bytes, str, str], tuple[Template, ...]],
 ) -> tuple[Template, ...]:
     base = source.url.rstrip("/")
@@ -80,7 +80,7 @@ def _simplestreams(
     return tuple(found)
 
 
-def _aplinfo(source: TemplateSource, web: HttpClient) -> tuple[Template, ...]:
+def _aplinfo(source: TemplateSource, web: Downloader) -> tuple[Template, ...]:
     data = web.read(source.url, INDEX_LIMIT_BYTES)
     text = aplinfo.decompress_index(data, INDEX_LIMIT_BYTES, source.url)
     signature = web.read(aplinfo.signature_url(source.url), SIGNATURE_LIMIT_BYTES)
@@ -88,7 +88,7 @@ def _aplinfo(source: TemplateSource, web: HttpClient) -> tuple[Template, ...]:
     return aplinfo.parse_templates(text, source.url)
 
 
-def _read_digests(source: TemplateSource, web: HttpClient) -> str:
+def _read_digests(source: TemplateSource, web: Downloader) -> str:
     file = f"{source.url.rstrip('/')}/{sha256sums.FILE_NAME}"
     data = _read(file, web, INDEX_LIMIT_BYTES)
     if source.keyring:
@@ -97,7 +97,7 @@ def _read_digests(source: TemplateSource, web: HttpClient) -> str:
     return decode_text(data, "replace")
 
 
-def _read(location: str, web: HttpClient, limit_bytes: int) -> bytes:
+def _read(location: str, web: Downloader, limit_bytes: int) -> bytes:
     if "://" in location:
         return web.read(location, limit_bytes)
     try:

@@ -56,15 +56,13 @@ def _tcp(probe: TcpProbe) -> None:
 
 
 def _https(probe: HttpsProbe) -> None:
-    import ssl
-    from urllib import request
+    # Loading requests is slow, and most probes do not need it.
+    from agent.core.http_session import create_session
 
-    # The node connects to itself, so there is no need to verify the certificate.
-    context = ssl.create_default_context()
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    direct = request.build_opener(request.ProxyHandler({}), request.HTTPSHandler(context=context))
     try:
-        direct.open(probe.url, timeout=HTTPS_SECONDS).close()
+        # The node connects to itself, so there is no need to verify the certificate.
+        with create_session(HTTPS_SECONDS, unverified=True) as session:
+            with session.get(probe.url, stream=True) as response:
+                response.raise_for_status()
     except OSError as error:
         raise TransientError(f"{probe.url} does not respond: {error}") from error

@@ -17,7 +17,7 @@ from pathlib import Path
 import requests
 from pydantic import BaseModel, ConfigDict, SecretStr, ValidationError
 
-from agent.core.tls_pinning import PinnedAdapter
+from agent.core.http_session import create_session
 from agent.lifecycle.first_boot.status import AgentStatus
 from agent.node.config import WEBHOOK
 
@@ -102,16 +102,12 @@ class StatusWebhook:
         """Return True if the server accepted the status or rejected it permanently."""
         fingerprint, token = self._target.fingerprint, self._target.token.get_secret_value()
         try:
-            with requests.Session() as session:
-                session.trust_env = False
-                session.mount("https://", PinnedAdapter(fingerprint))
+            with create_session(self._patience.request, fingerprint=fingerprint) as session:
                 reply = session.post(
                     self._target.url,
                     json=status.model_dump(mode="json"),
                     headers={"Authorization": f"Bearer {token}"} if token else {},
-                    timeout=self._patience.request,
                     allow_redirects=False,
-                    verify=not fingerprint,
                 )
         except requests.RequestException as error:
             # The error's message may contain the URL, which may be secret.

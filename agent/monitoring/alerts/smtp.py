@@ -15,6 +15,7 @@ from contextlib import closing, suppress
 from email import policy
 
 from agent.core.errors import SlipwayError, TransientError
+from agent.core.tls_client import create_client_context
 from agent.monitoring.alerts import mail
 from agent.monitoring.alerts.aliases import expand_recipients
 from agent.monitoring.alerts.errors import (
@@ -73,8 +74,7 @@ class _Session:
         self.settings = settings
         self.sender = settings.sender or f"root@{fqdn}"
         # The certificate is identified by its fingerprint, if one is set, and not by a CA.
-        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        self.tls.check_hostname, self.tls.verify_mode = False, ssl.CERT_NONE
+        self.tls = create_client_context(unverified=True)
         host, port = split_smarthost(settings.smarthost)
         self.client = (
             smtplib.SMTP_SSL(host, port, fqdn, timeout=SMTP_TIMEOUT, context=self.tls)

@@ -10,6 +10,7 @@ from urllib.parse import unquote, urlsplit
 import requests
 
 from agent.core.errors import TransientError
+from agent.core.http_session import create_session
 from agent.monitoring.alerts.errors import MAX_REPLY_LENGTH, MessageRejectedError
 from agent.monitoring.alerts.formatting import format_one_line
 from agent.monitoring.alerts.model import Notification
@@ -64,17 +65,19 @@ def _call(url: str, payload: WebhookPayload | None) -> str:
 def _request(url: str, payload: WebhookPayload | None, proxy: str) -> _Reply:
     server = urlsplit(url).hostname
     try:
-        with requests.request(
-            "POST" if payload else "GET",
-            url,
-            data=payload.body if payload else None,
-            params=payload.parameters if payload else None,
-            headers={"Content-Type": payload.content_type} if payload else None,
-            proxies={"http": proxy, "https": proxy} if proxy else None,
-            timeout=REQUEST_TIMEOUT,
-            allow_redirects=False,
-            stream=True,
-        ) as response:
+        with (
+            create_session(REQUEST_TIMEOUT, use_environment=True) as session,
+            session.request(
+                "POST" if payload else "GET",
+                url,
+                data=payload.body if payload else None,
+                params=payload.parameters if payload else None,
+                headers={"Content-Type": payload.content_type} if payload else None,
+                proxies={"http": proxy, "https": proxy} if proxy else None,
+                allow_redirects=False,
+                stream=True,
+            ) as response,
+        ):
             status, body = response.status_code, _read_excerpt(response, url)
     except (requests.RequestException, ValueError) as error:
         return _Reply(None, f"{server} cannot be reached: {_root_cause(error)}")

@@ -13,6 +13,7 @@ import requests
 from pydantic import ValidationError
 
 from agent.core import ports
+from agent.core.http_session import create_session
 from agent.monitoring.overview.model import NodeReport, Overview, ReportSection, ReportSubject
 from agent.monitoring.overview.problems import find_problems, is_standalone
 from agent.node import ceph as node_ceph
@@ -32,11 +33,9 @@ FetchFunction = Callable[[str, ReportSubject], NodeReport]
 def fetch(host: str, subject: ReportSubject) -> NodeReport:
     """Request a report from the node at `host`. A failure is returned in the report's `error`."""
     url = f"http://{ports.format_endpoint(host, ports.OVERVIEW)}/{subject}"
-    with requests.Session() as session:
-        # Connect to members directly, even if a proxy is configured.
-        session.trust_env = False
+    with create_session(REQUEST_TIMEOUT) as session:
         try:
-            response = session.get(url, timeout=REQUEST_TIMEOUT)
+            response = session.get(url)
             response.raise_for_status()
             return NodeReport.model_validate_json(response.content)
         except requests.Timeout:

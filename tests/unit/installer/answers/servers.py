@@ -17,8 +17,8 @@ import dns.rcode
 import dns.resolver
 import dns.rrset
 
+from agent.core.http_client import RetryPolicy
 from agent.core.process import run
-from installer.core.http_client import RetryPolicy
 
 Reply = Callable[[BaseHTTPRequestHandler], None]
 

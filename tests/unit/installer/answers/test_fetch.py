@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from pydantic import SecretStr
 
+from agent.core.http_client import RetryPolicy
 from installer.answers.fetch import (
     ALREADY_INSTALLED_STATUS,
     BOOT_FROM_DISK_BODY,
@@ -21,7 +22,6 @@ from installer.answers.fetch import (
 )
 from installer.answers.locations import AnswerServer, AnswerSourceError
 from installer.answers.parse import MAX_ANSWER_BYTES
-from installer.core.http_client import RetryPolicy
 from tests.unit.fake_time import FakeTime
 from tests.unit.installer.answers.files import MINIMAL_TOML
 from tests.unit.installer.answers.servers import QUICK, cut, make_certificate, reply, serving, stall

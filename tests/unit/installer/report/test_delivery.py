@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 from pydantic import SecretStr
 
+from agent.core.http_client import RetryPolicy
+from agent.core.http_endpoint import HttpEndpoint
 from image.tryout.wait import wait_until
-from installer.core.http_client import RetryPolicy
-from installer.core.http_endpoint import HttpEndpoint
 from installer.report.delivery import DeliveryQueue
 from tests.unit.installer.answers.servers import (
     QUICK,

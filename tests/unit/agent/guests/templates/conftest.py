@@ -6,18 +6,19 @@ import hashlib
 import os
 import random
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from agent.guests.templates.download import DownloadRetryPolicy
+from agent.core.http_download import PATIENT
 from agent.guests.templates.fetch import TemplateFetcher
 from agent.guests.templates.store import TemplateStore
 from agent.node.config import TemplateSource
 from tests.unit.agent.guests.templates.server import Files, serving
 from tests.unit.installer.answers.servers import make_certificate
 
-QUICK = DownloadRetryPolicy(tries=2, pause=0.01)
+QUICK = replace(PATIENT, tries=2, first=0.01)
 
 
 @pytest.fixture(scope="session")

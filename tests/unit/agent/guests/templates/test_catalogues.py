@@ -6,10 +6,11 @@ import tracemalloc
 
 import pytest
 
+from agent.core.http_client import HttpError
+from agent.core.http_download import Downloader
 from agent.core.template import TEMPLATES
 from agent.guests.templates import aplinfo, simplestreams, sources
 from agent.guests.templates.catalogue import TemplateError, find_template
-from agent.guests.templates.download import HttpClient
 from agent.guests.templates.fetch import TemplateFetcher
 from agent.guests.templates.store import STORE_DIR
 from tests.unit.agent.guests.templates.catalogues import images, streams
@@ -106,7 +107,7 @@ def test_an_index_has_a_limited_number_of_lists(streams, server):
     index = dict.fromkeys(range(sources.MAX_PRODUCT_LISTS + 1), entry)
     server.content["streams/v1/index.json"] = json.dumps({"index": index}).encode()
     with pytest.raises(TemplateError, match="more than 16 image lists"):
-        sources.read_catalogue(streams, HttpClient(streams.ca))
+        sources.read_catalogue(streams, Downloader(streams.ca))
 
 
 def test_an_oversized_catalogue_is_not_copied_for_each_chunk(streams, server):
@@ -115,8 +116,8 @@ def test_an_oversized_catalogue_is_not_copied_for_each_chunk(streams, server):
     server.content["large"] = bytes(limit + 1)
     tracemalloc.start()
     try:
-        with pytest.raises(TemplateError, match=f"larger than {limit} bytes"):
-            HttpClient(streams.ca).read(f"{server.address}/large", limit)
+        with pytest.raises(HttpError, match=f"larger than {limit} bytes"):
+            Downloader(streams.ca).read(f"{server.address}/large", limit)
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()

@@ -8,9 +8,10 @@ from typing import Any
 
 import pytest
 
+from agent.core.http_client import HttpError
+from agent.core.http_download import Downloader
 from agent.guests.templates import aplinfo, sha256sums, simplestreams
 from agent.guests.templates.catalogue import TemplateError, find_template
-from agent.guests.templates.download import HttpClient
 from agent.guests.templates.fetch import TemplateFetcher
 from agent.guests.templates.sources import read_catalogue
 from agent.guests.templates.store import TemplateStore
@@ -24,7 +25,7 @@ __all__ = ["streams"]
 
 
 def test_simplestreams(streams: TemplateSource, store: TemplateStore) -> None:
-    (template,) = read_catalogue(streams, HttpClient(streams.ca))
+    (template,) = read_catalogue(streams, Downloader(streams.ca))
     assert template.names[0] == "debian/13/amd64"
     assert "debian/trixie/default/amd64" in template.names
     assert (template.version, template.size_bytes) == ("20251101_05:24", len(ROOT))
@@ -56,15 +57,15 @@ def test_simplestreams_know_that_a_file_is_cut_without_its_length(
 
 
 def test_simplestreams_needs_a_trusted_server(streams: TemplateSource) -> None:
-    with pytest.raises(TemplateError, match="failed after|cannot be fetched"):
-        read_catalogue(streams, HttpClient(patience=QUICK))
+    with pytest.raises(HttpError, match="certificate is not trusted"):
+        read_catalogue(streams, Downloader(patience=QUICK))
 
 
 @pytest.mark.parametrize("document", [b"", b"{}", b"<html>", b'{"index": {"a": 1}}'])
 def test_what_is_no_index(streams: TemplateSource, server: Files, document: bytes) -> None:
     server.content["streams/v1/index.json"] = document
     with pytest.raises(TemplateError, match="invalid simplestreams index"):
-        read_catalogue(streams, HttpClient(streams.ca))
+        read_catalogue(streams, Downloader(streams.ca))
 
 
 def test_images_without_a_root_archive() -> None:
@@ -96,7 +97,7 @@ def appliances() -> Iterator[tuple[Files, TemplateSource]]:
 
 def test_aplinfo(appliances: tuple[Files, TemplateSource], store: TemplateStore) -> None:
     _, source = appliances
-    (template,) = read_catalogue(source, HttpClient())
+    (template,) = read_catalogue(source, Downloader())
     assert template.names == (
         "debian-13-standard/amd64",
         "debian-13-standard/13.1-2/amd64",
@@ -121,7 +122,7 @@ def test_somebody_elses_signature(
     files, source = appliances
     files.content["images/aplinfo.dat.asc"] = signature("aplinfo.dat", "other")
     with pytest.raises(TemplateError, match="signature verification failed"):
-        read_catalogue(source, HttpClient())
+        read_catalogue(source, Downloader())
 
 
 def test_a_replaced_index_is_refused(appliances: tuple[Files, TemplateSource]) -> None:
@@ -129,7 +130,7 @@ def test_a_replaced_index_is_refused(appliances: tuple[Files, TemplateSource]) -
     changed = APLINFO.replace(b"13.1-2", b"13.1-3")
     files.content["images/aplinfo.dat.gz"] = gzip.compress(changed)
     with pytest.raises(TemplateError, match="signature verification failed"):
-        read_catalogue(source, HttpClient())
+        read_catalogue(source, Downloader())
 
 
 def test_an_index_that_would_fill_the_memory() -> None:
@@ -150,14 +151,14 @@ def test_a_signed_folder_without_tls(store: TemplateStore) -> None:
         assert TemplateFetcher(store, [own]).fetch("debian/13").path.read_bytes() == ROOT
         other = own.model_copy(update={"keyring": OTHER_KEY})
         with pytest.raises(TemplateError, match="signature verification failed"):
-            read_catalogue(other, HttpClient())
+            read_catalogue(other, Downloader())
 
 
 @pytest.mark.parametrize("kind", ["simplestreams", "directory", "aplinfo"])
 def test_nothing_is_believed_without_a_proof(kind: Any) -> None:
     source = TemplateSource(name="own", kind=kind, url="http://localhost:1/")
     with pytest.raises(TemplateError, match="cannot be authenticated|no keyring"):
-        read_catalogue(source, HttpClient(patience=QUICK))
+        read_catalogue(source, Downloader(patience=QUICK))
 
 
 def test_sums_that_lead_out_of_the_folder() -> None:

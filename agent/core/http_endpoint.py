@@ -16,12 +16,16 @@ class HttpEndpoint:
         fingerprint: The hexadecimal SHA-256 of the server's certificate, or empty.
         token: The bearer token.
         fingerprint_key: The setting that holds the fingerprint, for error hints.
+        ca: The CAs to trust instead of the system's, as PEM text.
+        proxy: The URL of the proxy, or empty for a direct connection.
     """
 
     url: str = field(repr=False)
     fingerprint: str = ""
     token: SecretStr | None = None
     fingerprint_key: str = "cert-fingerprint"
+    ca: str = ""
+    proxy: str = field(default="", repr=False)
 
     def __str__(self) -> str:
         """Return the URL without its credentials and query string, which may be secret."""

@@ -1,28 +1,30 @@
-"""An HTTP client with certificate pinning, response size limits and retries."""
+"""HTTP requests with size limits, deadlines and retries, and errors that contain no secrets."""
 
 from __future__ import annotations
 
-import logging
 import queue
+import re
 import ssl
 import threading
 import time
-from collections.abc import Callable, Container, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TypeVar
+from http.client import HTTPException
+from math import inf
+from typing import Any, TypeVar
 
 import requests
+import urllib3
 
 from agent.core import wait
 from agent.core.errors import SlipwayError
-from agent.core.tls_pinning import PinnedAdapter
+from agent.core.http_endpoint import HttpEndpoint
+from agent.core.http_session import Timeout, create_session
 from agent.core.wait import Backoff
-from installer.core.http_endpoint import HttpEndpoint
 
-# urllib3 logs complete URLs, which may contain secrets.
-logging.getLogger("urllib3").setLevel(logging.WARNING)
-
+TIMEOUT_SECONDS = (10, 30)
 CHUNK_BYTES = 1 << 16
 MAX_SHOWN_CHARACTERS = 200
 SUCCESS_STATUSES = range(200, 300)
@@ -49,7 +51,8 @@ class RetryPolicy:
 
     Attributes:
         total: The timeout for all attempts together.
-        attempt: The timeout for one request.
+        attempt: The timeout for one request. A finite one makes it run in another thread.
+        tries: The number of consecutive attempts that may fail without progress.
         first: The first delay between attempts, which doubles after each failure.
         longest: The maximum delay.
         monotonic: The clock.
@@ -58,6 +61,7 @@ class RetryPolicy:
 
     total: float = 300
     attempt: float = 60
+    tries: float = inf
     first: float = 1
     longest: float = 30
     monotonic: Callable[[], float] = time.monotonic
@@ -77,28 +81,39 @@ def retry_request(
     ask: Callable[[], T],
     retrying: Callable[[TransientHttpError, float], None],
     patience: RetryPolicy,
+    measure: Callable[[], int] = lambda: 0,
 ) -> T:
     """Call `ask` until it returns a result.
 
     Args:
         ask: Raises TransientHttpError to request a retry. Other exceptions propagate.
         retrying: Called with the reason and the delay in seconds before each retry.
+        measure: Returns the bytes that the attempts have received so far.
 
     Raises:
-        HttpError: The total timeout has expired.
+        HttpError: A limit of the policy is reached.
     """
     end = patience.monotonic() + patience.total
 
     def attempt() -> T:
+        if patience.attempt == inf:
+            return ask()
         left = max(end - patience.monotonic(), patience.first)
         return _call_with_timeout(min(patience.attempt, left), ask)
 
     tries = Backoff(
-        patience.first, patience.longest, patience.total, patience.monotonic, patience.sleep
+        patience.first,
+        patience.longest,
+        patience.total,
+        patience.monotonic,
+        patience.sleep,
+        patience.tries,
     )
     try:
-        return wait.retry_with_backoff(attempt, TransientHttpError, retrying, tries)
+        return wait.retry_with_backoff(attempt, TransientHttpError, retrying, tries, measure)
     except TransientHttpError as reason:
+        if patience.total == inf:
+            raise HttpError(f"failed after {patience.tries:g} attempts: {reason}") from None
         raise HttpError(
             f"no success within {patience.total:g} seconds; last error: {reason}"
         ) from None
@@ -124,6 +139,43 @@ def _call_with_timeout(seconds: float, ask: Callable[[], T]) -> T:
     return result
 
 
+@contextmanager
+def open_response(
+    server: HttpEndpoint,
+    method: str,
+    headers: Mapping[str, str],
+    timeout: Timeout = TIMEOUT_SECONDS,
+    **options: Any,
+) -> Iterator[requests.Response]:
+    """Send one request with these options of requests, and yield the response to read its body.
+
+    Raises TransientHttpError or HttpError, also for a failure while the body is read.
+    """
+    bearer = server.token.get_secret_value() if server.token else ""
+    authorization = {"Authorization": f"Bearer {bearer}"} if bearer else {}
+    try:
+        with (
+            create_session(timeout, ca=server.ca, fingerprint=server.fingerprint) as session,
+            session.request(
+                method,
+                server.url,
+                headers={**headers, **authorization},
+                proxies={"all": server.proxy} if server.proxy else {},
+                stream=True,
+                **options,
+            ) as response,
+        ):
+            yield response
+    except requests.exceptions.SSLError as error:
+        raise _explain_tls(error, server) from None
+    except (requests.exceptions.ChunkedEncodingError, urllib3.exceptions.ProtocolError):
+        raise TransientHttpError("the response was truncated") from None
+    except (requests.ConnectionError, requests.Timeout, urllib3.exceptions.HTTPError) as error:
+        raise TransientHttpError(_reason(error)) from None
+    except requests.RequestException as error:
+        raise HttpError(f"the request failed: {type(error).__name__}", where=str(server)) from None
+
+
 def send_request(
     server: HttpEndpoint,
     method: str,
@@ -134,50 +186,28 @@ def send_request(
 ) -> HttpResponse:
     """Send one request and read the reply, at most one byte more than the limit.
 
-    document: sent as JSON. Redirects are not followed. Raises TransientHttpError, HttpError.
+    `document` is sent as JSON. Redirects are not followed. Raises TransientHttpError or HttpError.
     """
-    bearer = server.token.get_secret_value() if server.token else ""
-    authorization = {"Authorization": f"Bearer {bearer}"} if bearer else {}
-    with requests.Session() as session:
-        session.trust_env = False
-        session.mount("https://", PinnedAdapter(server.fingerprint))
-        try:
-            response = session.request(
-                method,
-                server.url,
-                json=document,
-                headers={**(headers or {}), **authorization},
-                timeout=(10, 30),
-                allow_redirects=False,
-                stream=True,
-                verify=not server.fingerprint,
-            )
-            content = _read(response, limit_bytes)
-        except requests.exceptions.SSLError as error:
-            raise _explain_tls(error, server) from None
-        except (requests.ConnectionError, requests.Timeout) as error:
-            raise TransientHttpError(_reason(error)) from None
-        except requests.exceptions.ChunkedEncodingError:
-            raise TransientHttpError("the response was truncated") from None
-        except requests.RequestException as error:
-            raise HttpError(type(error).__name__, where=str(server)) from None
-    return HttpResponse(response.status_code, content, response.headers.get("Content-Type", ""))
+    with open_response(server, method, headers or {}, json=document, allow_redirects=False) as got:
+        content = read_limited(got.iter_content(CHUNK_BYTES), limit_bytes)
+    return HttpResponse(got.status_code, bytes(content), got.headers.get("Content-Type", ""))
 
 
-def _read(response: requests.Response, limit_bytes: int) -> bytes:
-    content = b""
-    with response:
-        for chunk in response.iter_content(CHUNK_BYTES):
-            content += chunk
-            if len(content) > limit_bytes:
-                break
-    return content[: limit_bytes + 1]
+def read_limited(chunks: Iterator[bytes], limit_bytes: int) -> bytearray:
+    """Join the chunks, up to one byte more than the limit."""
+    content = bytearray()
+    for chunk in chunks:
+        content += chunk
+        if len(content) > limit_bytes:
+            del content[limit_bytes + 1 :]
+            break
+    return content
 
 
 def check_status(
     reply: HttpResponse, server: HttpEndpoint, success: Container[int] = SUCCESS_STATUSES
 ) -> None:
-    """Raise TransientHttpError for a transient error status, and HttpError for other failures."""
+    """Raise TransientHttpError for a transient error status, and HttpError for any other."""
     status = reply.status
     if status in success:
         return
@@ -189,8 +219,7 @@ def check_status(
             where=str(server),
             hint="Use the URL that the server redirects to.",
         )
-    body = reply.content[:MAX_SHOWN_CHARACTERS].decode("utf-8", errors="replace")
-    body = "".join(character if character.isprintable() else " " for character in body).strip()
+    body = _keep_printable(reply.content[:MAX_SHOWN_CHARACTERS].decode("utf-8", errors="replace"))
     if server.token:
         body = body.replace(server.token.get_secret_value(), "***")
     raise HttpError(f"HTTP status {status}", where=str(server), hint=body or None)
@@ -217,7 +246,9 @@ def _explain_tls(error: requests.exceptions.SSLError, server: HttpEndpoint) -> E
 
 def _root_cause(error: BaseException) -> BaseException:
     """Return the innermost cause. Outer exceptions contain the URL, which may hold secrets."""
-    while inner := error.__cause__ or error.__context__:
+    # The chain may continue with an unrelated error that the caller is handling.
+    causes = (OSError, HTTPException, urllib3.exceptions.HTTPError)
+    while isinstance(inner := error.__cause__ or error.__context__, causes):
         error = inner
     return error
 
@@ -226,4 +257,11 @@ def _reason(error: BaseException) -> str:
     root = _root_cause(error)
     if isinstance(root, ssl.SSLCertVerificationError):
         return root.verify_message
-    return (root.strerror if isinstance(root, OSError) else None) or str(root)
+    text = (root.strerror if isinstance(root, OSError) else None) or str(root)
+    # urllib3 quotes a request's path without its server.
+    return _keep_printable(re.sub(r"(?<=\S)\?\S+", "?***", text)) or type(root).__name__
+
+
+def _keep_printable(text: str) -> str:
+    """Remove the control characters from a server's text, which a terminal would obey."""
+    return "".join(each if each.isprintable() else " " for each in text).strip()

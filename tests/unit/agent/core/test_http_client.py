@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from installer.core.http_client import TransientHttpError, send_request
-from installer.core.http_endpoint import HttpEndpoint
+from agent.core.http_client import TransientHttpError, send_request
+from agent.core.http_endpoint import HttpEndpoint
 from tests.unit.installer.answers.servers import make_certificate, reply, serving
 
 
