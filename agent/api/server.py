@@ -18,9 +18,9 @@ from agent.api.errors import ApiError
 from agent.api.listener import SERVICE_UNIT
 from agent.api.routing import load_routes
 from agent.api.workers import run_in_worker
-from agent.cluster.enrolment.rate_limit import rate_limit_key
 from agent.core.errors import SlipwayError
 from agent.core.operation import load_operations
+from agent.core.rate_limit import rate_limit_key
 from agent.core.socket_activation import take_sockets
 from agent.core.tls_server import (
     ENDED,

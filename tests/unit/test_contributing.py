@@ -7,7 +7,10 @@ from agent.core.process import run
 from tests.places import TOP
 
 # The tools tree has these modules, but the extra `test` does not install them.
-ABSENT = "_ped dns gi httpx libvirt parted pydbus qrcode starlette sushy urwid uvicorn yaml".split()
+ABSENT = """
+_ped dns gi httpx jwt libvirt parted prometheus_client pydbus qrcode starlette sushy urwid uvicorn
+yaml
+""".split()
 
 
 def test_the_first_tests_are_collected_without_the_packages_of_a_node():

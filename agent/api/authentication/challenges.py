@@ -11,9 +11,9 @@ import secrets
 
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+from jwt.utils import base64url_decode, base64url_encode
 
 from agent.api.authentication import keys
-from agent.api.authentication.tickets import decode, encode
 
 PREFIX = "PVE:!tfa!"
 LIFETIME_SECONDS = 120
@@ -27,14 +27,14 @@ def create_challenge(user: str, password: str, now: float) -> str:
     nonce, plain = secrets.token_bytes(NONCE_BYTES), json.dumps([int(now), password]).encode()
     plain += b" " * (-len(plain) % PADDED_BYTES)
     sealed = AESGCM(keys.read_challenge_key()).encrypt(nonce, plain, user.encode())
-    return PREFIX + encode(nonce + sealed)
+    return PREFIX + base64url_encode(nonce + sealed).decode()
 
 
 def open_challenge(text: str, user: str, now: float) -> str | None:
     """Return the password, if this node has recently challenged this user. Raises OSError."""
     cipher = AESGCM(keys.read_challenge_key())
     try:
-        data = decode(text.removeprefix(PREFIX))
+        data = base64url_decode(text.removeprefix(PREFIX))
         plain = cipher.decrypt(data[:NONCE_BYTES], data[NONCE_BYTES:], user.encode())
     except (ValueError, InvalidTag):
         return None

@@ -1,20 +1,19 @@
 """Tickets: a member's signed statement that a user has logged in.
 
-Each member signs with its own node key and includes the public key, so members share no secret. A
-ticket has only characters that need no escaping in a cookie.
+A ticket is a JSON Web Token after the prefix of Proxmox VE's tickets. Each member signs with its
+own node key, whose public key is the token's key ID, so members share no secret.
 """
 
 from __future__ import annotations
 
-import base64
 import secrets
 from dataclasses import dataclass
 from functools import lru_cache
 
-from cryptography.exceptions import InvalidSignature
-from cryptography.hazmat.primitives import hashes
+import jwt
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+from jwt.utils import base64url_decode, base64url_encode
 
 from agent.api.authentication import keys, records
 from agent.api.authentication.model import hash_text
@@ -24,9 +23,9 @@ PREFIX = "PVE:"
 LIFETIME_SECONDS = 7200
 CLOCK_SKEW_SECONDS = 300
 MAX_CHARACTERS = 1024
-# Separates these signatures from those that the node key makes for TLS.
-_CONTEXT = "Slipway API ticket\0"
-_ALGORITHM = ec.ECDSA(hashes.SHA256())
+ALGORITHM = "ES256"
+# Separates tickets from anything else that the node key signs.
+AUDIENCE = "slipway-api"
 
 
 @dataclass(frozen=True)
@@ -52,9 +51,8 @@ def sign_ticket(ticket: Ticket) -> str:
     """Return the text that the client gets. Raises SlipwayError or OSError."""
     key = keys.read_signing_key()
     public = key.public_key().public_bytes(Encoding.X962, PublicFormat.CompressedPoint)
-    text = f"{PREFIX}{encode(ticket.user.encode())}:{ticket.issued:X}:{ticket.session}"
-    signature = key.sign((_CONTEXT + text).encode(), _ALGORITHM)
-    return f"{text}:{encode(public)}:{encode(signature)}"
+    claims = {"aud": AUDIENCE, "sub": ticket.user, "iat": ticket.issued, "sid": ticket.session}
+    return PREFIX + jwt.encode(claims, key, ALGORITHM, {"kid": base64url_encode(public).decode()})
 
 
 def verify_ticket(text: str, now: float) -> Ticket | None:
@@ -65,32 +63,23 @@ def verify_ticket(text: str, now: float) -> Ticket | None:
     if len(text) > MAX_CHARACTERS or not text.startswith(PREFIX):
         return None
     try:
-        ticket, signer = _check_signature(text)
-    except (ValueError, InvalidSignature):
+        ticket, signer = _check_signature(text.removeprefix(PREFIX))
+    except (ValueError, jwt.InvalidTokenError):
         return None
-    if not -CLOCK_SKEW_SECONDS <= now - ticket.issued < LIFETIME_SECONDS:
-        return None
-    if records.is_member_key(signer) or signer == key_digest(keys.read_signing_key().public_key()):
-        return ticket
-    return None
+    # Anyone can sign with a key of their own, so the claims mean nothing before this check.
+    if not records.is_member_key(signer):
+        if signer != key_digest(keys.read_signing_key().public_key()):
+            return None
+    return ticket if -CLOCK_SKEW_SECONDS <= now - ticket.issued < LIFETIME_SECONDS else None
 
 
 @lru_cache(maxsize=1024)
-def _check_signature(text: str) -> tuple[Ticket, str]:
+def _check_signature(token: str) -> tuple[Ticket, str]:
     """Return the ticket, and the digest of the key that has signed it."""
-    signed, public, signature = text.rsplit(":", 2)
-    _, user, issued, session = signed.split(":")
-    key = ec.EllipticCurvePublicKey.from_encoded_point(ec.SECP256R1(), decode(public))
-    key.verify(decode(signature), (_CONTEXT + signed).encode(), _ALGORITHM)
-    # Anyone can sign with a key of their own, so the time may be too large for a float.
-    return Ticket(decode(user).decode(), int(issued[:12], 16), session), key_digest(key)
-
-
-def encode(data: bytes) -> str:
-    """Encode bytes as URL-safe Base64 without padding."""
-    return base64.urlsafe_b64encode(data).decode().rstrip("=")
-
-
-def decode(text: str) -> bytes:
-    """Reverse `encode`. Raises ValueError."""
-    return base64.b64decode(text + "=" * (-len(text) % 4), b"-_", validate=True)
+    public = base64url_decode(jwt.get_unverified_header(token).get("kid", ""))
+    key = ec.EllipticCurvePublicKey.from_encoded_point(ec.SECP256R1(), public)
+    # The result is cached, so the caller checks the time.
+    options = {"verify_iat": False, "verify_exp": False, "verify_nbf": False}
+    required = {"require": ["sub", "iat", "sid"]}
+    claims = jwt.decode(token, key, [ALGORITHM], options | required, audience=AUDIENCE)
+    return Ticket(claims["sub"], claims["iat"], claims["sid"]), key_digest(key)

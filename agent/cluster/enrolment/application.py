@@ -24,7 +24,6 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.routing import Route
 
-from agent.cluster.enrolment.rate_limit import REFUSED_COST, RateLimit
 from agent.cluster.enrolment_protocol import (
     KIT_PATH,
     MAXIMUM_BYTES,
@@ -45,11 +44,17 @@ from agent.cluster.enrolment_protocol import (
 from agent.cluster.qdevice_certificates import LOOPBACK, CertificateRole
 from agent.cluster.trust import authority
 from agent.core.errors import SlipwayError
+from agent.core.rate_limit import RateLimit
 
 # The timeout for receiving a request's body.
 BODY_SECONDS = 10.0
 # The numbers of concurrent and of waiting requests in each queue.
 WORKERS, WAITING = 2, 8
+# A source's burst, and its requests per second. A joining node sends two or three, and retries
+# after 1, 2, 4 … 30 s.
+RATE = (20, 1)
+# The cost of a rejected token. After three, a source waits five seconds for each further attempt.
+REFUSED_COST = 5.0
 # The ASGI scope's key for the certificate that TLS has verified, DER.
 PEER = "slipway.peer"
 

@@ -15,9 +15,9 @@ from typing import Any
 import uvicorn
 
 from agent.cluster.enrolment.application import PEER
-from agent.cluster.enrolment.rate_limit import rate_limit_key
 from agent.cluster.enrolment_protocol import MAXIMUM_BYTES
 from agent.cluster.trust.tls import load_cluster_context
+from agent.core.rate_limit import rate_limit_key
 from agent.core.tls_server import (
     ENDED,
     SERVER_OPTIONS,

@@ -10,7 +10,6 @@ from typing import BinaryIO
 
 from agent.cluster import units
 from agent.cluster.enrolment import application, privileged_helper, server, signer, socket_rpc
-from agent.cluster.enrolment.rate_limit import RateLimit
 from agent.cluster.enrolment_protocol import EnrolmentMessage, EnrolmentResponse
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
@@ -18,6 +17,7 @@ from agent.cluster.trust import authority, identity
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.view import read_members
 from agent.core.errors import SlipwayError
+from agent.core.rate_limit import RateLimit
 from agent.core.socket_activation import take_sockets
 
 
@@ -29,7 +29,7 @@ def serve_endpoint() -> None:
     async def ask(message: EnrolmentMessage) -> EnrolmentResponse:
         return await socket_rpc.send_request_async(socket_rpc.MEMBER, message)
 
-    endpoint = application.EnrolmentEndpoint(text, ask, RateLimit())
+    endpoint = application.EnrolmentEndpoint(text, ask, RateLimit(*application.RATE))
     context = server.tls_context(folder.serving, folder.serving, folder.authority, folder.revoked)
     server.serve(endpoint.application(), context, take_sockets(units.ENDPOINT))
 

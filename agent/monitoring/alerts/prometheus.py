@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 from agent.core.files import write_atomically
 from agent.monitoring.overview.model import NodeReport, Overview
@@ -16,6 +15,9 @@ from agent.storage.ceph.model import CephStatus
 TEXTFILE_PATH = Path("/var/lib/prometheus/node-exporter/slipway.prom")
 # These are the values of Ceph's own metric `ceph_health_status`.
 CEPH_HEALTH = {"ok": 0, "warning": 1, "critical": 2}
+
+# The name without its prefix, the value and the labels.
+Sample = tuple[str, float, dict[str, str]]
 
 
 def write_metrics(found: Overview, path: Path = TEXTFILE_PATH) -> None:
@@ -31,47 +33,51 @@ def delete_metrics(path: Path = TEXTFILE_PATH) -> None:
 
 def format_metrics(found: Overview) -> str:
     """Format the overview in the Prometheus text format."""
-    lines = []
+    # The node's service imports this module, but never writes metrics.
+    from prometheus_client import Metric
+
+    from agent.core.metrics import format_families
+
+    # The exporter rejects a sample that occurs twice.
+    samples = {(x[0], *x[2].values()): x for x in _list_samples(found)}
+    families: dict[str, Metric] = {}
+    for name, value, labels in samples.values():
+        family = families.setdefault(
+            name, Metric(f"slipway_{name}", name.replace("_", " "), "untyped")
+        )
+        family.add_sample(family.name, labels, value)
+    return format_families(families.values())
+
+
+def _list_samples(found: Overview) -> Iterator[Sample]:
     for problem in found.problems:
-        labels = {"name": problem.name, "node": problem.node, "level": problem.level}
-        lines.append(_format_sample("problem", 1, **labels))
+        yield "problem", 1, {"name": problem.name, "node": problem.node, "level": problem.level}
     if state := get_section_value(found.cluster, "cluster"):
-        lines.append(_format_sample("quorate", state["quorum"]["quorate"]))
-        lines.append(_format_sample("nodes_that_may_fail", state["quorum"]["may_fail"]))
+        yield "quorate", state["quorum"]["quorate"], {}
+        yield "nodes_that_may_fail", state["quorum"]["may_fail"], {}
     if (ceph := get_ceph_status(found)) and ceph.state != "absent":
-        lines += _format_ceph(ceph)
+        yield from _list_ceph_samples(ceph)
     for node, answer in found.nodes.items():
-        lines.append(_format_sample("up", not answer.error, node=node))
-        lines += _format_node(node, answer)
-    return "".join(f"{line}\n" for line in dict.fromkeys(lines))
+        yield "up", not answer.error, {"node": node}
+        if not answer.error:
+            yield from _list_node_samples(node, answer)
 
 
-def _format_ceph(status: CephStatus) -> Iterator[str]:
-    yield _format_sample("ceph_health", CEPH_HEALTH[status.health])
+def _list_ceph_samples(status: CephStatus) -> Iterator[Sample]:
+    yield "ceph_health", CEPH_HEALTH[status.health], {}
     for disk in status.disks:
         labels = {"node": disk.node, "disk": disk.name}
-        yield _format_sample("ceph_disk_up", disk.is_up, **labels)
+        yield "ceph_disk_up", disk.is_up, labels
         if disk.size_bytes:
-            yield _format_sample("ceph_disk_used_bytes", disk.used_bytes, **labels)
-            yield _format_sample("ceph_disk_capacity_bytes", disk.size_bytes, **labels)
+            yield "ceph_disk_used_bytes", disk.used_bytes, labels
+            yield "ceph_disk_capacity_bytes", disk.size_bytes, labels
 
 
-def _format_node(node: str, answer: NodeReport) -> Iterator[str]:
-    if answer.error:
-        return
+def _list_node_samples(node: str, answer: NodeReport) -> Iterator[Sample]:
     for storage in (get_section_value(answer, "storages") or {}).get("storages", ()):
         labels = {"node": node, "storage": storage["name"]}
-        yield _format_sample("storage_used_bytes", storage["used_bytes"], **labels)
-        yield _format_sample("storage_capacity_bytes", storage["capacity_bytes"], **labels)
+        yield "storage_used_bytes", storage["used_bytes"], labels
+        yield "storage_capacity_bytes", storage["capacity_bytes"], labels
     for guest in (get_section_value(answer, "guests") or {}).get("guests", ()):
         labels = {"node": node, "guest": guest["name"], "kind": guest["kind"]}
-        yield _format_sample("guest_running", guest["state"] == "running", **labels)
-
-
-def _format_sample(name: str, number: Any, /, **labels: str) -> str:
-    pairs = ",".join(f'{key}="{_escape(text)}"' for key, text in labels.items())
-    return f"slipway_{name}{{{pairs}}} {int(number)}"
-
-
-def _escape(text: str) -> str:
-    return text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
+        yield "guest_running", guest["state"] == "running", labels

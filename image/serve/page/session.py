@@ -1,6 +1,6 @@
 """Authentication for the web UI: one password, signed cookies, and CSRF tokens for forms.
 
-A cookie holds its expiry time and is signed with the server's key. The server stores nothing about
+A cookie is a JSON Web Token that is signed with the server's key. The server stores nothing about
 it, so sessions survive a restart.
 """
 
@@ -13,8 +13,9 @@ import hmac
 import secrets
 import time
 import unicodedata
-from collections.abc import Callable
 from pathlib import Path
+
+import jwt
 
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
@@ -22,43 +23,11 @@ from agent.core.text_encoding import decode_file
 
 COOKIE = "__Host-slipway"
 SESSION_SECONDS = 12 * 3600
+ALGORITHM = "HS256"
+# A client has five attempts since its last login, and gets one more every five minutes.
+LOGIN_RATE = (5, 1 / 300)
 # scrypt's cost as OWASP's password storage cheat sheet advises: N = 2^15, r = 8, p = 3; 32 MiB.
 SCRYPT = {"n": 1 << 15, "r": 8, "p": 3, "maxmem": 64 << 20}
-
-
-# After this many failed attempts, a client's delay doubles each time, up to the maximum in seconds.
-FREE_LOGIN_ATTEMPTS, LONGEST_WAIT = 5, 300
-# The maximum number of tracked clients. The oldest are dropped.
-CLIENTS = 10_000
-
-
-class LoginRateLimiter:
-    """A rate limiter that counts each client's login attempts since its last successful one."""
-
-    def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
-        self._clock = clock
-        self._tried: dict[str, tuple[int, float]] = {}
-
-    def wait(self, client: str) -> float:
-        """Return the seconds until the client may try again. If it may now, count the attempt."""
-        tried, free_at = self._tried.pop(client, (0, 0.0))
-        left = free_at - self._clock()
-        if left <= 0:
-            tried += 1
-            pause = (
-                min(2.0 ** (tried - FREE_LOGIN_ATTEMPTS), LONGEST_WAIT)
-                if tried >= FREE_LOGIN_ATTEMPTS
-                else 0
-            )
-            free_at = self._clock() + pause
-        self._tried[client] = (tried, free_at)
-        if len(self._tried) > CLIENTS:
-            del self._tried[next(iter(self._tried))]
-        return max(left, 0.0)
-
-    def right(self, client: str) -> None:
-        """Reset the client's count after a successful login."""
-        self._tried.pop(client, None)
 
 
 class Sessions:
@@ -95,15 +64,17 @@ class Sessions:
 
     def new(self) -> str:
         """The value of a new cookie."""
-        text = f"{int(time.time()) + SESSION_SECONDS}.{secrets.token_urlsafe(16)}"
-        return f"{text}.{self._sign(text)}"
+        claims = {"exp": int(time.time()) + SESSION_SECONDS, "jti": secrets.token_urlsafe(16)}
+        return jwt.encode(claims, self._key, ALGORITHM)
 
     def valid(self, cookie: str) -> bool:
         """Whether this server made the cookie, and it is still good."""
-        text, _, signature = cookie.rpartition(".")
-        if not hmac.compare_digest(signature.encode(errors="replace"), self._sign(text).encode()):
+        try:
+            jwt.decode(cookie, self._key, [ALGORITHM], {"require": ["exp"]})
+        # The header is parsed before the signature is checked, and may be nested to any depth.
+        except (jwt.InvalidTokenError, UnicodeError, RecursionError):
             return False
-        return int(text.partition(".")[0]) > time.time()
+        return True
 
     def form_token(self, cookie: str) -> str:
         """What forms of this session carry, so that no other site can send them."""

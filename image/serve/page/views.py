@@ -24,11 +24,12 @@ from starlette.responses import (
 from starlette.routing import BaseRoute, Mount, Route
 from starlette.staticfiles import StaticFiles
 
+from agent.core.rate_limit import RateLimit
 from image.serve import machines
 from image.serve.machines import Machine, MachineNotFoundError
 from image.serve.page import buttons, metrics, overview, power
 from image.serve.page.listing import list_machines
-from image.serve.page.session import COOKIE, SESSION_SECONDS, LoginRateLimiter, Sessions
+from image.serve.page.session import COOKIE, LOGIN_RATE, SESSION_SECONDS, Sessions
 from image.serve.rack.servers import Rack
 from image.serve.store import StateDatabase
 from image.serve.web import (
@@ -84,7 +85,7 @@ class WebUiHandlers:
         self._store = store
         self._rack = rack if rack and rack.servers else None
         self._sessions = sessions
-        self._guesses = LoginRateLimiter()
+        self._guesses = RateLimit(*LOGIN_RATE)
         self._templates = jinja2.Environment(
             loader=jinja2.FileSystemLoader(HERE / "templates"),
             autoescape=True,
@@ -331,7 +332,7 @@ class WebUiHandlers:
             )
         right = await asyncio.to_thread(check, given)
         if right:
-            self._guesses.right(who)
+            self._guesses.reset(who)
         return right
 
     async def metrics(self, _request: Request) -> Response:

@@ -18,8 +18,7 @@ from cryptography import x509
 
 from agent.cluster import join_tokens, reconcile, removal_cleanup
 from agent.cluster.enrolment import server
-from agent.cluster.enrolment.application import EnrolmentEndpoint
-from agent.cluster.enrolment.rate_limit import RateLimit
+from agent.cluster.enrolment.application import RATE, EnrolmentEndpoint
 from agent.cluster.network import libvirt, tunnel
 from agent.cluster.trust import authority, identity, server_certificate, token
 from agent.cluster.trust.authority import CertificateAuthority
@@ -34,6 +33,7 @@ from agent.cluster.trust.records import (
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
 from agent.core.process import run
+from agent.core.rate_limit import RateLimit
 from image.tryout.wait import wait_until
 from tests.unit.agent.cluster.enrolment.endpoint import no_answer
 from tests.unit.agent.cluster.shared import Memory
@@ -136,7 +136,7 @@ def _listens(port: int) -> bool:
 def enrolment(folder: ClusterStateDir) -> Iterator[None]:
     """The endpoint for nodes that join."""
     context = server.tls_context(folder.serving, folder.serving, folder.authority, folder.revoked)
-    endpoint = EnrolmentEndpoint(folder.authority.read_text(), no_answer, RateLimit())
+    endpoint = EnrolmentEndpoint(folder.authority.read_text(), no_answer, RateLimit(*RATE))
     made = server.make_server(endpoint.application(), context)
     made.idle_seconds = float("inf")
     sockets = [socket.create_server((ADDRESS, ports.ENROLMENT))]

@@ -218,7 +218,7 @@ def test_logs_are_kept_and_the_newest_is_shown_first(client: TestClient, token: 
     assert shown(client)["logs"] == [f"/logs/{x}" for x in range(MAXIMUM_LOGS + 2, 2, -1)]
     assert client.get(f"/logs/{MAXIMUM_LOGS + 2}").text == f"log <{MAXIMUM_LOGS + 2}>\ufffd"
     assert client.get("/logs/1").status_code == 404
-    assert f"slipway_logs_total {MAXIMUM_LOGS + 2}\n" in client.get("/metrics").text
+    assert f"slipway_logs_total {MAXIMUM_LOGS + 2}.0\n" in client.get("/metrics").text
 
 
 def test_guesses_count_at_whichever_door(client: TestClient) -> None:
@@ -369,8 +369,8 @@ def test_what_was_served_is_shown_without_secrets(client: TestClient, token: str
     assert "default-src 'none'" in page.headers["content-security-policy"]
     assert 'class="state installing"' in client.get("/").text
     metrics = client.get("/metrics").text
-    assert 'slipway_machines{state="installing"} 1\n' in metrics
-    assert "slipway_answers_served_total 1\n" in metrics
+    assert 'slipway_machines{state="installing"} 1.0\n' in metrics
+    assert "slipway_answers_served_total 1.0\n" in metrics
     told = {line.split()[2]: line.split()[3] for line in metrics.splitlines() if "# TYPE" in line}
     names = {re.split("[ {]", line)[0] for line in metrics.splitlines() if line[0] != "#"}
     assert {name.removesuffix("_sum").removesuffix("_count") for name in names} == set(told)
@@ -456,9 +456,9 @@ def test_what_other_programs_are_told(client: TestClient, token: str) -> None:
     assert client.get("/api/machines").headers["cache-control"] == "no-store"
     metrics = client.get("/metrics")
     assert metrics.headers["content-type"].startswith("text/plain; version=0.0.4")
-    assert 'slipway_machines{state="ready"} 0\n' in metrics.text
-    assert metrics.text.endswith("_sum 0.000\nslipway_install_seconds_count 0\n")
-    assert "slipway_events_total 1\n" in metrics.text
+    assert 'slipway_machines{state="ready"} 0.0\n' in metrics.text
+    assert metrics.text.endswith("_count 0.0\nslipway_install_seconds_sum 0.0\n")
+    assert "slipway_events_total 1.0\n" in metrics.text
     assert all(len(x.split()) > 3 for x in metrics.text.splitlines() if x.startswith("#"))
 
 

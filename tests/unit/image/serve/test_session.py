@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 from pathlib import Path
 
+import jwt
 import pytest
 
 from agent.core.errors import SlipwayError
@@ -59,31 +60,15 @@ def test_a_password_is_typed_as_it_looks(tmp_path: Path) -> None:
     assert session.load_sessions_and_password(tmp_path, tmp_path / "file")[0].right("café noir")
 
 
-def test_who_guesses_waits_longer_and_longer() -> None:
-    now = [100.0]
-    guesses = session.LoginRateLimiter(lambda: now[0])
-    assert [guesses.wait("a") for _ in range(6)] == [0, 0, 0, 0, 0, 1]
-    assert guesses.wait("b") == 0
-    now[0] += 1
-    assert [guesses.wait("a"), guesses.wait("a")] == [0, 2]
-    guesses.right("a")
-    assert guesses.wait("a") == 0
-
-
 def test_cookies(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     sessions, _ = session.load_sessions_and_password(tmp_path, None)
     cookie = sessions.new()
     assert sessions.valid(cookie)
     for wrong in ("", "x", "..", cookie + "0", "9" + cookie, cookie.replace(".", "", 1), "\udcff"):
         assert not sessions.valid(wrong)
+    claims = jwt.decode(cookie, options={"verify_signature": False})
+    assert not sessions.valid(jwt.encode(claims, None, "none"))
+    assert not sessions.valid(base64.urlsafe_b64encode(b"[" * 30_000).decode() + "..")
     assert sessions.form_token(cookie) != sessions.form_token(sessions.new())
     monkeypatch.setattr(session, "SESSION_SECONDS", -1)
     assert not sessions.valid(sessions.new())
-
-
-def test_of_too_many_who_guess_the_oldest_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(session, "CLIENTS", 2)
-    guesses = session.LoginRateLimiter(lambda: 100.0)
-    for client in "aaaaabbbbbc":
-        guesses.wait(client)
-    assert (guesses.wait("b"), guesses.wait("a")) == (1, 0)

@@ -5,11 +5,14 @@ import os
 import time
 from urllib.parse import quote
 
+import jwt
 import pytest
+from jwt.utils import base64url_decode
 
-from agent.api.authentication import authenticate, challenges, pam, rate_limit, tickets
+from agent.api.authentication import authenticate, challenges, keys, pam, rate_limit, tickets
 from agent.api.errors import ApiError
 from agent.cluster.removal_cleanup import revoke_node_credentials
+from agent.cluster.trust import authority
 from agent.core.caller import Role
 from tests.unit.agent.api.authentication.conftest import CODE, HASH, PASSWORD
 
@@ -146,13 +149,29 @@ def test_a_ticket_lasts_two_hours_and_can_be_renewed(stranger, node, pass_time):
 
 
 def test_a_changed_ticket_is_invalid():
-    parts = sign("bert").split(":")
+    parts, others = (sign(user).removeprefix("PVE:").split(".") for user in ("bert", "root"))
     changed = [
-        ":".join((*parts[:index], other, *parts[index + 1 :]))
-        for index in range(1, len(parts))
-        for other in (tickets.encode(b"root"), "F" * 500, "", "ü")
+        ".".join((*parts[:index], other, *parts[index + 1 :]))
+        for index in range(len(parts))
+        for other in (others[index], "F" * 500, "", "ü")
+        if other != parts[index]
     ]
-    assert {identify(each) for each in (*changed, "PVE:")} == {"invalid or expired ticket"}
+    assert {identify(f"PVE:{each}") for each in (*changed, "")} == {"invalid or expired ticket"}
+
+
+def test_a_ticket_needs_a_members_key_and_the_right_algorithm(monkeypatch):
+    token = sign().removeprefix("PVE:")
+    header = {"kid": jwt.get_unverified_header(token)["kid"]}
+    claims = jwt.decode(token, options={"verify_signature": False})
+    wrong = [
+        "PVE:" + jwt.encode(claims, None, "none", header),
+        "PVE:" + jwt.encode(claims, header["kid"], "HS256", header),
+        "PVE:" + jwt.encode(claims | {"aud": "other"}, keys.read_signing_key(), "ES256", header),
+    ]
+    with monkeypatch.context() as patched:
+        patched.setattr(keys, "read_signing_key", authority.new_key)
+        wrong += [sign(), tickets.sign_ticket(tickets.Ticket("anna", 10**310, ""))]
+    assert {identify(each) for each in wrong} == {"invalid or expired ticket"}
 
 
 def test_a_second_factor_is_requested_with_a_challenge(stranger, node, pass_time):
@@ -161,7 +180,7 @@ def test_a_second_factor_is_requested_with_a_challenge(stranger, node, pass_time
     first = log_in(stranger).data
     assert first["NeedTFA"] == 1 and first["CSRFPreventionToken"]
     assert identify(first["ticket"]) == "invalid or expired ticket"
-    assert b"word" not in tickets.decode(first["ticket"].removeprefix(challenges.PREFIX))
+    assert b"word" not in base64url_decode(first["ticket"].removeprefix(challenges.PREFIX))
     challenge = {"tfa-challenge": first["ticket"]}
     for user, wrong in (("anna", "totp:654321"), ("anna", "totp:"), ("bert", f"totp:{CODE}")):
         assert log_in(stranger, user, wrong, **challenge).status == 401

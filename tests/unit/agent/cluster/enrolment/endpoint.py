@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.cluster.enrolment import server
-from agent.cluster.enrolment.application import EnrolmentEndpoint
-from agent.cluster.enrolment.rate_limit import RateLimit
+from agent.cluster.enrolment.application import RATE, EnrolmentEndpoint
 from agent.cluster.enrolment_protocol import EnrolmentMessage, EnrolmentResponse
 from agent.cluster.trust import authority, identity
 from agent.cluster.trust.authority import CertificateAuthority
 from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.core.rate_limit import RateLimit
 
 # Only a failure takes so long.
 LIMIT = 300.0
@@ -56,7 +56,7 @@ def running(
     files.write(files.serving, authority.to_pem(shown) + authority.key_pem(key))
     files.write(files.authority, authority.to_pem(own.certificate))
     files.write(files.revoked, "")
-    limits = RateLimit() if limit is None else limit
+    limits = RateLimit(*RATE) if limit is None else limit
     endpoint = EnrolmentEndpoint(authority.to_pem((other or own).certificate), ask, limits)
     context = server.tls_context(files.serving, files.serving, files.authority, files.revoked)
     # Like systemd's socket, it serves both IP versions.

@@ -23,7 +23,7 @@ from hypothesis import strategies as st
 from starlette.testclient import TestClient
 
 from agent.cluster.enrolment import admission, application, server
-from agent.cluster.enrolment.rate_limit import RateLimit
+from agent.cluster.enrolment.application import RATE
 from agent.cluster.enrolment_protocol import (
     MAXIMUM_BYTES,
     EnrolmentMessage,
@@ -32,6 +32,7 @@ from agent.cluster.enrolment_protocol import (
 )
 from agent.cluster.trust import authority
 from agent.core.errors import SlipwayError
+from agent.core.rate_limit import RateLimit
 from tests.unit.agent.cluster.enrolment.endpoint import LIMIT, Running, no_answer, running
 from tests.unit.fake_time import FakeTime
 
@@ -74,7 +75,7 @@ def post(member: Running, path: str, body: bytes) -> tuple[int, dict[str, str]]:
 
 @pytest.fixture(scope="module")
 def member(tmp_path_factory: pytest.TempPathFactory) -> object:
-    with running(tmp_path_factory.mktemp("endpoint"), no_answer, limit=NoLimit()) as made:
+    with running(tmp_path_factory.mktemp("endpoint"), no_answer, limit=NoLimit(*RATE)) as made:
         yield made
 
 
@@ -215,7 +216,7 @@ def test_a_thousand_wrong_tokens_at_once(tmp_path: Path) -> None:
             if status == 403:
                 answers.add(json.dumps(answer))
 
-    with running(tmp_path, ask, limit=RateLimit(FakeTime().monotonic)) as member:
+    with running(tmp_path, ask, limit=RateLimit(*RATE, FakeTime().monotonic)) as member:
         tracemalloc.start()
         with ThreadPoolExecutor(64) as pool:
             list(pool.map(lambda _: guess(member), range(1000)))
@@ -358,6 +359,8 @@ def said_at_every_door(limit: RateLimit) -> set[tuple[int, str | None, str]]:
 
 def test_every_door_has_a_line_and_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(application, "WAITING", -application.WORKERS)
-    assert said_at_every_door(NoLimit()) == {(503, None, "too many requests at once; try again")}
+    assert said_at_every_door(NoLimit(*RATE)) == {
+        (503, None, "too many requests at once; try again")
+    }
     monkeypatch.setattr(NoLimit, "wait", lambda *_: 7.0)
-    assert said_at_every_door(NoLimit()) == {(429, "7", "too many requests")}
+    assert said_at_every_door(NoLimit(*RATE)) == {(429, "7", "too many requests")}

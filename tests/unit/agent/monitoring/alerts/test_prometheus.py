@@ -22,16 +22,17 @@ def test_problems_nodes_storages_and_guests(tmp_path: Path) -> None:
     prometheus.write_metrics(found, path)
     assert not path.parent.exists()
     path.parent.mkdir()
-    prometheus.write_metrics(found.model_copy(update={"problems": (FULL,)}), path)
-    lines = path.read_text().splitlines()
+    prometheus.write_metrics(found.model_copy(update={"problems": (FULL, FULL)}), path)
+    assert "# TYPE slipway_up untyped\n" in path.read_text()
+    lines = [line for line in path.read_text().splitlines() if not line.startswith("#")]
     assert lines[:3] == [
-        r'slipway_problem{name="node1/storage/\"fast\"",node="node1",level="warning"} 1',
-        "slipway_quorate{} 1",
-        "slipway_nodes_that_may_fail{} 1",
+        r'slipway_problem{level="warning",name="node1/storage/\"fast\"",node="node1"} 1.0',
+        "slipway_quorate 1.0",
+        "slipway_nodes_that_may_fail 1.0",
     ]
-    assert 'slipway_up{node="node3"} 0' in lines
-    assert 'slipway_storage_used_bytes{node="node1",storage="local"} 10' in lines
-    assert 'slipway_guest_running{node="node2",guest="web",kind="machine"} 1' in lines
+    assert 'slipway_up{node="node3"} 0.0' in lines
+    assert 'slipway_storage_used_bytes{node="node1",storage="local"} 10.0' in lines
+    assert 'slipway_guest_running{guest="web",kind="machine",node="node2"} 1.0' in lines
     prometheus.delete_metrics(path)
     assert not path.exists()
 

@@ -162,12 +162,12 @@ def test_metrics_omit_what_is_unknown():
         Osd(id=1, uuid="b", node="node2"),
     )
     text = prometheus.format_metrics(make_overview(make_section(health="warning", disks=disks)))
-    assert [line for line in text.splitlines() if "ceph" in line] == [
-        "slipway_ceph_health{} 1",
-        'slipway_ceph_disk_up{node="node1",disk="osd.0"} 1',
-        'slipway_ceph_disk_used_bytes{node="node1",disk="osd.0"} 10',
-        'slipway_ceph_disk_capacity_bytes{node="node1",disk="osd.0"} 100',
-        'slipway_ceph_disk_up{node="node2",disk="osd.1"} 0',
+    assert [line for line in text.splitlines() if line.startswith("slipway_ceph")] == [
+        "slipway_ceph_health 1.0",
+        'slipway_ceph_disk_up{disk="osd.0",node="node1"} 1.0',
+        'slipway_ceph_disk_up{disk="osd.1",node="node2"} 0.0',
+        'slipway_ceph_disk_used_bytes{disk="osd.0",node="node1"} 10.0',
+        'slipway_ceph_disk_capacity_bytes{disk="osd.0",node="node1"} 100.0',
     ]
     for section in (None, ReportSection(error="failed")):
         assert "slipway_ceph" not in prometheus.format_metrics(make_overview(section))

@@ -8,11 +8,6 @@ from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass
 
-# A joining node sends two or three requests, and retries after 1, 2, 4 … 30 s.
-BURST = 20.0
-PER_SECOND = 1.0
-# The cost of a rejected token. After three, a source waits five seconds for each further attempt.
-REFUSED_COST = 5.0
 # A source is an IPv4 address or an IPv6 network of this size, as one host can have all of it.
 IPV6_PREFIX = 64
 MAXIMUM_SOURCES = 4096
@@ -27,30 +22,36 @@ class _Bucket:
 class RateLimit:
     """Token buckets by source. The least recently used one is evicted first."""
 
-    def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
-        self._clock = clock
+    def __init__(
+        self, burst: float, per_second: float, clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        self._burst, self._per_second, self._clock = burst, per_second, clock
         self._buckets: OrderedDict[str, _Bucket] = OrderedDict()
 
     def wait(self, host: str, cost: float = 1.0) -> float:
         """Count a request and return 0, or return the seconds until the source may send one."""
         bucket = self._bucket(rate_limit_key(host))
         if bucket.level < cost:
-            return (cost - bucket.level) / PER_SECOND
+            return (cost - bucket.level) / self._per_second
         bucket.level -= cost
         return 0.0
 
     def charge(self, host: str, cost: float) -> None:
         """Charge a source an additional cost, which may make its balance negative."""
         bucket = self._bucket(rate_limit_key(host))
-        bucket.level = max(bucket.level - cost, -BURST)
+        bucket.level = max(bucket.level - cost, -self._burst)
+
+    def reset(self, host: str) -> None:
+        """Forget a source's requests."""
+        self._buckets.pop(rate_limit_key(host), None)
 
     def __len__(self) -> int:
         return len(self._buckets)
 
     def _bucket(self, name: str) -> _Bucket:
         now = self._clock()
-        bucket = self._buckets.pop(name, None) or _Bucket(BURST, now)
-        bucket.level = min(BURST, bucket.level + (now - bucket.at) * PER_SECOND)
+        bucket = self._buckets.pop(name, None) or _Bucket(self._burst, now)
+        bucket.level = min(self._burst, bucket.level + (now - bucket.at) * self._per_second)
         bucket.at = now
         self._buckets[name] = bucket
         if len(self._buckets) > MAXIMUM_SOURCES:
