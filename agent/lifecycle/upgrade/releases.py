@@ -23,6 +23,7 @@ from agent.cluster.package_holds import PACKAGES as CLUSTER_PACKAGES
 from agent.core import ports
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.files import write_atomically
+from agent.core.http_session import create_session
 from agent.core.model import LenientModel
 from agent.core.process import run
 from agent.core.progress import Meter, metering
@@ -123,15 +124,14 @@ def fetch_releases(repository: str) -> tuple[Release, ...]:
     """Download the index of a repository, oldest release first. Raises SlipwayError."""
     address = f"{repository.rstrip('/')}/{INDEX}"
     try:
-        try:
-            answer = requests.get(
-                address, timeout=TIMEOUT, proxies={"http": "", "https": "", "all": ""}
-            )
-        except requests.ConnectionError:
-            proxies = requests.utils.get_environ_proxies(address) or {"all": read_proxy()}
-            if not any(proxies.values()):
-                raise
-            answer = requests.get(address, timeout=TIMEOUT, proxies=proxies)
+        with create_session(TIMEOUT, use_environment=True) as session:
+            try:
+                answer = session.get(address, proxies={"http": "", "https": "", "all": ""})
+            except requests.ConnectionError:
+                proxies = requests.utils.get_environ_proxies(address) or {"all": read_proxy()}
+                if not any(proxies.values()):
+                    raise
+                answer = session.get(address, proxies=proxies)
         answer.raise_for_status()
         return _parse(answer.content)
     except (requests.RequestException, ValidationError) as error:
