@@ -15,7 +15,6 @@ from agent.cluster import (
     floating_ip,
     join_tokens,
     local_daemons,
-    peer_config,
     qdevice,
     status,
 )
@@ -168,12 +167,6 @@ def remove_address(request: ChangeRequest) -> Plan:
     """Remove the virtual IP address. Raises SlipwayError if there is none."""
     commands = floating_ip.plan_remove(floating_ip.read_virtual_ip())
     return apply_plan(commands, dry_run=request.dry_run)
-
-
-@operation("cluster.refresh", role=Role.ROOT, changes=True)
-def refresh_members(_request: Request) -> None:
-    """Apply changes of the membership to this node."""
-    peer_config.refresh_peer_config()
 
 
 @operation("cluster.share-time", role=Role.ROOT, changes=True)

@@ -45,7 +45,6 @@ COMMANDS = {
     "kit": "agent.commands.kit",
     "token": "agent.commands.token",
     "join": "agent.commands.join",
-    "certificates": "agent.commands.certificates",
     "enrolment": "agent.commands.enrolment",
     "agent": "agent.commands.agent",
     "watch": "agent.commands.watch",

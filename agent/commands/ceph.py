@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import logging
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -56,10 +54,6 @@ def add_parser(commands: Subcommands) -> None:
     )
     parser.add_argument("file", type=Path, metavar="FILE", help="the script to write")
     set_handler(parser, write_monitor_script, report="Wrote {file}.")
-    parser = add_command(
-        actions, "sync", INTERNAL, "Set up this node's part of Ceph.", "slipway ceph sync"
-    )
-    set_handler(parser, synchronize)
     parser = add_command(
         actions,
         "admit",
@@ -244,14 +238,6 @@ def write_monitor_script(options: argparse.Namespace) -> int:
     """Write the script for the quorum device's host."""
     request = operations.ScriptRequest(file=options.file.absolute())
     call_operation(options, operations.write_monitor_script, request)
-    return 0
-
-
-def synchronize(options: argparse.Namespace) -> int:
-    """Set up this node's part of Ceph."""
-    logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    for reason in call_operation(options, operations.synchronize, Request()):
-        print(f"waiting: {reason}")
     return 0
 
 

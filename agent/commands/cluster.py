@@ -82,14 +82,6 @@ def add_parser(commands: Subcommands) -> None:
     _add_qdevice(actions)
     parser = add_command(
         actions,
-        "refresh",
-        INTERNAL,
-        "Update /etc/hosts and the firewall for the current nodes.",
-        "slipway cluster refresh",
-    )
-    set_handler(parser, refresh_peer_config)
-    parser = add_command(
-        actions,
         "share-time",
         INTERNAL,
         "Verify this node's clock, then serve it to the other nodes. slipway-clock.service runs "
@@ -385,12 +377,6 @@ def _print(options: argparse.Namespace) -> int:
 
 def _format_status(state: membership.ClusterStatus) -> str:
     return format_cluster_state(state, format_definitions_report(state.guests))
-
-
-def refresh_peer_config(_options: argparse.Namespace) -> int:
-    """Apply changes of the membership to this node."""
-    call_operation(_options, operations.refresh_members, Request())
-    return 0
 
 
 def serve_ntp_to_members(_options: argparse.Namespace) -> int:

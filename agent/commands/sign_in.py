@@ -7,9 +7,8 @@ import sys
 from pathlib import Path
 
 from agent.access.sign_in import operations
-from agent.access.sign_in.second_factors.operations import synchronize_secrets
 from agent.commands.calls import call_operation
-from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
@@ -85,15 +84,6 @@ def add_parser(commands: Subcommands) -> None:
     parser.add_argument("folder", type=Path, metavar="FOLDER", help="directory with the secrets")
     set_handler(parser, restore_totp_secrets)
 
-    parser = add_command(
-        actions,
-        "sync",
-        INTERNAL,
-        "Synchronize this node's TOTP secrets with the cluster. A service runs this.",
-        "slipway sign-in sync",
-    )
-    set_handler(parser, synchronize_totp_secrets)
-
 
 def enrol_totp(options: argparse.Namespace) -> int:
     """Create a TOTP secret, and print it with its recovery codes."""
@@ -138,10 +128,4 @@ def restore_totp_secrets(options: argparse.Namespace) -> int:
     request = operations.RestoreRequest(folder=options.folder.absolute())
     for user in call_operation(options, operations.restore_accounts, request):
         print(f"Restored the TOTP secret of {user}.")
-    return 0
-
-
-def synchronize_totp_secrets(options: argparse.Namespace) -> int:
-    """Synchronize this node's TOTP secrets with the cluster."""
-    call_operation(options, synchronize_secrets, Request())
     return 0

@@ -39,7 +39,7 @@ FORBIDDEN = (
     "cluster remove node2",
     "cluster address set 10.99.0.9/24",
     "cluster address remove",
-    "cluster refresh",
+    "reconcile run members",
     "guest give vm web node2",
     "guest sync",
     "guest prepare-migration node2",

@@ -61,7 +61,11 @@ def test_the_operator_owns_the_tunables(rack, writer):
         ("true", "osd_heartbeat_grace", 20),
         ("slipway ceph set --profile fast", "osd_heartbeat_grace", 5),
         ("slipway ceph set --profile standard", "osd_heartbeat_grace", 20),
-        ("ceph config set osd osd_max_backfills 3; slipway ceph sync", "osd_max_backfills", 3),
+        (
+            "ceph config set osd osd_max_backfills 3; slipway reconcile run ceph",
+            "osd_max_backfills",
+            3,
+        ),
         ("ceph config set osd osd_memory_target 1G", "osd_memory_target", 1 << 30),
     ):
         sh(first, line)
@@ -80,7 +84,7 @@ def test_a_stopped_osd_stays_stopped(rack, writer):
     assert "only 2 nodes" in refuse(first, "ceph", "osd", "out", osd)
     sh(first, f"slipway ceph osd stop {osd}")
     # A reboot empties the directory.
-    sh(third, "rm -r /run/slipway/ceph/started; slipway ceph sync")
+    sh(third, "rm -r /run/slipway/ceph/started; slipway reconcile run ceph")
     assert third.run(["systemctl", "is-enabled", name_unit(osd)], check=False).status
     assert "slipway ceph osd start" in wait_for_problem(first, "OSD_DOWN")["todo"]
     wait(first, f"slipway ceph osd stop {other} --dry-run 2>&1 | grep 'must not stop'")
@@ -98,7 +102,7 @@ def test_an_osd_that_keeps_crashing_is_taken_out_and_reported(rack, writer):
     wait(third, f"systemctl is-failed {unit} || ! {{ {crash} || :; }}")
     assert "start" in wait_for_problem(first, f"OSD_OUT/{osd}")["todo"]
     wait_for_problem(first, "RECENT_CRASH")
-    sh(third, f"slipway ceph sync; systemctl is-failed {unit}")
+    sh(third, f"slipway reconcile run ceph; systemctl is-failed {unit}")
     assert {x["entity_name"] for x in json.loads(sh(first, "ceph crash ls -f json"))} == {osd}
     writer.check_writes()
     sh(first, f"ceph config rm {tuned}; ceph crash archive-all; slipway ceph osd start {osd}")
@@ -114,7 +118,7 @@ def test_a_damaged_monitor_is_rebuilt(rack, writer):
     assert "must not stop" in refuse(first, "ceph", "rebuild-monitor")
     submit(rack, use("ceph-monitor-node2 rebuild", lacks("ceph health detail", "MON_DOWN")))
     assert all(each["in_quorum"] for each in said(first, "ceph", "status")["monitors"])
-    sh(second, "slipway ceph sync; ceph crash archive-all")
+    sh(second, "slipway reconcile run ceph; ceph crash archive-all")
     recover(rack, writer)
 
 
@@ -147,7 +151,10 @@ def test_the_keys_are_rotated(rack, writer):
 
     before = read_keys()
     # An earlier rotation was interrupted.
-    sh(rack[1], "ceph auth get-or-create-pending client.admin; slipway ceph sync; ceph status")
+    sh(
+        rack[1],
+        "ceph auth get-or-create-pending client.admin; slipway reconcile run ceph; ceph status",
+    )
     sh(rack[1], "cp /var/lib/slipway/ceph/*.keyring /root/old")
     assert "Stop them" in refuse(rack[2], "ceph", "rotate-keys", "--guest-key")
     sh(rack[2], "slipway ceph rotate-keys")
@@ -216,7 +223,7 @@ def test_a_class_is_retired_and_its_disks_are_replaced_and_removed(rack, writer)
     first, pool = rack[1], f"{POOL}-bulk"
     sh(first, "ceph config set mon mon_allow_pool_delete true")
     sh(first, f"ceph osd pool rm {pool} {pool} --yes-i-really-really-mean-it")
-    sh(first, "slipway storage delete cluster-bulk --all-nodes; slipway ceph sync")
+    sh(first, "slipway storage delete cluster-bulk --all-nodes; slipway reconcile run ceph")
     assert [x["storage"] for x in said(first, "ceph", "status")["pools"]] == ["cluster"]
     new, more = rack.plug_disk(first), rack.plug_disk(first)
     submit(

@@ -211,7 +211,7 @@ def test_a_certificate_is_renewed_in_time(lab: Laboratory, first: Node) -> None:
     long_ago = datetime.datetime.now(datetime.UTC) - 700 * DAY
     old = own.sign(key, member.name, member.addresses, long_ago)
     folder.certificate.write_text(authority.to_pem(old))
-    member.run(["slipway", "certificates", "refresh"])
+    member.run(["slipway", "reconcile", "run", "certificates"])
     renewed = authority.load_certificate(folder.certificate.read_text())
     assert renewed.not_valid_after_utc > old.not_valid_after_utc
     assert renewed.public_key() == key

@@ -33,7 +33,6 @@ from agent.storage.ceph import (
     osds,
     plan,
     query,
-    sync,
 )
 from agent.storage.ceph.model import (
     DEFAULT_NETWORK,
@@ -256,12 +255,6 @@ def write_monitor_script(request: ScriptRequest) -> None:
     """Write the script for the quorum device's host. Only root can read it."""
     script = monitors.render_external_script(query.read_members().require_cluster())
     write_atomically(request.file, script, mode=0o700)
-
-
-@operation("ceph.sync", role=Role.ROOT, changes=True)
-def synchronize(_request: Request) -> tuple[str, ...]:
-    """Set up this node's part of Ceph, and return what is being waited for."""
-    return tuple(sync.synchronize())
 
 
 @operation("ceph.admit", role=Role.ROOT, changes=True)
