@@ -16,7 +16,7 @@ from agent.ownership.identity import GuestId
 
 
 def _make_reference(guest: GuestId) -> str:
-    """0.3.0 reads a checksum only for a VM."""
+    """A stored reference has a checksum only for a VM."""
     return format_reference(
         guest.key, digest_identity(guest.identity) if guest.kind == "vm" else ""
     )

@@ -179,7 +179,7 @@ def _find_disks(backup: Backup, vm: Vm, stored: Vm) -> dict[str, str]:
         ):
             found[target] = plan.LZ4_FORMAT
             if missing := lz4_disks.count_lost_bytes(data):
-                what = f"{missing} bytes of {target} are not in this backup of an earlier version"
+                what = f"{missing} bytes of {target} are not in this backup"
                 warn(f"{what}: check its file systems, and the largest files")
         else:
             found[target] = RAW

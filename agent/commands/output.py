@@ -43,7 +43,7 @@ def print_table(headings: str, rows: Iterable[Sequence[object]]) -> int:
 def print_rows(
     headings: str, rows: Iterable[Sequence[str]], separator: str = "  ", empty: str = ""
 ) -> int:
-    """Print a list that was released without a header, and return the status 0.
+    """Print a list that has no header in a pipe, and return the status 0.
 
     Scripts read each of its lines as an entry, so it is a table only on a terminal.
     """

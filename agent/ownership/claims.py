@@ -10,7 +10,7 @@ from agent.cluster.store.records import Transaction
 from agent.cluster.store.registry import GUEST_CLAIMS
 from agent.core.errors import TransientError
 from agent.ownership.keys import CLAIMS, OwnershipClaim, format_guest_key, parse_claims
-from agent.ownership.legacy_claims import list_legacy_generations, select_legacy_claim
+from agent.ownership.numbered_claims import list_numbered_generations, select_numbered_claim
 
 # The guests in one write. Each has up to two conditions, whose number and size the CIB limits.
 BATCH = 50
@@ -33,11 +33,11 @@ def commit_claims(
 
     Raises ClaimConflictError if one of them has changed since the snapshot `seen`.
     """
-    legacy = list_legacy_generations(seen)
+    numbered = list_numbered_generations(seen)
     for batch in _split(sorted(claims)):
         transaction = Transaction()
         for key in batch:
-            _add(transaction, seen, key, claims[key], legacy.get(key, []))
+            _add(transaction, seen, key, claims[key], numbered.get(key, []))
         if not transaction.commit(shared):
             raise ClaimConflictError(batch)
 
@@ -65,18 +65,18 @@ def _add(
     seen: Mapping[str, str],
     key: str,
     claim: OwnershipClaim | None,
-    legacy: Collection[int],
+    numbered: Collection[int],
 ) -> None:
     record = CLAIMS[key]
     if text := GUEST_CLAIMS[key].read(seen):
         transaction.require_prefix(record, text[:IDENTIFYING_CHARACTERS])
     else:
         transaction.require_unchanged(record, seen)
-    if legacy:
-        # The deletion of a guest that has only a legacy claim changes no other record.
-        transaction.require_unchanged(select_legacy_claim(key, max(legacy)), seen)
-    for generation in legacy:
-        transaction.delete(select_legacy_claim(key, generation))
+    if numbered:
+        # The deletion of a guest that has only a numbered claim changes no other record.
+        transaction.require_unchanged(select_numbered_claim(key, max(numbered)), seen)
+    for generation in numbered:
+        transaction.delete(select_numbered_claim(key, generation))
     if claim is None:
         transaction.delete(record)
     else:

@@ -13,7 +13,7 @@ from agent.cluster.network.csync2 import COPIES
 from agent.cluster.store.registry import GUEST_CLAIMS
 from agent.core.errors import SlipwayError
 from agent.core.field_types import NODE_NAME
-from agent.ownership.legacy_claims import list_legacy_generations, select_legacy_claim
+from agent.ownership.numbered_claims import list_numbered_generations, select_numbered_claim
 
 GuestKind = Literal["vm", "container"]
 # The kinds as they appear in JSON output.
@@ -26,7 +26,7 @@ _PLAIN = re.compile(r"[^A-Za-z0-9.-]")
 _ESCAPED = re.compile(r"(?:_[0-9A-F]{2})+")
 _DIGESTS = r"[0-9a-f]{64}(?:,[0-9a-f]{64})*"
 _CLAIM = re.compile(rf"({NODE_NAME}):([0-9]+):({_DIGESTS}):(mirrored|):(.*)")
-_LEGACY_CLAIM = re.compile(rf"({NODE_NAME}):({_DIGESTS})")
+_NUMBERED_CLAIM = re.compile(rf"({NODE_NAME}):({_DIGESTS})")
 
 
 def make_guest_key(kind: GuestKind, name: str) -> str:
@@ -81,12 +81,12 @@ class OwnershipClaim:
     """A guest's record in the cluster store: its owner and its definition.
 
     Attributes:
-        digests: The digest of the current definition. A legacy claim may also list the previous
+        digests: The digest of the current definition. A numbered claim may also list the previous
             one, and the guest can start from either.
         generation: The revision, which increases with each change.
         sealed: The compressed and encrypted definition. It is empty if the definition exceeds a
-            limit, and in a legacy claim.
-        mirrored: Whether the claim is stored in the legacy format, alone or as a mirror.
+            limit, and in a numbered claim.
+        mirrored: Whether the claim is stored in the numbered format, alone or as a mirror.
     """
 
     node: str
@@ -118,7 +118,7 @@ def parse_claims(texts: Mapping[str, str]) -> dict[str, OwnershipClaim]:
 
     A mirrored claim is void if its mirror has been replaced or deleted.
     """
-    found = _parse_legacy_claims(texts)
+    found = _parse_numbered_claims(texts)
     for key in CLAIMS.list_keys(texts):
         if "__" in key or (claim := CLAIMS[key].read(texts)) is None:
             continue
@@ -128,12 +128,12 @@ def parse_claims(texts: Mapping[str, str]) -> dict[str, OwnershipClaim]:
     return found
 
 
-def _parse_legacy_claims(texts: Mapping[str, str]) -> dict[str, OwnershipClaim]:
+def _parse_numbered_claims(texts: Mapping[str, str]) -> dict[str, OwnershipClaim]:
     found = {}
-    for key, generations in list_legacy_generations(texts).items():
+    for key, generations in list_numbered_generations(texts).items():
         for generation in sorted(generations):
-            text = select_legacy_claim(key, generation).read(texts) or ""
-            if match := _LEGACY_CLAIM.fullmatch(text):
+            text = select_numbered_claim(key, generation).read(texts) or ""
+            if match := _NUMBERED_CLAIM.fullmatch(text):
                 digests = tuple(match[2].split(","))
                 found[key] = OwnershipClaim(match[1], digests, generation, mirrored=True)
     return found

@@ -208,7 +208,7 @@ def _is_deputy(state: DefinitionsState) -> bool:
 def _maintain_claims_of_absent_owners(
     state: DefinitionsState, kept: Mapping[str, str]
 ) -> Iterator[WriteClaim]:
-    """Seal their definitions again after a key rotation, and convert their legacy claims."""
+    """Seal their definitions again after a key rotation, and convert their numbered claims."""
     for key, claim in sorted(state.claims.items()):
         if claim.node in state.online or key in kept or claim.digests != (state.copies.get(key),):
             continue

@@ -113,7 +113,7 @@ SAVE_REQUEST = _declare("save-request", NUMBER)
 MEMBERSHIP_LOCK = _declare("add-lock", TEXT)
 
 # guest-KEY: the guest's owner, revision and sealed definition, while the guest is defined.
-# guest-KEY__N: its owner and digests, in the legacy format.
+# guest-KEY__N: its owner and digests, in the numbered format.
 GUEST_CLAIMS = _declare_family("guest-", TEXT, Watcher.GUESTS)
 # reads-definitions-NODE, copies-NODE: see agent.ownership.previous_release.
 DEFINITION_READERS = _declare_family("reads-definitions-", FLAG, Watcher.GUESTS)

@@ -174,6 +174,6 @@ class OverviewPoller:
 def _add_backup_requests(
     targets: dict[str, tuple[str, ReportSubject]],
 ) -> dict[str, tuple[str, ReportSubject]]:
-    """Add a backup status request for each node. Older versions put it in the node report."""
+    """Add a backup status request for each node."""
     nodes = {name: host for name, (host, subject) in targets.items() if subject == "node"}
     return targets | {name + BACKUP_KEY_SUFFIX: (host, "backups") for name, host in nodes.items()}

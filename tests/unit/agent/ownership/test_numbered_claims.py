@@ -1,4 +1,4 @@
-"""Claims in the legacy format are read and converted, also while 0.4.0 still writes mirrors."""
+"""Claims in the numbered format are read and converted, also while 0.4.0 still writes mirrors."""
 
 import pytest
 
@@ -7,13 +7,13 @@ from agent.ownership.keys import OwnershipClaim, parse_claims
 from tests.unit.agent.ownership.world import WEB, World, digest
 
 ONE, TWO = digest("1"), digest("2")
-LEGACY = {"guest-vm-web__4": f"node2:{ONE}"}
-MIRRORED = {"guest-vm-web": f"node2:4:{ONE}:mirrored:first", **LEGACY}
+NUMBERED = {"guest-vm-web__4": f"node2:{ONE}"}
+MIRRORED = {"guest-vm-web": f"node2:4:{ONE}:mirrored:first", **NUMBERED}
 SHAPES = {
-    "legacy": LEGACY,
-    "two generations": {"guest-vm-web__3": f"node1:{TWO}", **LEGACY},
+    "numbered": NUMBERED,
+    "two generations": {"guest-vm-web__3": f"node1:{TWO}", **NUMBERED},
     "mirrored": MIRRORED,
-    "mirror replaced": {"guest-vm-web": f"node1:3:{TWO}:mirrored:first", **LEGACY},
+    "mirror replaced": {"guest-vm-web": f"node1:3:{TWO}:mirrored:first", **NUMBERED},
 }
 
 
@@ -44,7 +44,7 @@ def test_the_claim_of_an_online_owner_is_left_to_it(shape):
     assert not world.run("node1") and not world.run("node3")
 
 
-def test_a_legacy_claim_stays_while_nobody_has_its_definition():
+def test_a_numbered_claim_stays_while_nobody_has_its_definition():
     world = make_world(records := {"guest-vm-web__4": f"node2:{TWO}"})
     world.nodes["node2"].online = False
     world.settle()
@@ -87,6 +87,6 @@ def test_a_claim_whose_mirror_was_deleted_is_void():
     assert not parse_claims({"guest-vm-web": MIRRORED["guest-vm-web"]})
 
 
-def test_a_legacy_claim_is_not_logged_as_damaged(caplog):
+def test_a_numbered_claim_is_not_logged_as_damaged(caplog):
     caplog.set_level("DEBUG")
     assert parse_claims(MIRRORED) and not caplog.text
