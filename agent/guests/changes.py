@@ -34,13 +34,10 @@ def rename_guest(kind: GuestKind, name: str, new: str, *, dry_run: bool) -> Plan
     return plan + apply_plan(registration.plan_restoration(new) if dry_run else (), dry_run=True)
 
 
-def delete_guest(kind: GuestKind, name: str, verb: str, *, dry_run: bool) -> Plan:
-    """Delete a stopped guest of this node. Raises SlipwayError or OSError.
-
-    verb: that of the command.
-    """
+def delete_guest(kind: GuestKind, name: str, *, dry_run: bool) -> Plan:
+    """Delete a stopped guest of this node. Raises SlipwayError or OSError."""
     driver, key = load_driver(kind), make_guest_key(kind, name)
-    with driver.lock(name, verb, skip=dry_run):
+    with driver.lock(name, "delete", skip=dry_run):
         commands = driver.plan_deletion(name, dry_run=dry_run)
         with events.deleting(identify(key), dry_run=dry_run):
             plan = apply_plan(find_registration(key).plan_removal(name), dry_run=dry_run)

@@ -14,10 +14,10 @@ import re
 from agent.core.process import run
 from image import administrator
 from tests.places import TOP
-from tests.unit import test_docs
+from tests.unit import manual
 from tests.unit.agent.commands.samples import walk
 
-PROGRAMS = {**test_docs.PARSERS, "workstation": administrator.make_parser()}
+PROGRAMS = {**manual.PARSERS, "workstation": administrator.make_parser()}
 
 
 def describe_arguments(parser):
@@ -63,11 +63,11 @@ def list_build_options():
 def list_examples():
     """Return each command line in the manual or a help, and whether it must be complete."""
     found = {}
-    for page in test_docs.MANUAL:
-        for line, is_whole in test_docs.commands(page):
+    for page in manual.MANUAL:
+        for line, is_whole in manual.commands(page):
             found[line.strip()] = is_whole or found.get(line.strip(), False)
     for parser, is_listed in walk(PROGRAMS["agent"]):
-        for line in test_docs.COMMAND.findall((parser.epilog or "").replace("\n", ";")) * is_listed:
+        for line in manual.COMMAND.findall((parser.epilog or "").replace("\n", ";")) * is_listed:
             found[line.partition("<")[0].strip()] = "--help" not in line
     return dict(sorted(found.items()))
 

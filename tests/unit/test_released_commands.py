@@ -10,7 +10,7 @@ import pytest
 
 from tests.places import DATA
 from tests.unit import public_commands
-from tests.unit.test_docs import understand
+from tests.unit.manual import understand
 
 RELEASED = json.loads((DATA / "released/commands.json").read_text())
 

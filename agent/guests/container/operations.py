@@ -259,7 +259,7 @@ def remove_container(request: ContainerRequest) -> Plan:
     with lock_guest(name, "container delete", skip=dry_run):
         if commands := leftovers.plan_discard(name):
             return _apply(request, commands)
-        return changes.delete_guest("container", name, "remove", dry_run=dry_run)
+        return changes.delete_guest("container", name, dry_run=dry_run)
 
 
 @operation(

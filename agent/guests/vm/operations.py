@@ -161,7 +161,7 @@ def rename_stopped_vm(request: model.RenameRequest) -> Plan:
 @operation("vm.delete", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM)
 def delete_stopped_vm(request: VmRequest) -> Plan:
     """Delete a stopped VM with its volumes, HA resource, replication job and firmware state."""
-    return changes.delete_guest("vm", request.name, "delete", dry_run=request.dry_run)
+    return changes.delete_guest("vm", request.name, dry_run=request.dry_run)
 
 
 @operation("vm.delete-leftovers", role=ADMINISTRATOR, changes=True)
