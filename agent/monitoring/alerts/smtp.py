@@ -37,7 +37,7 @@ SmtpReply = tuple[int, bytes]
 def submit(letter: Notification, settings: AlertSettings) -> str:
     """Send a message and return the server's reply.
 
-    Raises Rejected, PartlyDelivered, TransientError.
+    Raises MessageRejectedError, PartialDeliveryError, TransientError.
     """
     fqdn = _own_fqdn()
     remote, local = expand_recipients(settings.mail, fqdn)

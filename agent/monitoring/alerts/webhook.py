@@ -38,7 +38,7 @@ class _Reply:
 
 
 def post_notification(letter: Notification, url: str, kind: WebhookFormat = "auto") -> str:
-    """Send a message and return the server's reply. Raises Rejected, TransientError."""
+    """Send a message and return the server's reply. Raises MessageRejectedError, TransientError."""
     return _call(url, build_payload(letter, url, kind))
 
 
