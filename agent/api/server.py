@@ -13,7 +13,7 @@ from starlette.types import Message, Receive, Scope, Send
 
 from agent.api import certificate
 from agent.api.application import REASON_HEADER, Application
-from agent.api.authentication import authenticate
+from agent.api.authentication.credentials import authenticate
 from agent.api.errors import ApiError
 from agent.api.listener import SERVICE_UNIT
 from agent.api.routing import load_routes

@@ -6,6 +6,7 @@ On nodes, the packages' dependencies guarantee the libraries.
 from __future__ import annotations
 
 import os
+import re
 import signal
 import sys
 import tomllib
@@ -16,6 +17,8 @@ from pathlib import Path
 # The checkout, or the installed Python package; only the latter contains __init__.py.
 TOP = Path(__file__).resolve().parents[2]
 COULD_NOT_RUN = 2
+# The modules whose name on PyPI belongs to another project.
+DISTRIBUTIONS = {"jwt": "pyjwt"}
 
 
 def run_program(name: str, main: Callable[[], int]) -> int:
@@ -53,12 +56,17 @@ def _too_old() -> str:
             version = metadata.version(library) if least else ""
         except metadata.PackageNotFoundError:
             continue
-        if least and int(version.partition(".")[0]) < int(least):
+        if least and _parse_version(version) < _parse_version(least):
             return f"{library} {version} is too old: {_remedy(library)}"
     return ""
 
 
+def _parse_version(text: str) -> list[int]:
+    return [int(number) for number in re.findall("[0-9]+", text)]
+
+
 def _remedy(library: str) -> str:
     if (TOP / "__init__.py").exists():
-        return f"pipx inject slipway {library}, or apt install python3-{library}"
+        name = library.replace("_", "-")
+        return f"pipx inject slipway {DISTRIBUTIONS.get(name, name)}, or apt install python3-{name}"
     return f"pipx install '{TOP}[serve]' makes a command, slipway, that brings its own"

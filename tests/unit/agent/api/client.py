@@ -19,7 +19,7 @@ import httpx
 
 from agent.api import workers
 from agent.api.application import REASON_HEADER, Application
-from agent.api.authentication import authenticate
+from agent.api.authentication.credentials import authenticate
 from agent.api.routing import PREFIX, load_routes
 from agent.core.caller import Caller, Role
 

@@ -28,6 +28,14 @@ def test_too_old(program: str, tmp_path: Path) -> None:
     assert f"library pydantic 1.10.4 is too old: pipx install '{TOP}[serve]'" in said.stderr
 
 
+def test_a_minor_version_can_be_too_old(tmp_path: Path) -> None:
+    (tmp_path / "requests-2.4.0.dist-info").mkdir()
+    (tmp_path / "requests-2.4.0.dist-info/METADATA").write_text("Version: 2.4.0\n")
+    words = ["python3", "-m", "installer", "schema"]
+    done = run(words, env={"PYTHONPATH": f"{tmp_path}:{TOP}"}, check=False)
+    assert "library requests 2.4.0 is too old" in done.stderr
+
+
 @pytest.mark.parametrize("program", PROGRAMS)
 def test_missing(program: str) -> None:
     """-S: Python has its own library alone."""

@@ -9,7 +9,8 @@ import jwt
 import pytest
 from jwt.utils import base64url_decode
 
-from agent.api.authentication import authenticate, challenges, keys, pam, rate_limit, tickets
+from agent.api.authentication import challenges, keys, pam, rate_limit, tickets
+from agent.api.authentication.credentials import authenticate
 from agent.api.errors import ApiError
 from agent.cluster.removal_cleanup import revoke_node_credentials
 from agent.cluster.trust import authority

@@ -10,7 +10,8 @@ import pytest
 
 from agent.__main__ import main
 from agent.api import workers
-from agent.api.authentication import authenticate, lookups, operations, paths
+from agent.api.authentication import lookups, operations, paths
+from agent.api.authentication.credentials import authenticate
 from agent.api.errors import ApiError
 from agent.core import event_log
 from agent.core.caller import Caller, Role
