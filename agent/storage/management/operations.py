@@ -133,7 +133,7 @@ def list_storage_states(_request: Request) -> tuple[StorageState, ...]:
     for name in sorted({*registered, *pools}):
         storage = registered.get(name)
         used = pools.get(name, False) and not is_unmounted_storage(name, storage)
-        kind, where = (storage.kind(storage)) if storage else ("", "")
+        kind, where = (storage.kind, str(storage)) if storage else ("", "")
         rows.append(StorageState(name, kind, used, where))
     return tuple(rows)
 
