@@ -31,7 +31,7 @@ from tests.unit.agent.own_node import ACTIVE, install, own_folders, stand_in
 
 UNITS = Path("/etc/systemd/system")
 SERVICE = UNITS / "slipway-backup-nightly.service"
-STORED_UNITS = DATA / "released/formats/node1/etc/systemd/system"
+STORED_UNITS = DATA / "released/0.1.0/node1/etc/systemd/system"
 STORED_JOBS = {
     "nightly": BackupJob(on="Sat 03:00", to="nas"),
     "web": BackupJob(on="*:0/15", to="/srv/backups", keep=2, guests=("web", "mail")),

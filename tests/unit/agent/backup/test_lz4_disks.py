@@ -96,7 +96,7 @@ def test_who_restores_is_told_what_is_not_in_the_backup(
     second: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """second: where the second piece begins, at the end of the first or far behind it."""
-    shutil.copytree(DATA / "released/formats/node1/srv/backups/vm", tmp_path / "vm")
+    shutil.copytree(DATA / "released/0.1.0/node1/srv/backups/vm", tmp_path / "vm")
     (backup,) = tmp_path.glob("vm/old/*")
     raw = plan.get_virtnbdbackup_file_path(backup, "vdb")
     image(raw, MIB, {0: os.urandom(64 * KIB), second: b"then"})

@@ -68,7 +68,7 @@ def test_the_records_end_when_no_member_needs_them(members, upgrading):
 
 
 def test_a_job_from_before_the_membership_stays_on_its_node(members, tmp_path):
-    for path in DATA.glob("released/formats/node1/etc/systemd/system/slipway-backup-nightly.*"):
+    for path in DATA.glob("released/0.1.0/node1/etc/systemd/system/slipway-backup-nightly.*"):
         shutil.copy(path, tmp_path)
     members.use("node2")
     synchronize([SECTION])
