@@ -106,14 +106,11 @@ def upgraded(lab: Laboratory, members: Members, old: str, builds: Path) -> Upgra
     # These are the verbs that all releases up to the previous one know.
     first.run(["slipway", "storage", "add", "directory", "disks", "--path", "/srv"])
     (first.root / BACKUPS.lstrip("/")).mkdir()
-    replicas.replicated_machine("spare", first, second)
     all_are_home(members, stops=0)
     written = writers.heard([Shell(first)], "db").numbers[-1]
     first.run(["slipway", "backup", "run", "db", "--to", BACKUPS], timeout=600)
     first.run(["slipway", "backup", "schedule", "rare", "--to", BACKUPS, "--on", "*-02-29"])
     token = first.run(["slipway", "token", "create", "--node", "node4"]).stdout.strip()
-    replicas.disk("spare", first).write_text("before")
-    replicas.replicate("spare", first)
     second.run(["slipway", "maintenance", "rule", "card", "stop"])
     assert sh(first, "slipway --version") == f"slipway {old}"
     debian = build_fixed_package(builds, 0)
@@ -126,6 +123,9 @@ def upgraded(lab: Laboratory, members: Members, old: str, builds: Path) -> Upgra
         wait_for_steps(members, DONE)
         all_are_home(members, stops=1)
     assert [sh(node, "slipway --version") for node in members] == [f"slipway {PREVIOUS}"] * 3
+    replicas.replicated_machine("spare", first, second)
+    replicas.disk("spare", first).write_text("before")
+    replicas.replicate("spare", first)
     stored = stored_formats.store_everything(members)
     for node in members:
         shutil.copy(AGENT_SCRIPT, node.root / "root")
