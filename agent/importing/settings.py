@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from typing import TypeVar
 
-from agent.core.text_encoding import decode_text
 from agent.importing.model import SourceError
 
 MAX_TEXT_BYTES = 4 << 20
@@ -23,11 +21,12 @@ def decode_configuration(data: bytes, code_page: str = "") -> str:
     """
     if len(data) > MAX_TEXT_BYTES:
         raise SourceError(f"the configuration is larger than {MAX_TEXT_BYTES >> 20} MiB")
-    with suppress(UnicodeError):
-        return decode_text(data)
-    with suppress(UnicodeError, LookupError):
-        return data.decode(code_page)
-    return data.decode("windows-1252", errors="replace")
+    # The library costs the node's service memory, and only imports need it.
+    from bs4 import UnicodeDammit
+
+    encodings = ["utf-8", code_page or "utf-8", "windows-1252"]
+    text = UnicodeDammit(data, user_encodings=encodings).unicode_markup
+    return re.sub("\r\n?", "\n", text or "")
 
 
 def split_lines(text: str) -> list[str]:
