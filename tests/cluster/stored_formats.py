@@ -6,7 +6,7 @@ from agent.node.config import ALERTS
 from agent.node.second_factor import FOLDER
 from tests.cluster.ceph_steps import sh
 from tests.cluster.guests import IMAGES
-from tests.cluster.members import said
+from tests.cluster.members import read_json
 
 # The caller has filled the sections `storages` and `backup-jobs`. The members have no VLANs, so the
 # guest network is limited to a node that has not joined.
@@ -40,7 +40,7 @@ NOTE = f"{IMAGES}/container-box/note"
 STEPS = (
     "slipway alerts silence node3/disk 2d",
     "slipway sign-in enrol nobody",
-    "slipway ha group add rack node1=200 node2=100 --restricted",
+    "slipway ha group create rack node1=200 node2=100 --restricted",
     f"qemu-img create -f qcow2 {IMAGE} 4M; qemu-io -c 'write -P 1 1M 64k' {IMAGE}",
     f"slipway image upload {IMAGE}",
     "slipway vm create cold --node node1 --image local:base.qcow2 --disk 4M --disk 4M --memory 64M"
@@ -54,7 +54,7 @@ STEPS = (
     "slipway volume create disks/data 4M",
     f"echo '#cloud-config' >{SNIPPET}; slipway snippet upload disks:vendor.yaml {SNIPPET}",
     "slipway vm set cold --snippet vendor=disks:vendor.yaml",
-    "slipway backup repository add vault /srv/vault --keep-daily 7",
+    "slipway backup repository create vault /srv/vault --keep-daily 7",
     "slipway backup run cold box --to vault",
     "openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=backup -keyout backup.key -out backup.crt",
     "slipway backup key backup.crt; slipway backup run --cluster --to /srv/backups",
@@ -100,7 +100,7 @@ def read_state(node):
     """Return the configuration by section, and the results of the queries."""
     results = {}
     for query, key in QUERIES.items():
-        output = said(node, *query.split())
+        output = read_json(node, *query.split())
         results[query] = output[key] if key else output
         if key == "tasks":
             results[query] = [task for task in output[key] if task["state"] != "running"]
@@ -130,6 +130,8 @@ def check_everything(members, saved):
     """Report all differences together. Saved data that is empty proves nothing, so it fails too."""
     old_sections, old_results, secrets = saved
     sections, results = read_state(members[0])
+    # The members have no BMCs.
+    old_sections = {name: old for name, old in old_sections.items() if name != "bmc"}
     pairs = [(x, old, sections.get(x), old == sections.get(x)) for x, old in old_sections.items()]
     pairs += [(x, old, results[x], is_kept(old, results[x])) for x, old in old_results.items()]
     failures = [f"{x}: {old} became {new}" for x, old, new, kept in pairs if not (old and kept)]
