@@ -65,7 +65,7 @@ def start_task(
 
 
 def _select_warnings(node: str) -> tuple[str, ...]:
-    """A member with 0.4.0 would refuse them. They are still in the answer and the audit log."""
+    """The previous release would refuse them. They are still in the answer and the audit log."""
     warnings = list_notices()
     if warnings and TASK_WARNINGS not in call_as_reader(list_features, Request(), node):
         return ()

@@ -63,7 +63,7 @@ class BackupRequest(ChangeRequest):
     ] = {}
 
     def dump_given_values(self) -> dict[str, Any]:
-        """Always give a count, because a member with 0.4.0 would otherwise keep only 7 backups."""
+        """Always give a count, because the previous release would otherwise keep 7 backups."""
         return {"keep": KEEP_ALL} | super().dump_given_values()
 
     @property

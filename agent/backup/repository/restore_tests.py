@@ -1,7 +1,7 @@
 """The results of a repository's restore tests, and which scheduled tests are due.
 
 They have their own records, because a test can end on any member, even during the maintenance.
-`SCHEDULED` drives the schedule and the alerts. Members with 0.4.0 write it too, and drop every
+`SCHEDULED` drives the schedule and the alerts. The previous release writes it too, and drops every
 guest without scheduled tests from it, so `LAST` has the last test of any kind.
 """
 

@@ -157,7 +157,7 @@ CEPH_ADMISSIONS = _declare_family("ceph-admitted-", NUMBER)
 # ceph-error-NODE: why the member cannot set up its part of Ceph.
 CEPH_ERRORS = _declare_family("ceph-error-", TEXT)
 
-# schedule-NAME: a backup job for members with 0.4.0; see agent.backup.job_migration.
+# schedule-NAME: a backup job for the previous release; see agent.backup.job_migration.
 BACKUP_SCHEDULES = _declare_family("schedule-", TEXT, Watcher.CONFIGURATION)
 # It exists once the configuration alone holds the backup jobs.
 BACKUP_JOBS_MIGRATED = _declare("backup-jobs-migrated", TEXT)

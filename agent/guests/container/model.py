@@ -64,8 +64,8 @@ class RebootRequest(ContainerRequest):
 class StopRequest(RebootRequest):
     """Names a container to shut down, or with `force` to kill.
 
-    Between members, `force_after_timeout` travels as its opposite, `no_kill`. Slipway 0.4.0 knows
-    only that, and kills the container unless it is sent.
+    Between members, `force_after_timeout` travels as its opposite, `no_kill`. The previous
+    release knows only that, and kills the container unless it is sent.
     """
 
     @model_validator(mode="before")

@@ -142,11 +142,11 @@ def _ask_member(node: str, storage: Place, caller: Caller) -> Space | None:
         except SlipwayError as error:
             if error.code is not ErrorCode.NOT_FOUND:
                 raise
-        return _ask_earlier_release(node, storage)
+        return _ask_previous_release(node, storage)
 
 
-def _ask_earlier_release(node: str, storage: Place) -> Space | None:
-    """Slipway 0.4.0 only lists its storages by name, and does not say how far they can grow."""
+def _ask_previous_release(node: str, storage: Place) -> Space | None:
+    """It only lists its storages by name, and does not say how far they can grow."""
     name = storage if isinstance(storage, str) else find_storage_name(config.load(), storage)
     if isinstance(storage, Zfs):
         # This refreshes libvirt's figures, which are all that the list has for ZFS.

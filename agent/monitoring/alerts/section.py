@@ -1,6 +1,6 @@
 """The section `alerts` of the cluster's configuration: the notification settings.
 
-The value is kept where slipway-watch and members with 0.4.0 read it: in the cluster's encrypted
+The value is kept where slipway-watch and the previous release read it: in the cluster's encrypted
 record, or on a standalone node in its settings file.
 """
 
@@ -102,7 +102,7 @@ def check_alerts(_old: Model, new: Model) -> None:
 def apply_alerts(_table: Model, _node: str) -> None:
     """Copy the cluster's settings to this node without waiting for slipway-watch to do it.
 
-    They are read again, because a member with 0.4.0 changes them without a revision.
+    They are read again, because the previous release changes them without a revision.
     """
     if not isinstance(state.select_store(), LocalRecordStore):
         _refresh_file()

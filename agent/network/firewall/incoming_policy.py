@@ -12,7 +12,7 @@ from typing import Any
 
 from agent.network.firewall.model import FirewallConfig, GuestFirewall, Rule
 
-# Marks a policy that accepts only for now. Slipway 0.4.0 keeps this, but would reject a new key.
+# Marks a policy that accepts only for now. The previous release would reject a new key.
 KEY, UNTIL_A_RULE_ACCEPTS = "policy-in", "automatic"
 
 

@@ -308,7 +308,7 @@ class FirewallConfig(Table):
 
     @property
     def has_exceptions(self) -> bool:
-        """Whether a guest or a pool has a setting that Slipway 0.4.0 lacks."""
+        """Whether a guest or a pool has a setting that the previous release lacks."""
         return any(x.unfiltered_nics or not x.dhcp for _, x in self._list_guest_firewalls())
 
     @property

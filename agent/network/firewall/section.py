@@ -16,7 +16,7 @@ from agent.runtime.dispatch.operations import FIREWALL_EXCEPTIONS, have_all_memb
 
 
 def can_have_exceptions(config: FirewallConfig) -> bool:
-    """Return whether no member has 0.4.0 or can roll back to it, as it would reject the section."""
+    """Return whether no member can still run the previous release, which would reject them."""
     return config.has_exceptions or have_all_members(FIREWALL_EXCEPTIONS)
 
 

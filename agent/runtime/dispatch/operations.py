@@ -20,7 +20,7 @@ from agent.runtime.tasks.operations import (
 TASK_WARNINGS = "task-warnings"
 FIREWALL_EXCEPTIONS = "firewall-exceptions"
 JOBS_IN_CONFIGURATION = "jobs-in-configuration"
-# 0.4.0 refuses a setting if a member does not list its feature.
+# The previous release refuses a setting if a member does not list its feature.
 _ASKED_BY_PREVIOUS_RELEASE = (
     *("read-only-repositories", "pool-firewalls", "growing-groups", "large-sections"),
     *("bmc-fencing", "device-mappings", "placement", "candidate-nodes", "cephfs", "drbd"),

@@ -15,7 +15,7 @@ from agent.storage.model import CephFs, Rbd
 POOL = "slipway-cluster"
 # A cluster has the second number of monitors once it has as many servers.
 MONITOR_COUNT, LARGE_MONITOR_COUNT = 3, 5
-# 0.4.0 uses only one pool and three monitors while a member publishes less.
+# The previous release uses only one pool and three monitors while a member publishes less.
 REVISION = 1
 # The name of the monitor on the quorum device's host. No node can have it.
 EXTERNAL_MONITOR = "quorum_device"
