@@ -23,7 +23,7 @@ from agent.monitoring.inventory.runtime import FOLDER
 from image.tryout.wait import wait_until
 from tests.bench.guests import SIZES, add_guests, locate, wait_until_idle
 from tests.cluster.laboratory import Laboratory, laboratory
-from tests.cluster.members import Members, said, three_hosts
+from tests.cluster.members import Members, read_json, three_hosts
 
 CLIENTS, SECONDS = 20, 15
 DEAD_SECONDS, CHANGE_SECONDS, IDLE_SECONDS = 40, 5, 10
@@ -79,7 +79,7 @@ def enable_api(members: Members) -> Api:
     (first.root / "usr/lib/slipway/agent/api/bench_routes.py").write_text(STATIC_ROUTE)
     shutil.copy(Path(__file__).with_name("api_clients.py"), members[1].root / "root")
     first.run(["slipway", "api", "enable"])
-    made = said(first, "api", "token", "create", "bench", "--user", "root")
+    made = read_json(first, "api", "token", "create", "bench", "--user", "root")
     api = Api(members, f"{made['id']}={made['secret']}")
     wait_until(lambda: api.get("/version") or None, 120, "the API to start", where=first.name)
     return api

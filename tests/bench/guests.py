@@ -31,8 +31,8 @@ from tests.cluster.members import (
     Members,
     define,
     domain,
-    said,
     paused,
+    read_json,
     three_hosts,
     wait_until_idle,
 )
@@ -118,7 +118,7 @@ def measure(members: Members, repeat: int) -> dict[str, float]:
     """Take each measurement once, with values that no earlier repeat has used."""
     first, cibs = members[0], [locate(node, SAVED) for node in members]
     wait_until_idle(members)
-    figures = {"list all guests": time_call(lambda: said(first, "guest", "list", "--cluster"))}
+    figures = {"list all guests": time_call(lambda: read_json(first, "guest", "list", "--cluster"))}
 
     value = f"repeat-{repeat}-done"
     pair = f'<nvpair id="bench-value" name="bench" value="{value}"/>'
@@ -148,7 +148,7 @@ def measure_store() -> None:
         for before, size in zip((0, *SIZES), SIZES):
             shared = add_guests(members, range(before, size))
             runs = [measure(members, size + repeat) for repeat in range(REPEATS)]
-            assert len(said(members[1], "guest", "list", "--cluster")["guests"]) == size
+            assert len(read_json(members[1], "guest", "list", "--cluster")["guests"]) == size
             column = {
                 f"{name}, s": statistics.median(run[name] for run in runs) for name in runs[0]
             }

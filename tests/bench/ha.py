@@ -30,7 +30,7 @@ from agent.ha.resource_xml import plan_create_resource
 from image.tryout.wait import wait_until
 from tests.cluster.kits import wait_until_kit_is_closed
 from tests.cluster.laboratory import laboratory, leader, wait_online
-from tests.cluster.members import said, start_hosts
+from tests.cluster.members import read_json, start_hosts
 from tests.cluster.watchdog import watchdog
 from tests.generated_cib import build_cib, build_resource
 from tests.lab.background import repeated
@@ -178,7 +178,7 @@ def fail_over(members, size):
         survivor.run(["crm_attribute", "--name=claims", f"--update={count_starts()}"])
 
     members[0].run(["crm_resource", "--wait"], timeout=SECONDS)
-    guests = said(members[0], "ha", "list")["guests"]
+    guests = read_json(members[0], "ha", "list")["guests"]
     assert [each["state"] for each in guests] == ["started"] * size
     victim = next(node for node in members if node.name == leader(members[0]))
     lost, before = sum(each["node"] == victim.name for each in guests), count_starts()

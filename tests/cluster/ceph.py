@@ -19,7 +19,7 @@ from image.tryout.wait import wait_until
 from tests.cluster.busy import UNITS
 from tests.cluster.guests import start_bridge
 from tests.cluster.laboratory import Laboratory, laboratory
-from tests.cluster.members import define, said, start_hosts
+from tests.cluster.members import define, read_json, start_hosts
 from tests.cluster.network import LINKS
 from tests.cluster.node import Node
 from tests.lab import writers
@@ -173,7 +173,7 @@ def wait_for_status(node: Node, what: str, is_reached) -> dict:
 
     def look() -> dict | None:
         try:
-            seen[0] = said(node, "ceph", "status")
+            seen[0] = read_json(node, "ceph", "status")
         except SlipwayError:
             return None
         return seen[0] if is_reached(seen[0]) else None

@@ -96,14 +96,14 @@ def wait_running(node: Node, *names: str) -> None:
     wait_until(lambda: running(node) == sorted(names) or None, MOVED_SECONDS, what, where=node.name)
 
 
-def said(node: Node, *argv: str) -> Any:
-    """What a command says with --json."""
+def read_json(node: Node, *argv: str) -> Any:
+    """Run a command with --json, and parse its output."""
     return json.loads(node.run(["slipway", *argv, "--json"]).stdout)
 
 
 def owner(node: Node, name: str) -> str:
     """The member that a guest belongs to."""
-    rows = said(node, "guest", "list", "--cluster")["guests"]
+    rows = read_json(node, "guest", "list", "--cluster")["guests"]
     return next((row["node"] for row in rows if row["name"] == name), "")
 
 
@@ -116,7 +116,7 @@ def wait_for_ha(node: Node, name: str, place: str) -> None:
     """Wait until a guest under HA runs there, and nowhere else."""
 
     def there() -> bool | None:
-        guests = said(node, "ha", "list")["guests"]
+        guests = read_json(node, "ha", "list")["guests"]
         row = next(each for each in guests if each["name"] == name)
         return (row["node"], row["state"]) == (place, "started") or None
 

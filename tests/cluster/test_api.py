@@ -23,7 +23,7 @@ from tests.cluster.api import (
 )
 from tests.cluster.laboratory import wait_online, why_not_quorate
 from tests.cluster.logins import code, enrol
-from tests.cluster.members import running, said
+from tests.cluster.members import read_json, running
 from tests.cluster.person import PASSWORD, add_account
 
 __all__ = ["members"]
@@ -200,7 +200,7 @@ def test_the_example_of_the_manual(members):
 
 
 def test_the_audit_log_names_users_and_tokens_but_no_secrets(members, token):
-    events = said(members[0], "events")
+    events = read_json(members[0], "events")
     changes = [(x["who"], x["what"]) for x in events if x["kind"] == "done"]
     for user, *words in (
         ("anna", "vm create", "(API token tests)"),

@@ -16,7 +16,7 @@ from tests.cluster.alerts import mailbox_of, watch
 from tests.cluster.cockpit import browsing
 from tests.cluster.forms import has, lacks, on, submit, use
 from tests.cluster.laboratory import record, wait_online
-from tests.cluster.members import MOVED_SECONDS, said
+from tests.cluster.members import MOVED_SECONDS, read_json
 from tests.cluster.node import Node
 from tests.cluster.person import cable, open_page
 from tests.cluster.watchdog import watchdog
@@ -117,7 +117,7 @@ def measure_failover(bmcs, name):
 
 def test_any_member_controls_the_power(bmcs):
     first, _, third = (each.node for each in bmcs)
-    assert said(third, "node", "power", "status", "node3")["power"] == "on"
+    assert read_json(third, "node", "power", "status", "node3")["power"] == "on"
     first.run(["slipway", "node", "locate", "node2"])
     refused = first.run(["slipway", "node", "power", "reset", "node2"], check=False)
     assert "--force" in refused.stderr and bmcs[1].locator and not bmcs[1].events
@@ -126,7 +126,7 @@ def test_any_member_controls_the_power(bmcs):
 def test_the_web_ui_controls_the_power_and_changes_a_bmc(bmcs):
     first, third = bmcs[0].node, bmcs[2]
     listed = "slipway node bmc list --json"
-    known = said(first, "node", "bmc", "list")["node3"]
+    known = read_json(first, "node", "bmc", "list")["node3"]
     login = {key: known[key] for key in ("url", "username", "fingerprint")}
     open_page(first)
     with browsing(first.addresses[0], TOP / "out/web-forms") as page:
@@ -175,7 +175,7 @@ def test_the_web_ui_cuts_and_restores_the_power(bmcs):
         page.submit(confirmation="node3")
         assert third.node.life is None
         # Fencing leaves a server on, so it is switched off again.
-        wait(lambda: "node3" in said(first, "cluster", "status")["fenced"], "the fencing")
+        wait(lambda: "node3" in read_json(first, "cluster", "status")["fenced"], "the fencing")
         third.is_on = False
         page.reload()
         page.click("power-on")

@@ -19,7 +19,7 @@ from tests.cluster.ceph_steps import recover, start_cluster, upgrade
 from tests.cluster.cockpit import browsing
 from tests.cluster.forms import has, submit_in_new_session, use
 from tests.cluster.laboratory import record
-from tests.cluster.members import running, said, wait_for_ha, wait_for_owner, wait_running
+from tests.cluster.members import read_json, running, wait_for_ha, wait_for_owner, wait_running
 from tests.cluster.person import add_account, cable, open_page
 from tests.cluster.upgrades import wait_for_steps
 from tests.places import TOP
@@ -53,7 +53,7 @@ def find_host(rack, writer):
 
 
 def test_the_pool_forms_from_the_installers_files(rack, writer):
-    status = said(rack[2], "ceph", "status")
+    status = read_json(rack[2], "ceph", "status")
     assert (status["health"], status["copies"]) == ("ok", 3)
     assert sorted(each["name"] for each in status["monitors"]) == ["node1", "node2", "node3"]
     assert sorted(each["node"] for each in status["disks"]) == ["node1", "node2", "node3"]
@@ -120,7 +120,7 @@ def test_traffic_is_encrypted_and_the_ports_are_closed_to_others(rack, writer):
 @api.CLIENT_WARNINGS
 def test_the_api_and_the_web_ui_show_a_stopped_disk_with_its_remedy(rack, writer):
     first, third = rack[1], rack[3]
-    osd, own = (find_osd(said(first, "ceph", "status"), node) for node in (third, first))
+    osd, own = (find_osd(read_json(first, "ceph", "status"), node) for node in (third, first))
     unit = f"ceph-{osd.replace('.', '@')}"
     open_page(first)
     add_account(first, "admin", "sudo")
@@ -174,7 +174,7 @@ def test_another_node_dies_and_returns(rack, writer, victim, is_silent):
 
 def test_a_dead_disk_is_replaced(rack, writer):
     third = rack[3]
-    before = said(third, "ceph", "status")
+    before = read_json(third, "ceph", "status")
     rack.pull_disk(third, find_osd(before, third))
     wait_for_problem(third, "OSD_DOWN")
     new = rack.plug_disk(third)
@@ -191,7 +191,7 @@ def test_the_writers_node_dies(rack, writer):
         rack.cut_power(host)
         find_host(rack, writer)
     record(test="ceph", dead="writer", seconds_without_write=pause[0])
-    assert said(others[0], "ceph", "status")["blocked"] == [host.name]
+    assert read_json(others[0], "ceph", "status")["blocked"] == [host.name]
     rack.restore_power(host)
     recover(rack, writer)
 
@@ -306,7 +306,7 @@ def test_a_full_pool(rack, writer):
     first = rack[1]
     ratios = json.loads(first.run(["ceph", "osd", "dump", "-f", "json"]).stdout)
     assert round(ratios["nearfull_ratio"], 2) == 0.75
-    disk = said(first, "ceph", "status")["disks"][0]
+    disk = read_json(first, "ceph", "status")["disks"][0]
     used = disk["used_bytes"] / disk["size_bytes"]
 
     def set_limits(*values):
@@ -383,7 +383,7 @@ def lose(rack, writer, number):
 
 
 def test_a_node_is_reinstalled_with_its_disk_kept(rack, writer):
-    before = said(rack[1], "ceph", "status")
+    before = read_json(rack[1], "ceph", "status")
     lose(rack, writer, 3)
     third = join(rack, 3, "--replace")
     done = third.run(["slipway", "ceph", "add-disk", rack.disks[3][0]], timeout=900)
@@ -399,7 +399,7 @@ def test_a_member_without_ceph_uses_the_pool(rack, writer):
     guest = join(rack, 5, has_ceph=False)
     assert not Path(guest.root, "usr/bin/ceph").exists()
     ceph.wait_for_storage(guest)
-    assert said(guest, "ceph", "status")["state"] == "ready"
+    assert read_json(guest, "ceph", "status")["state"] == "ready"
     rack[1].run(["slipway", "migrate", writer.name, guest.name], timeout=600)
     wait_running(guest, writer.name)
     writer.check_writes()
@@ -428,7 +428,7 @@ def test_a_fourth_node_takes_over_from_one_that_is_gone(rack, writer):
 
 def test_a_working_disk_is_drained_and_removed(rack, writer):
     first = rack[1]
-    old = find_osd(said(first, "ceph", "status"), first)
+    old = find_osd(read_json(first, "ceph", "status"), first)
     first.run(["slipway", "ceph", "add-disk", rack.plug_disk(first)], timeout=900)
     rack[3].run(["slipway", "ceph", "remove-disk", old], timeout=900)
     assert find_osd(recover(rack, writer), first) != old

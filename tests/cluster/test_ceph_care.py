@@ -14,7 +14,7 @@ from tests.cluster import ceph
 from tests.cluster.ceph import find_osd, refuse, wait_for_problem
 from tests.cluster.ceph_steps import recover, sh, start_writer, wait
 from tests.cluster.forms import has, lacks, submit_in_new_session, use
-from tests.cluster.members import said
+from tests.cluster.members import read_json
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
@@ -53,7 +53,7 @@ def name_unit(osd):
 
 def test_the_operator_owns_the_tunables(rack, writer):
     first = rack[1]
-    osd = find_osd(said(first, "ceph", "status"), first)
+    osd = find_osd(read_json(first, "ceph", "status"), first)
     assert sh(first, f"ceph osd pool get {POOL} bulk") == "bulk: true"
     for line, name, value in (
         ("true", "osd_op_queue", "wpq"),
@@ -79,7 +79,7 @@ def test_the_operator_owns_the_tunables(rack, writer):
 
 def test_a_stopped_osd_stays_stopped(rack, writer):
     first, third = rack[1], rack[3]
-    status = said(first, "ceph", "status")
+    status = read_json(first, "ceph", "status")
     osd, other = find_osd(status, third), find_osd(status, first)
     assert "only 2 nodes" in refuse(first, "ceph", "osd", "out", osd)
     sh(first, f"slipway ceph osd stop {osd}")
@@ -95,7 +95,7 @@ def test_a_stopped_osd_stays_stopped(rack, writer):
 
 def test_an_osd_that_keeps_crashing_is_taken_out_and_reported(rack, writer):
     first, third = rack[1], rack[3]
-    osd = find_osd(said(first, "ceph", "status"), third)
+    osd = find_osd(read_json(first, "ceph", "status"), third)
     unit, tuned = name_unit(osd), "mon mon_osd_down_out_interval"
     sh(first, f"ceph config set {tuned} 5")
     crash = f"ceph daemon {osd} status | grep active && systemctl kill --signal=ABRT {unit}"
@@ -117,13 +117,13 @@ def test_a_damaged_monitor_is_rebuilt(rack, writer):
     assert "rebuild-monitor" in wait_for_problem(first, "MON_DOWN")["todo"]
     assert "must not stop" in refuse(first, "ceph", "rebuild-monitor")
     submit(rack, use("ceph-monitor-node2 rebuild", lacks("ceph health detail", "MON_DOWN")))
-    assert all(each["in_quorum"] for each in said(first, "ceph", "status")["monitors"])
+    assert all(each["in_quorum"] for each in read_json(first, "ceph", "status")["monitors"])
     sh(second, "slipway reconcile run ceph; ceph crash archive-all")
     recover(rack, writer)
 
 
 def test_a_file_on_cephfs_is_written_on_one_node_and_read_on_another(rack, writer):
-    osd = find_osd(said(rack[1], "ceph", "status"), rack[3])
+    osd = find_osd(read_json(rack[1], "ceph", "status"), rack[3])
     row, states = f"ceph-disk-{osd[4:]}", "ceph osd tree"
     submit(
         rack,
@@ -187,7 +187,7 @@ def test_the_network_moves(rack, writer):
 
 def test_another_class_gets_its_own_storage_and_a_database_another_disk(rack, writer):
     first = rack[1]
-    (own,) = {each["device_class"] for each in said(first, "ceph", "status")["disks"]}
+    (own,) = {each["device_class"] for each in read_json(first, "ceph", "status")["disks"]}
     # The new disks take no data before they have their class.
     sh(first, "ceph osd set nobackfill")
     for node in rack.lab.nodes.values():
@@ -224,7 +224,7 @@ def test_a_class_is_retired_and_its_disks_are_replaced_and_removed(rack, writer)
     sh(first, "ceph config set mon mon_allow_pool_delete true")
     sh(first, f"ceph osd pool rm {pool} {pool} --yes-i-really-really-mean-it")
     sh(first, "slipway storage delete cluster-bulk --all-nodes; slipway reconcile run ceph")
-    assert [x["storage"] for x in said(first, "ceph", "status")["pools"]] == ["cluster"]
+    assert [x["storage"] for x in read_json(first, "ceph", "status")["pools"]] == ["cluster"]
     new, more = rack.plug_disk(first), rack.plug_disk(first)
     submit(
         rack,

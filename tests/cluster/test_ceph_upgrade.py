@@ -7,7 +7,7 @@ import pytest
 from tests.cluster import ceph
 from tests.cluster.ceph_steps import sh, start_cluster, upgrade, wait
 from tests.cluster.forms import has, submit_in_new_session, use
-from tests.cluster.members import said
+from tests.cluster.members import read_json
 from tests.cluster.released import PREVIOUS, released_layer
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -34,7 +34,7 @@ def test_the_settings_stay_and_no_data_moves(rack, tmp_path):
     before = read_state(first)
     upgrade(rack, writer, tmp_path)
     assert read_state(first) == before
-    assert said(first, "ceph", "status")["profile"] == "fast"
+    assert read_json(first, "ceph", "status")["profile"] == "fast"
     sh(first, "slipway ceph set --profile standard")
     for node in rack.lab.nodes.values():
         wait(node, f"ceph daemon /run/ceph/ceph-osd.*.asok config get {KEPT[0]} | grep 20")

@@ -9,7 +9,13 @@ import pytest
 from tests.cluster import nas
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, wait_online
-from tests.cluster.members import ENABLE_SECONDS, said, start_hosts, wait_for_ha, wait_for_owner
+from tests.cluster.members import (
+    ENABLE_SECONDS,
+    read_json,
+    start_hosts,
+    wait_for_ha,
+    wait_for_owner,
+)
 from tests.cluster.node import Node
 from tests.cluster.qdevice import add, certificates, server, wait_for_vote
 from tests.lab import writers
@@ -21,7 +27,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
 def fencing(node: Node) -> dict[str, Any]:
     """What a member says of HA and its times."""
-    state = said(node, "cluster", "status")
+    state = read_json(node, "cluster", "status")
     keys = ("watchdog_seconds", "fencing_seconds")
     return {"ha": state["ha"], **{key: state["fencing"][key] for key in keys}}
 
@@ -67,5 +73,5 @@ def test_either_node_is_lost_and_the_other_goes_on(lab: Laboratory, first: Node)
             lost.boot()
             wait_online(other, {"node1", "node2"}, ENABLE_SECONDS)
             wait_for_vote(lost)
-        numbers = writers.heard(map(Shell, both), "web").numbers
+        numbers = writers.read_writes(map(Shell, both), "web").numbers
         assert len(numbers) == len(set(numbers))

@@ -27,7 +27,7 @@ from tests.cluster.backup_guests import (
 )
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, record
-from tests.cluster.members import ENABLE_SECONDS, said, wait_for_ha, wait_for_owner
+from tests.cluster.members import ENABLE_SECONDS, read_json, wait_for_ha, wait_for_owner
 from tests.cluster.node import Node
 from tests.cluster.person import cable
 from tests.lab import storage_servers as servers
@@ -47,9 +47,9 @@ def inline(text: str, command: str) -> str:
 
 def settings_of(node: Node) -> dict[str, object]:
     """What the cluster is told, which no node has in its answer file."""
-    listed = said(node, "ha", "list")
-    rows = said(node, "guest", "list", "--cluster")["guests"]
-    schedules = said(node, "backup", "status")["guests"]
+    listed = read_json(node, "ha", "list")
+    rows = read_json(node, "guest", "list", "--cluster")["guests"]
+    schedules = read_json(node, "backup", "status")["guests"]
     return {
         "groups": listed["groups"],
         "ha": [(row["name"], row["group"], row["node"]) for row in listed["guests"]],
@@ -57,7 +57,7 @@ def settings_of(node: Node) -> dict[str, object]:
         "schedules": [(row["guest"], row["schedules"]) for row in schedules],
         "storages": [
             (row["name"], row["kind"], row["in_use"])
-            for row in said(node, "storage", "list")["storages"]
+            for row in read_json(node, "storage", "list")["storages"]
         ],
     }
 

@@ -19,8 +19,8 @@ from tests.cluster.members import (
     define,
     domain,
     paused,
+    read_json,
     running,
-    said,
     start_hosts,
     wait_for_ha,
     wait_for_owner,
@@ -128,7 +128,9 @@ def members(lab, tmp_path_factory):
 def test_running_guests_are_filtered(members):
     first = members[0]
     check_both(first, "app")
-    assert said(first, "firewall", "show")["settings"]["address_set"]["app"]["comment"] == COMMENT
+    assert (
+        read_json(first, "firewall", "show")["settings"]["address_set"]["app"]["comment"] == COMMENT
+    )
     inside = ["lxc-attach", "--name", "app", "--", "ip"]
     route = ["route", "replace", f"{VM}/32", "dev", "eth0", "src"]
     first.run([*inside, "address", "add", "10.0.2.12/24", "dev", "eth0"])
@@ -177,7 +179,7 @@ def test_a_lockout_through_config_apply_is_reverted(members):
         assert not reaches(first) and answers(second, third.addresses[0], 22)
         slipway(third, "vm show web")
         wait_for(lambda: all(map(reaches, members)), "the rollback")
-        assert said(third, "firewall", "show")["settings"]["rule"] == []
+        assert read_json(third, "firewall", "show")["settings"]["rule"] == []
     finally:
         first.switch.unplug(first.lab + "-admin", 99)
 

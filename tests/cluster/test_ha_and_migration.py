@@ -22,7 +22,7 @@ from tests.cluster.members import (
     Members,
     define,
     domain,
-    said,
+    read_json,
     three_hosts,
     wait_for_ha,
     wait_for_owner,
@@ -71,11 +71,11 @@ def members(lab: Laboratory) -> Iterator[Members]:
 
 def test_no_ha_without_fencing(members: Members) -> None:
     first = members[0]
-    listed = said(first, "ha", "list")
+    listed = read_json(first, "ha", "list")
     assert listed["enabled"] is False and "fencing is off" in listed["why_off"]
     assert "HA is off: fencing is off" in refused(first, "ha", "add", "web")
     first.run(["slipway", "ha", "enable"], timeout=ENABLE_SECONDS)
-    assert said(first, "ha", "list")["enabled"] is True
+    assert read_json(first, "ha", "list")["enabled"] is True
 
 
 def test_libvirt_of_members_answers_members_alone(lab: Laboratory, members: Members) -> None:
@@ -97,7 +97,7 @@ def test_a_guest_goes_where_its_group_prefers(members: Members) -> None:
     assert "not a member" in refused(first, "ha", "group", "create", "other", "node9=1")
     plan = second.run(["slipway", "ha", "add", "web", "--group", "prod", "--explain"]).stdout
     assert "pcs resource" not in plan and '<primitive class="ocf" id="vm-web"' in plan
-    assert said(first, "ha", "list")["guests"] == []
+    assert read_json(first, "ha", "list")["guests"] == []
     begin = time.monotonic()
     first.run(["slipway", "ha", "add", "web", "--group", "prod", "--failback"])
     wait_for_ha(third, "web", "node2")
@@ -107,7 +107,7 @@ def test_a_guest_goes_where_its_group_prefers(members: Members) -> None:
     assert "live migration from node1 succeeded" in journal(second)
     # Its definition is the copy, and nowhere is another that could be started by hand.
     assert [defined(node) for node in members] == [[], [], []]
-    assert said(third, "ha", "list") == {
+    assert read_json(third, "ha", "list") == {
         "enabled": True,
         "why_off": "",
         "guests": [
@@ -157,7 +157,7 @@ def test_a_guest_leaves_ha_and_runs_on(members: Members) -> None:
     first, _, third = members
     before = third.run(["virsh", "domid", "web"]).stdout
     first.run(["slipway", "ha", "remove", "web"])
-    assert said(first, "ha", "list")["guests"] == []
+    assert read_json(first, "ha", "list")["guests"] == []
     assert third.run(["virsh", "domid", "web"]).stdout == before
     assert defined(third) == ["web"]
     assert "web" not in first.run(["pcs", "status", "--full"]).stdout
@@ -221,7 +221,7 @@ def test_replication_has_keys_and_a_timer_where_the_guest_is(members: Members) -
     assert done.status == 126 and "this key is for replication" in done.stderr
     # Here is no ZFS.
     assert "db: not replicated to node2" in refused(first, "replicate", "run", "db")
-    (row,) = said(second, "replicate", "list")["jobs"]
+    (row,) = read_json(second, "replicate", "list")["jobs"]
     assert row.pop("error")
     assert row == {
         "guest": "db",
@@ -233,7 +233,7 @@ def test_replication_has_keys_and_a_timer_where_the_guest_is(members: Members) -
         "bytes": None,
     }
     first.run(["slipway", "replicate", "delete", "db"])
-    assert said(second, "replicate", "list") == {"jobs": [], "newer": []}
+    assert read_json(second, "replicate", "list") == {"jobs": [], "newer": []}
     timers = first.run(["systemctl", "list-timers", "--all", "--no-pager"]).stdout
     assert "slipway-replicate" not in timers
 

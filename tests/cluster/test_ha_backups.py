@@ -8,7 +8,7 @@ from tests.cluster.ceph_steps import sh, wait
 from tests.cluster.guests import Shell
 from tests.cluster.kits import wait_until_kit_is_closed
 from tests.cluster.laboratory import wait_online
-from tests.cluster.members import NAS, boot_with_share, said, start_hosts, wait_for_ha
+from tests.cluster.members import NAS, boot_with_share, read_json, start_hosts, wait_for_ha
 from tests.image_lock import holding_write_lock
 from tests.lab import writers
 from tests.lab.scattering import Instant, check_disk
@@ -41,7 +41,7 @@ def follow(lab, web, number):
 def finish(web, task):
     web.release_backup()
     web.node.run(["slipway", "task", "log", task, "--follow"], check=False)
-    return said(web.node, "task", "show", task)["state"]
+    return read_json(web.node, "task", "show", task)["state"]
 
 
 def test_a_second_backup_is_incremental(web):
@@ -95,7 +95,7 @@ def test_the_vm_stays_under_ha_when_a_backup_replaces_it(lab, web):
     time, third = min(web.backups), lab.nodes[3]
     sh(third, f"slipway vm stop web && slipway backup replace web --from vault --time {time} --yes")
     check_disk(web.base.parent / "web-vda.qcow2", web.base, web.backups[time])
-    assert [each["group"] for each in said(third, "ha", "list")["guests"]] == ["pair"]
+    assert [each["group"] for each in read_json(third, "ha", "list")["guests"]] == ["pair"]
     sh(third, "slipway vm start web")
     (home,) = (node for node in lab.nodes.values() if writers.running(Shell(node)))
     sh(third, f"slipway vm migrate web node{3 - home.number}")
@@ -108,7 +108,7 @@ def test_a_vm_without_its_disk_has_failed_until_it_is_started_again(lab, web):
     away = disk.rename(disk.with_suffix(".away"))
     sh(third, "pcs resource enable vm-web; crm_resource --wait")
     assert "Stopped" in sh(third, "pcs resource status vm-web")
-    assert [each["state"] for each in said(third, "ha", "list")["guests"]] == ["failed"]
+    assert [each["state"] for each in read_json(third, "ha", "list")["guests"]] == ["failed"]
     away.rename(disk)
     sh(third, "slipway vm start web")
-    assert [each["state"] for each in said(third, "ha", "list")["guests"]] == ["started"]
+    assert [each["state"] for each in read_json(third, "ha", "list")["guests"]] == ["started"]

@@ -4,7 +4,7 @@ import pytest
 
 from image.tryout.wait import wait_until
 from tests.cluster.api import form_guest_hosts, slipway
-from tests.cluster.members import said, wait_for_ha, wait_for_owner
+from tests.cluster.members import read_json, wait_for_ha, wait_for_owner
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 # The options that create each guest, and those that add a disk to it.
@@ -43,7 +43,7 @@ def test_a_replaced_guest_can_fail_over(lab, members, kind, name):
     assert f"{old}\n" in output and "which the backup lacks" in output
     now = list_volumes(lab, name)
     assert len(now) == 2 and added in now and old not in now
-    [row] = (each for each in said(first, "ha", "list")["guests"] if each["name"] == name)
+    [row] = (each for each in read_json(first, "ha", "list")["guests"] if each["name"] == name)
     assert (row["wanted"], row["max_restarts"]) == ("stopped", 3)
 
     slipway(first, f"{kind} start {name}")
@@ -52,7 +52,9 @@ def test_a_replaced_guest_can_fail_over(lab, members, kind, name):
 
 
 def find_owner(node, name):
-    return next(x["node"] for x in said(node, "guest", "numbers")["guests"] if x["name"] == name)
+    return next(
+        x["node"] for x in read_json(node, "guest", "numbers")["guests"] if x["name"] == name
+    )
 
 
 def list_volumes(lab, name):

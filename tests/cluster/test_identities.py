@@ -19,7 +19,7 @@ from tests.cluster.api import (
     slipway,
 )
 from tests.cluster.laboratory import laboratory
-from tests.cluster.members import define, domain, said, wait_for_owner
+from tests.cluster.members import define, domain, read_json, wait_for_owner
 from tests.cluster.person import cable
 from tests.cluster.released import released_layer
 from tests.cluster.upgrades import FIXED, publish_build, start_agent, wait_for_steps
@@ -81,9 +81,9 @@ def read_settings(node, name):
     config = node.run(["python3", "-c", TO_JSON], input=slipway(node, "config export").stdout)
     found = json.loads(config.stdout)
     access, records = found["access"], read_cib(node)
-    status = [x for x in said(node, "backup", "status")["guests"] if x["guest"] == name]
-    numbers = said(node, "guest", "numbers")["guests"]
-    managed = [x for x in said(node, "ha", "list")["guests"] if x["name"] == name]
+    status = [x for x in read_json(node, "backup", "status")["guests"] if x["guest"] == name]
+    numbers = read_json(node, "guest", "numbers")["guests"]
+    managed = [x for x in read_json(node, "ha", "list")["guests"] if x["name"] == name]
     return {
         "numbers": [x["number"] for x in numbers if x["name"] == name],
         "pool": name in map(name_of, access["pools"]["shop"].get("guests", ())),
@@ -141,9 +141,9 @@ def test_the_firewall_follows_a_vm_that_virsh_renames(upgraded):
     second.run(["virsh", "domrename", "old", "young"])
 
     def has_followed():
-        return {"old", "young"} & said(first, "firewall", "show")["settings"]["guest"].keys() == {
-            "young"
-        }
+        return {"old", "young"} & read_json(first, "firewall", "show")["settings"][
+            "guest"
+        ].keys() == {"young"}
 
     wait_for(second, has_followed, "the firewall to follow")
 

@@ -10,7 +10,7 @@ from tests.cluster.laboratory import wait_online
 from tests.cluster.members import (
     define,
     domain,
-    said,
+    read_json,
     three_hosts_with_ha,
     wait_for_ha,
     wait_for_owner,
@@ -79,7 +79,7 @@ def test_a_vm_that_was_deleted_on_the_target_does_not_return(members):
     wait(second, "slipway vm delete db --yes >&2")
     boot(first, members)
     assert list_defined(members) == ["", "", ""]
-    assert said(second, "guest", "list", "--cluster")["guests"] == []
+    assert read_json(second, "guest", "list", "--cluster")["guests"] == []
 
 
 def test_an_ha_managed_vm_is_not_tied_to_the_target(members):

@@ -16,7 +16,7 @@ from image.tryout.wait import wait_until
 from tests.cluster.alerts import end_certificates, mailbox_of, rounds, watch
 from tests.cluster.guests import start_libvirt
 from tests.cluster.laboratory import Laboratory, record
-from tests.cluster.members import said
+from tests.cluster.members import read_json
 from tests.cluster.node import Node
 from tests.lab.mail import LIMIT, Mailbox
 
@@ -39,7 +39,7 @@ def test_a_silence_ends(lab: Laboratory, mailbox: Mailbox) -> None:
     start_libvirt(node)
     with mailbox.served():
         node.run(["slipway", "alerts", "silence", "node1/certificate", "2m"])
-        (end,) = said(node, "alerts", "show")["silences"].values()
+        (end,) = read_json(node, "alerts", "show")["silences"].values()
         end_certificates(node, 1)
         watch([node], mailbox)
         assert mailbox.wait_for("given-0.crt", since=end) >= 0

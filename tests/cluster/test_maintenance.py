@@ -10,7 +10,7 @@ from image.tryout.wait import wait_until
 from tests.cluster.busy import MOVING, STAYING, UNITS, all_are_home, busy_members
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, wait_online
-from tests.cluster.members import MOVED_SECONDS, Members, running, said
+from tests.cluster.members import MOVED_SECONDS, Members, read_json, running
 from tests.cluster.node import Node
 from tests.lab import writers
 from tests.lab.stack import install_again
@@ -32,7 +32,7 @@ def is_held(node: Node) -> bool:
 
 def wait_until_over(node: Node) -> None:
     def over() -> bool | None:
-        return not any(said(node, "maintenance", "status").values()) or None
+        return not any(read_json(node, "maintenance", "status").values()) or None
 
     wait_until(over, MOVED_SECONDS, "all to be noted at home", where=node.name)
 
@@ -46,7 +46,7 @@ def test_what_happens_is_shown_first(members: Members) -> None:
     assert "moves to node2 by live migration" in rows["db"]
     assert "is shut down" in rows["card"] and "is shut down" in rows["mail"]
     all_are_home(members, stops=0)
-    assert said(second, "maintenance", "status")["nodes"] == {}
+    assert read_json(second, "maintenance", "status")["nodes"] == {}
 
 
 def test_a_node_is_emptied_and_stays_so_after_a_restart(members: Members) -> None:
@@ -61,7 +61,7 @@ def test_a_node_is_emptied_and_stays_so_after_a_restart(members: Members) -> Non
     first.power_off()
     first.boot()
     wait_online(second, {"node1", "node2", "node3"}, MOVED_SECONDS)
-    assert said(first, "maintenance", "status")["nodes"]["node1"]["state"] == "empty"
+    assert read_json(first, "maintenance", "status")["nodes"]["node1"]["state"] == "empty"
     assert running(first) == []
 
 

@@ -18,7 +18,7 @@ from image.tryout.wait import wait_until
 from tests.cluster import replicas
 from tests.cluster.busy import busy_members
 from tests.cluster.guests import IMAGES, Shell
-from tests.cluster.members import owner, running, said, wait_for_ha, wait_for_owner
+from tests.cluster.members import owner, read_json, running, wait_for_ha, wait_for_owner
 from tests.lab import writers
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -95,7 +95,7 @@ def test_a_role_applies_to_the_guests_of_other_nodes(members):
     assert "mail" not in running(first)
     slipway(second, "guest start mail", user="operator1")
     assert "mail" in running(first)
-    event = said(first, "events", "--here")[-1]
+    event = read_json(first, "events", "--here")[-1]
     assert event["who"] == "operator1" and "from node2" in event["what"]
     assert "mail" in slipway(second, "guest list --node node1", user="anyone").stdout
 
@@ -113,7 +113,7 @@ def test_guest_and_container_commands(members):
     assert slipway(third, "container delete shop2 --dry-run").stdout
     for name in ("shop2", "shop"):
         slipway(third, f"container delete {name}")
-    assert [row["name"] for row in said(first, "container", "list")] == ["mail"]
+    assert [row["name"] for row in read_json(first, "container", "list")] == ["mail"]
     slipway(second, "container stop mail")
     assert "mail" not in running(first)
     slipway(third, "container start mail")
@@ -144,7 +144,7 @@ def test_ha_migration_and_replication_commands(members):
     first, second, third = members
     slipway(second, "ha group create rack node1=2 node2=1")
     slipway(second, "ha remove web")
-    assert said(third, "ha", "list")["guests"] == []
+    assert read_json(third, "ha", "list")["guests"] == []
     slipway(third, "ha add web --group rack")
     wait_for_ha(third, "web", "node1")
     slipway(second, "migrate web node3", user="operator1")
@@ -164,7 +164,7 @@ def test_ha_migration_and_replication_commands(members):
     replicas.replicate("spare", third)
     assert replicas.disk("spare", second).read_text() == "data"
     slipway(third, "replicate delete spare")
-    assert said(second, "replicate", "list")["jobs"] == []
+    assert read_json(second, "replicate", "list")["jobs"] == []
 
 
 def test_a_change_that_waits_for_a_migration_is_not_made_on_the_old_node(members):
@@ -176,20 +176,20 @@ def test_a_change_that_waits_for_a_migration_is_not_made_on_the_old_node(members
     assert refused.status == 1 and re.search("web is (now )?on node2", refused.stderr)
     slipway(third, change)
     for node in members:
-        assert said(node, "vm", "show", "web")["metadata"]["description"] == "moved"
+        assert read_json(node, "vm", "show", "web")["metadata"]["description"] == "moved"
 
 
 def test_a_change_of_an_ha_managed_vm_is_kept_although_libvirt_stores_the_vm(members):
     first, second, _ = members
     second.run(["virsh", "define", str(definition_copy_path("vm-web"))])
     slipway(first, "vm set web --description defined")
-    assert said(first, "vm", "show", "web")["metadata"]["description"] == "defined"
+    assert read_json(first, "vm", "show", "web")["metadata"]["description"] == "defined"
     slipway(first, "migrate web node3")
     slipway(first, "vm set web --description away")
     wait_for(lambda: "web" not in second.run(["virsh", "list", "--all"]).stdout, "its deletion")
     slipway(first, "migrate web node2")
     wait_for_owner(first, "web", "node2")
-    assert said(first, "vm", "show", "web")["metadata"]["description"] == "away"
+    assert read_json(first, "vm", "show", "web")["metadata"]["description"] == "away"
 
 
 @pytest.fixture(scope="module")
@@ -214,7 +214,7 @@ def test_a_task_goes_on_after_its_terminal_is_killed(members, large):
             shown += os.read(screen, 4096)
         os.close(screen)
     assert b"GiB" in shown and b"[" in shown
-    task = said(third, "task", "list")["tasks"][-1]
+    task = read_json(third, "task", "list")["tasks"][-1]
     assert (task["operation"], task["state"]) == ("backup.run", "running")
     first.run(["systemctl", "restart", "slipway-api.service"])
     slipway(third, f"task log {task['id']} --follow")
@@ -252,7 +252,7 @@ def test_a_cancelled_task_leaves_nothing(members, large):
         refused = slipway(second, f"task cancel {task_id}", user="operator1", check=False)
         assert refused.status == 1 and "only its owner" in refused.stderr
         slipway(third, f"task cancel {task_id}")
-        assert said(second, "task", "show", task_id)["state"] == "cancelled"
+        assert read_json(second, "task", "show", task_id)["state"] == "cancelled"
         assert read_state() == before
 
 
@@ -268,7 +268,7 @@ def test_twenty_conflicting_operations_leave_the_guest_consistent(members):
     (home,) = (node for node in members if "db" in node.run(names).stdout.split())
     assert [node for node in members if f"{IMAGES}/db.qcow2" in list_files(node, IMAGES)] == [home]
     assert {owner(node, "db") for node in members} == {home.name}
-    assert "running" not in {task["state"] for task in said(home, "task", "list")["tasks"]}
+    assert "running" not in {task["state"] for task in read_json(home, "task", "list")["tasks"]}
     home.run(["qemu-img", "check", "--force-share", f"{IMAGES}/db.qcow2"])
     slipway(members[1], "guest start db", check=False)
     numbers = writers.next_write([Shell(node) for node in members], "db").numbers
@@ -282,4 +282,4 @@ def test_roots_local_commands_work_without_the_service(members):
     refused = slipway(second, "container stop mail", check=False)
     assert refused.status == 1 and "the service of node1 does not respond" in refused.stderr
     assert "mail" in running(first)
-    assert list(said(second, "task", "list")["errors"]) == ["node1"]
+    assert list(read_json(second, "task", "list")["errors"]) == ["node1"]

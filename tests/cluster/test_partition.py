@@ -9,7 +9,7 @@ import pytest
 
 from image.tryout.wait import wait_until
 from tests.cluster.laboratory import leader, wait_online, why_not_quorate
-from tests.cluster.members import said, three_members
+from tests.cluster.members import read_json, three_members
 from tests.cluster.record_scripts import python, records
 
 pytestmark = pytest.mark.lab
@@ -53,9 +53,9 @@ def test_a_command_is_forwarded_to_another_member(members):
     command = ["runuser", "-u", "admin", "--", "slipway", "template", "delete", "absent"]
     failed = first.run([*command, "--node", second.name], check=False)
     assert failed.status == 1 and "absent" in failed.stderr, failed
-    event = said(second, "events", "--here")[-1]
+    event = read_json(second, "events", "--here")[-1]
     assert (event["kind"], event["who"]) == ("failed", "admin") and "from node1" in event["what"]
-    assert said(first, "task", "list")["errors"] == {}
+    assert read_json(first, "task", "list")["errors"] == {}
     problems = first.run([*command[:5], "problems", "--json"], check=False)
     assert isinstance(json.loads(problems.stdout), list), problems
 

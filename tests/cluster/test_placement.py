@@ -13,8 +13,8 @@ from tests.cluster.members import (
     NAS,
     boot_with_share,
     paused,
+    read_json,
     running,
-    said,
     start_hosts,
     wait_for_ha,
     wait_for_owner,
@@ -83,7 +83,7 @@ def test_rules_hold_at_creation_and_migration_and_follow_a_rename(members):
     assert "cannot be created on node1" in refuse(first, "vm", "create", "db4", *small)
     wait_for_owner(first, "db3", "node3")
     sh(first, "slipway vm rename db3 spare")
-    assert said(first, "ha", "rule", "show", "db")["guests"] == ["db1", "db2", "db4", "spare"]
+    assert read_json(first, "ha", "rule", "show", "db")["guests"] == ["db1", "db2", "db4", "spare"]
     assert "apart from spare" in refuse(first, "maintenance", "on", "node1")
     wait(first, "slipway problems | grep 'not all HA-managed guests would fit'")
     wait(first, f"attrd_updater --query --all --name {OTHER_MEMORY} | grep 'node3.*{512 << 20}'")
@@ -118,7 +118,7 @@ def test_the_emptied_node_is_filled_again(members):
     sh(second, "slipway cluster balance")
     assert running(first) and len(running(third)) < 3
     assert count_starts(members) == [2, 1, 1, 1]
-    assert not said(first, "cluster", "placement")["violations"]
+    assert not read_json(first, "cluster", "placement")["violations"]
 
 
 def test_the_automatic_mode_corrects_a_violation_that_was_an_alert(lab, members):

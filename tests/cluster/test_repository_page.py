@@ -11,7 +11,7 @@ from tests.cluster.backup_guests import make_machine, pattern, type_in
 from tests.cluster.cockpit import Cockpit, browsing
 from tests.cluster.guests import blank_host, start_bridge, start_libvirt
 from tests.cluster.laboratory import Laboratory
-from tests.cluster.members import said
+from tests.cluster.members import read_json
 from tests.cluster.node import Node
 from tests.cluster.person import cable, open_page
 from tests.places import TOP
@@ -94,7 +94,7 @@ def test_a_repository_is_managed_and_its_backup_restored(node: Node, page: Cockp
     type_in(node, "slipway backup job delete nightly")
     page.act("repository-vault", "remove")
     submit(page, "Removed repository", confirmation="vault")
-    assert said(node, "backup", "repository", "list") == []
+    assert read_json(node, "backup", "repository", "list") == []
     assert SECRET not in type_in(node, "journalctl; slipway events")
     assert page.complaints() == []
 

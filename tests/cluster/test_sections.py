@@ -8,7 +8,7 @@ from functools import partial
 import pytest
 
 from image.tryout.wait import wait_until
-from tests.cluster.members import define, domain, said, start_hosts, wait_for_owner
+from tests.cluster.members import define, domain, read_json, start_hosts, wait_for_owner
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
@@ -114,7 +114,9 @@ def test_the_other_sections_are_applied_and_exported(members):
     slipway(first, "config apply /root/new.toml")
     timer = third.root / "etc/systemd/system/slipway-backup-rare.timer"
     wait_for(timer.exists, "the schedule")
-    wait_for(lambda: said(third, "alerts", "show")["settings"]["heartbeat"], "the alert settings")
+    wait_for(
+        lambda: read_json(third, "alerts", "show")["settings"]["heartbeat"], "the alert settings"
+    )
     sources = third.root / "var/lib/slipway/configuration/applied-template-sources.json"
     wait_for(sources.exists, "the template source")
     slipway(second, "alerts set sender alerts@example.org")

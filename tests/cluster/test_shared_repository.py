@@ -17,7 +17,7 @@ from image.tryout.wait import wait_until
 from tests.cluster import backup_guests as recovery
 from tests.cluster.backup_guests import PASSPHRASE, STEP_SECONDS, blocks, type_in
 from tests.cluster.laboratory import Laboratory, wait_online
-from tests.cluster.members import define, domain, said, wait_for_owner
+from tests.cluster.members import define, domain, read_json, wait_for_owner
 from tests.cluster.node import Node
 from tests.lab.conftest import empty_folder
 from tests.places import TOP
@@ -106,7 +106,7 @@ def kill_one_of_three(nodes: list[Node], vault: Path) -> dict[str, bytes]:
     wait_online(second, {second.name, third.name})
     assert list_backups(third) == ["db", "db", "mail", "mail", "web"]
     assert len(list(vault.glob("locks/*"))) == 1
-    assert [each["node"] for each in said(third, "backup", "repository", "list")] == ["node2"]
+    assert [each["node"] for each in read_json(third, "backup", "repository", "list")] == ["node2"]
     type_in(third, f"slipway backup repository set vault --bandwidth-mib 0\n{VERIFY}")
     return disks
 
@@ -147,5 +147,7 @@ def test_backups_survive_a_killed_node_damage_and_the_loss_of_all_nodes(lab: Lab
         (node.root / "root/expected").write_bytes(disks[node.name])
         disk = f"/{get_disk(node).relative_to(node.root)}"
         node.run(["qemu-img", "compare", "-F", "raw", disk, "/root/expected"])
-    assert said(new[2], "backup", "repository", "list")[0]["settings"]["keep_daily"] == 7
-    assert [x["schedules"] for x in said(new[0], "backup", "status")["guests"]] == [["nightly"]]
+    assert read_json(new[2], "backup", "repository", "list")[0]["settings"]["keep_daily"] == 7
+    assert [x["schedules"] for x in read_json(new[0], "backup", "status")["guests"]] == [
+        ["nightly"]
+    ]

@@ -98,7 +98,7 @@ def test_the_tutorial(lab, servers):
         wait_until(lambda: condition() or None, 600, condition.__name__, where="web", interval=3)
 
     def can_log_in():
-        found = members.said(first, "vm", "show", "web")["addresses"]
+        found = members.read_json(first, "vm", "show", "web")["addresses"]
         argv = found and [*ssh_to_guest("/root/key", f"admin@{found[0]}"), "true"]
         return found and first.run(argv, check=False).status == 0
 
@@ -106,7 +106,7 @@ def test_the_tutorial(lab, servers):
         return re.search(r"web +started +node1", first.run(["slipway", "ha", "list"]).stdout)
 
     def has_failed_over():
-        guest = members.said(first, "ha", "show", "web")
+        guest = members.read_json(first, "ha", "show", "web")
         return guest["state"] == "started" and guest["node"] != second.name
 
     prepare_isos(blocks, folder)

@@ -10,7 +10,7 @@ from agent.storage.ceph.model import POOL
 from tests.cluster import ceph
 from tests.cluster.ceph import refuse
 from tests.cluster.laboratory import record, wait_online
-from tests.cluster.members import said
+from tests.cluster.members import read_json
 from tests.cluster.qdevice import UNIT, add, certificates, fetch, wait_for_vote
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -29,7 +29,7 @@ def test_two_nodes_lose_no_write(rack, tmp_path):
     rack.lab.form(nodes, rack.lab.kit((1, 2)))
     init = ["ceph", "init", *(f"{x.name}:{rack.plug_disk(x)}" for x in nodes), "--network", NETWORK]
     assert "third monitor" in refuse(first, *init)
-    assert said(first, "ceph", "status")["state"] == "absent"
+    assert read_json(first, "ceph", "status")["state"] == "absent"
 
     server = rack.lab.machine(9)
     shutil.copy(fetch("corosync-qnetd", tmp_path), server.root / "root/qnetd.deb")

@@ -20,7 +20,7 @@ from tests.cluster.busy import all_are_home, busy_members
 from tests.cluster.ceph_steps import sh
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, laboratory
-from tests.cluster.members import Members, said, wait_for_ha, wait_for_owner
+from tests.cluster.members import Members, read_json, wait_for_ha, wait_for_owner
 from tests.cluster.node import Node
 from tests.cluster.released import (
     PREVIOUS,
@@ -107,7 +107,7 @@ def upgraded(lab: Laboratory, members: Members, old: str, builds: Path) -> Upgra
     first.run(["slipway", "storage", "add", "directory", "disks", "--path", "/srv"])
     (first.root / BACKUPS.lstrip("/")).mkdir()
     all_are_home(members, stops=0)
-    written = writers.heard([Shell(first)], "db").numbers[-1]
+    written = writers.read_writes([Shell(first)], "db").numbers[-1]
     first.run(["slipway", "backup", "run", "db", "--to", BACKUPS], timeout=600)
     first.run(["slipway", "backup", "schedule", "rare", "--to", BACKUPS, "--on", "*-02-29"])
     token = first.run(["slipway", "token", "create", "--node", "node4"]).stdout.strip()
@@ -151,7 +151,7 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, upgrade
     version, stops, written, token, stored = upgraded
     all_are_home(members, stops=stops)
     assert [read_versions(node) for node in members] == [["1", version, version]] * 3
-    assert "disks" in {each["name"] for each in said(first, "storage", "list")["storages"]}
+    assert "disks" in {each["name"] for each in read_json(first, "storage", "list")["storages"]}
     restore = ["slipway", "backup", "restore", "db", "--from", BACKUPS, "--as", "back"]
     first.run(restore, timeout=600)
     disk = first.run(["virsh", "domblklist", "back"]).stdout.split()[-1]
@@ -160,7 +160,7 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, upgrade
     assert back[:512] == new[:512] and int.from_bytes(back[512:], "little") in range(
         written, 1 << 16
     )
-    assert {tuple(row["schedules"]) for row in said(first, "backup", "status")["guests"]} == {
+    assert {tuple(row["schedules"]) for row in read_json(first, "backup", "status")["guests"]} == {
         ("rare",)
     }
     first.run(["systemctl", "is-active", "slipway-backup-rare.timer"])

@@ -6,7 +6,7 @@ import pytest
 
 from tests.cluster.guests import Shell, start_bridge
 from tests.cluster.laboratory import Laboratory
-from tests.cluster.members import NAS, boot_with_share, running, said, start_hosts, wait_for_ha
+from tests.cluster.members import NAS, boot_with_share, read_json, running, start_hosts, wait_for_ha
 from tests.cluster.node import Node
 from tests.lab.vm_life import VmLife
 
@@ -29,8 +29,8 @@ def members(lab: Laboratory) -> list[Node]:
 
 def test_the_life_of_a_vm(members: list[Node]) -> None:
     VmLife({node.name: Shell(node) for node in members}, "nas", ["--no-kvm"]).live()
-    assert said(members[0], "ha", "list")["guests"] == []
-    assert said(members[1], "guest", "list", "--cluster")["guests"] == []
+    assert read_json(members[0], "ha", "list")["guests"] == []
+    assert read_json(members[1], "guest", "list", "--cluster")["guests"] == []
 
 
 def test_a_local_disk_moves_to_shared_storage_under_ha(members: list[Node]) -> None:
@@ -47,7 +47,7 @@ def test_a_local_disk_moves_to_shared_storage_under_ha(members: list[Node]) -> N
     slipway("vm disk move db vda nas")
     wait_for_ha(third, "db", first.name)
     assert first.run(["cat", "/run/libvirt/qemu/db.pid"]).stdout == process
-    assert [each["group"] for each in said(third, "ha", "list")["guests"]] == ["first"]
+    assert [each["group"] for each in read_json(third, "ha", "list")["guests"]] == ["first"]
     assert "--copy-storage-all" not in first.run(["cibadmin", "--query"]).stdout
     slipway("ha group create first node1=1 node2=1 --restricted")
     slipway("vm migrate db node2")

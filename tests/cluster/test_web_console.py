@@ -17,7 +17,7 @@ from tests.cluster.api import DECLARED
 from tests.cluster.cockpit import LIMIT, PHONE, Cockpit, browsing
 from tests.cluster.guests import blank_host, start_bridge
 from tests.cluster.laboratory import Laboratory
-from tests.cluster.members import NAS, define, domain, said, start_hosts, wait_for_owner
+from tests.cluster.members import NAS, define, domain, read_json, start_hosts, wait_for_owner
 from tests.cluster.node import Node
 from tests.cluster.person import add_account, cable, open_page
 from tests.cluster.web_console import enter_console, open_console
@@ -136,7 +136,7 @@ def wait_for_history(node: Node, name: str, after: int = 0) -> list[int]:
     """Return the times with a CPU value, as soon as all members respond and one is later."""
 
     def read() -> list[int] | None:
-        history = said(node, "usage", "guest", name)
+        history = read_json(node, "usage", "guest", name)
         times = [x["time"] for x in history["points"] if x["busy_cores"] is not None]
         return times if not history["missing"] and max(times, default=0) > after else None
 
@@ -203,4 +203,4 @@ def test_a_new_guest_does_not_inherit_a_history(cluster: Cluster) -> None:
     cluster.slipway("container stop box")
     cluster.slipway("container delete box --yes")
     cluster.slipway("container create box --template debian/13/amd64 --node node2")
-    assert said(cluster.second, "usage", "guest", "box")["points"] == []
+    assert read_json(cluster.second, "usage", "guest", "box")["points"] == []

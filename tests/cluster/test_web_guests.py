@@ -11,7 +11,7 @@ import pytest
 from tests.cluster.api import form_guest_hosts
 from tests.cluster.cockpit import Cockpit, browsing
 from tests.cluster.laboratory import Laboratory
-from tests.cluster.members import owner, running, said, wait_for_ha, wait_for_owner
+from tests.cluster.members import owner, read_json, running, wait_for_ha, wait_for_owner
 from tests.cluster.node import Node
 from tests.cluster.person import add_account, cable, open_page
 from tests.cluster.web_console import WebConsole, open_console
@@ -113,7 +113,7 @@ def delete(page: Cockpit, guest: str, nodes: list[Node], share: Path) -> None:
     page.shows("title", "Guests")
     wait_for_owner(nodes[0], name, "")
     assert not any(name in running(node) for node in nodes)
-    assert name not in [each["name"] for each in said(nodes[0], "ha", "list")["guests"]]
+    assert name not in [each["name"] for each in read_json(nodes[0], "ha", "list")["guests"]]
     assert list_disks() == []
     assert name in nodes[0].run(["slipway", "backup", "list", "--from", "nas"]).stdout
     for node in nodes:
@@ -192,8 +192,8 @@ def test_a_pool_limited_user_sees_and_changes_only_the_pools_guests(
     page.click("notes-edit")
     page.submit(tags="mine", description="<i>text</i>")
     page.shows("notes", "<i>text</i>")
-    assert said(first, "container", "show", "own")["metadata"]["tags"] == ["mine"]
-    assert said(first, "pool", "list")["pools"][0]["guests"] == ["container/own"]
+    assert read_json(first, "container", "show", "own")["metadata"]["tags"] == ["mine"]
+    assert read_json(first, "pool", "list")["pools"][0]["guests"] == ["container/own"]
     assert "Firewall" not in page.text("page")
 
     page.go("guests")

@@ -17,7 +17,7 @@ from image.packaging import agent_deb, repository
 from image.packaging.metapackage import Metapackage, build_metapackage
 from image.tryout.wait import wait_until
 from tests.cluster.busy import UNITS
-from tests.cluster.members import Members, said
+from tests.cluster.members import Members, read_json
 from tests.cluster.node import Node
 from tests.cluster.tree import TOP, layers
 
@@ -84,7 +84,7 @@ def wait_for_steps(members: Members, wanted: list[str]) -> None:
             if node.ended():
                 node.boot()
         try:
-            nodes = said(members[1], "upgrade", "status")["nodes"]
+            nodes = read_json(members[1], "upgrade", "status")["nodes"]
         except Exception:  # noqa: BLE001 - this one may be the node that restarts
             return None
         steps = [one["step"] for one in nodes.values()]

@@ -45,7 +45,7 @@ class Home:
     def slipway(self, node: str, *words: str) -> str:
         return self.members[node].ssh.run(["slipway", *words], limit=COMMAND_LIMIT).stdout
 
-    def said(self, node: str, *words: str) -> Any:
+    def read_json(self, node: str, *words: str) -> Any:
         return json.loads(self.slipway(node, *words, "--json"))
 
     def guests(self, node: str) -> Guests:
@@ -56,7 +56,7 @@ class Home:
 
     def place(self, seen_from: str, name: str) -> str | None:
         """Where a guest under HA runs."""
-        rows = self.said(seen_from, "ha", "list")["guests"]
+        rows = self.read_json(seen_from, "ha", "list")["guests"]
         row = next(each for each in rows if each["name"] == name)
         return str(row["node"]) if row["state"] == "started" else None
 
@@ -89,7 +89,7 @@ class Home:
         """Wait until all members have the definitions of these machines and no others."""
 
         def current() -> bool | None:
-            rows = self.said(node, "guest", "list", "--cluster")["guests"]
+            rows = self.read_json(node, "guest", "list", "--cluster")["guests"]
             return {row["name"] for row in rows} == set(names) or None
 
         seen = self.members[node]
@@ -140,7 +140,7 @@ class Home:
         self.slipway(node, "replicate", "create", name, *targets, "--every", "12h")
 
         def replicated() -> bool | None:
-            rows = self.said(targets[-1], "replicate", "list")["jobs"]
+            rows = self.read_json(targets[-1], "replicate", "list")["jobs"]
             done = {row["target"] for row in rows if row["last"] and not row["error"]}
             return done == set(targets) or None
 
@@ -153,7 +153,7 @@ class Home:
 
     def clear(self) -> None:
         """Remove guests and shared storages: the servers end with these tests, the nodes do not."""
-        for row in self.said("node1", "ha", "list")["guests"]:
+        for row in self.read_json("node1", "ha", "list")["guests"]:
             self.remove(row["node"] or "node1", row["name"])
         self.known("node1")
         for node in self.members:

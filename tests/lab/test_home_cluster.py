@@ -119,6 +119,6 @@ def test_7_node2_returns(home: Home) -> None:
 
 def _wait_for_address(home: Home, nodes: set[str]) -> None:
     def there() -> bool | None:
-        return home.said("node1", "cluster", "address", "show")["node"] in nodes or None
+        return home.read_json("node1", "cluster", "address", "show")["node"] in nodes or None
 
     home.members["node1"].until(there, MOVED_LIMIT, f"the address to be at {nodes}")

@@ -67,7 +67,7 @@ def test_failover_to_a_replica_and_failback(home: Home) -> None:
     home.wait_for_place("node1", COPIED, "node3")
     assert home.guests("node3").run(COPIED, "echo $mark") == "failed-over"
     assert home.guests("node3").read(COPIED) == "before"
-    (newer,) = home.said("node1", "replicate", "list")["newer"]
+    (newer,) = home.read_json("node1", "replicate", "list")["newer"]
     (kept,) = newer["kept"]
     assert home.members["node3"].ssh.output("head", "--lines=1", f"/dev/zvol/{kept}") == "after"
 

@@ -113,7 +113,7 @@ def running(node: Login, *, check: bool = False) -> list[str]:
 
 
 @dataclass(frozen=True)
-class Heard:
+class LoggedWrites:
     """All that a guest has said."""
 
     numbers: list[int]
@@ -121,20 +121,20 @@ class Heard:
     ends: int
 
 
-def heard(nodes: Iterable[Login], name: str) -> Heard:
+def read_writes(nodes: Iterable[Login], name: str) -> LoggedWrites:
     logs = (node.run(["cat", LOG.format(name)], check=False).stdout for node in nodes)
     # The last line may be on its way.
     words = [word for log in logs for word in log.rpartition("\n")[0].split()]
     numbers = sorted(int(word, 16) for word in words if word not in "+-")
-    return Heard(numbers, words.count("+"), words.count("-"))
+    return LoggedWrites(numbers, words.count("+"), words.count("-"))
 
 
-def next_write(nodes: Sequence[Login], name: str) -> Heard:
+def next_write(nodes: Sequence[Login], name: str) -> LoggedWrites:
     """The same, once it has written again."""
-    before = heard(nodes, name).numbers
+    before = read_writes(nodes, name).numbers
 
-    def more() -> Heard | None:
-        now = heard(nodes, name)
+    def more() -> LoggedWrites | None:
+        now = read_writes(nodes, name)
         return now if now.numbers != before else None
 
     return wait_until(more, BOOT_LIMIT * nodes[0].patience, "a write", where=name)

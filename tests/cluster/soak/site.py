@@ -17,7 +17,7 @@ from tests.cluster.ceph_steps import sh
 from tests.cluster.guests import BRIDGE, Shell, start_bridge
 from tests.cluster.kits import wait_until_kit_is_closed
 from tests.cluster.laboratory import Laboratory, laboratory, online
-from tests.cluster.members import NAS, blank_with_share, running, said, start_hosts
+from tests.cluster.members import NAS, blank_with_share, read_json, running, start_hosts
 from tests.cluster.person import add_account, cable
 from tests.cluster.watchdog import watchdog
 from tests.lab import writers
@@ -87,7 +87,7 @@ class Site:
         sh(self.members[0], "crm_resource --wait")
         if any(sh(node, LIST_NOTES) for node in self.members):
             return False
-        found = said(self.members[0], "task", "list")
+        found = read_json(self.members[0], "task", "list")
         return not found["errors"] and all(x["state"] != "running" for x in found["tasks"])
 
     def read_writes(self, name):

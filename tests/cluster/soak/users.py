@@ -8,7 +8,7 @@ from proxmoxer import ResourceException
 from requests import RequestException
 
 from tests.cluster.api import connect, create_token, slipway
-from tests.cluster.members import said
+from tests.cluster.members import read_json
 from tests.cluster.soak.site import SECONDS, WRITERS, log
 
 MAX_OBJECTS = 2
@@ -22,9 +22,9 @@ class UnconfirmedError(Exception):
 
 def read_facts(node):
     """Return the value of everything that users change, as one member sees it."""
-    facts = {("pool", x["name"]): x["comment"] for x in said(node, "pool", "list")["pools"]}
-    for name in (each["name"] for each in said(node, "guest", "list", "--cluster")["guests"]):
-        facts["vm", name] = said(node, "vm", "show", name)["metadata"]["description"]
+    facts = {("pool", x["name"]): x["comment"] for x in read_json(node, "pool", "list")["pools"]}
+    for name in (each["name"] for each in read_json(node, "guest", "list", "--cluster")["guests"]):
+        facts["vm", name] = read_json(node, "vm", "show", name)["metadata"]["description"]
     return facts
 
 
