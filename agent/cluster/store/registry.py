@@ -105,6 +105,8 @@ KEY_ROTATION = _declare("rotation", NUMBER, Watcher.CERTIFICATES, Watcher.GUESTS
 COROSYNC_KEY_PENDING = _declare(
     "rotation-corosync", FLAG, Watcher.CERTIFICATES, Watcher.GUESTS, Watcher.CEPH
 )
+# removed-NODE: digests of the secrets that a removed node knew, until it is reported as erased.
+REMOVED_NODES = _declare_family("removed-", WORDS)
 # parting-NODE: from the node's request to leave until its removal.
 LEAVE_REQUESTS = _declare_family("parting-", FLAG, Watcher.CERTIFICATES)
 # The time at which a member last changed the CIB only to have its Pacemaker save it.
@@ -192,6 +194,10 @@ UPGRADE_PROGRESS = _declare_family("upgrade-", TEXT, Watcher.GUESTS)
 SECOND_FACTORS = _declare_family("totp-", TEXT, Watcher.TOTP)
 # api-token-DIGEST: an API token with the hash of its secret, until it is revoked.
 API_TOKENS = _declare_family("api-token-", TEXT)
+# withdrawn-DIGEST: when a local account was last locked, deleted or given a new password.
+WITHDRAWALS = _declare_family("withdrawn-", TEXT)
+# former-pool-NAME: when a pool of guests with this name was last deleted.
+FORMER_POOLS = _declare_family("former-pool-", NUMBER)
 
 # The encrypted alert settings, the alerts that were sent and are still active, and the silences.
 ALERT_SETTINGS = _declare("alerts-settings", TEXT)
