@@ -8,7 +8,8 @@ import select
 import shutil
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from io import BytesIO
 from pathlib import Path
 from subprocess import DEVNULL, PIPE, Popen
 from threading import Event, Timer
@@ -75,19 +76,22 @@ def execute_with_sh(call: Invocation) -> Outcome:
     if call.on_line:
         options = {"_out": call.on_line, "_err": call.on_line, "_out_bufsize": 1}
     with open(os.devnull, "rb") as devnull:
-        program = sh.Command(_find(call.argv[0]))(
-            *call.argv[1:],
-            _in=call.input or devnull,
-            _env=dict(call.env),
-            _cwd=call.cwd and os.fspath(call.cwd),
-            _tty_out=False,
-            _decode_errors="replace",
-            # With True instead of 1, sh would make the program ignore SIGHUP.
-            _bg=1,
-            _bg_exc=False,
-            _return_cmd=True,
-            **options,
-        )
+        try:
+            program = sh.Command(_find(call.argv[0]))(
+                *call.argv[1:],
+                _in=call.input or devnull,
+                _env=dict(call.env),
+                _cwd=call.cwd and os.fspath(call.cwd),
+                _tty_out=False,
+                _decode_errors="replace",
+                # With True instead of 1, sh would make the program ignore SIGHUP.
+                _bg=1,
+                _bg_exc=False,
+                _return_cmd=True,
+                **options,
+            )
+        except sh.ForkException:
+            return _execute_unstarted(call)
 
         def wait() -> Outcome:
             try:
@@ -97,6 +101,16 @@ def execute_with_sh(call: Invocation) -> Outcome:
             return done.exit_code, done.stdout, done.stderr
 
         return _wait_or_kill(call, wait, program.kill)
+
+
+def _execute_unstarted(call: Invocation) -> Outcome:
+    """sh cannot pass a file name that is not valid text, and turns an OSError into a traceback."""
+    status, stdout, stderr = execute_with_subprocess(replace(call, on_line=None))
+    if not call.on_line:
+        return status, stdout, stderr
+    for line in (*BytesIO(stdout), *BytesIO(stderr)):
+        call.on_line(line.decode(errors="replace"))
+    return status, b"", b""
 
 
 def _find(program: str) -> str:

@@ -88,6 +88,20 @@ def test_missing_program() -> None:
         run(["no-such-program"])
 
 
+@pytest.mark.parametrize("on_line", [None, print])
+def test_a_program_that_cannot_start_gives_the_systems_error(tmp_path, on_line):
+    with pytest.raises(FileNotFoundError):
+        run(["true"], cwd=tmp_path / "missing", on_line=on_line)
+
+
+def test_a_file_name_need_not_be_valid_text(tmp_path):
+    path, lines = tmp_path / os.fsdecode(b"B\xfcro"), []
+    path.write_text("one\ntwo\n")
+    assert run(["cat", path]).stdout == "one\ntwo\n"
+    assert run(["cat", path], on_line=lines.append).stdout == ""
+    assert lines == ["one", "two"]
+
+
 def test_input_is_not_logged(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.DEBUG)
     run(["cat"], input="hunter2")
