@@ -22,10 +22,12 @@ def decode_configuration(data: bytes, code_page: str = "") -> str:
     if len(data) > MAX_TEXT_BYTES:
         raise SourceError(f"the configuration is larger than {MAX_TEXT_BYTES >> 20} MiB")
     # The library costs the node's service memory, and only imports need it.
-    from bs4 import UnicodeDammit
+    from bs4.dammit import UnicodeDammit
 
-    encodings = ["utf-8", code_page or "utf-8", "windows-1252"]
-    text = UnicodeDammit(data, user_encodings=encodings).unicode_markup
+    # Latin-1 also has the five bytes that Windows lacks, so the library never guesses.
+    encodings = ["utf-8", code_page or "utf-8", "windows-1252", "latin-1"]
+    # It would turn an empty file into the text "b''".
+    text = UnicodeDammit(data, user_encodings=encodings).unicode_markup if data else ""
     return re.sub("\r\n?", "\n", text or "")
 
 

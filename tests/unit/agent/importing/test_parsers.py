@@ -72,6 +72,11 @@ def test_a_vmx_file_declares_its_code_page(name, declared, actual):
     assert vmx.parse_settings(text.encode(actual)).take("displayname") == name
 
 
+def test_a_byte_that_windows_does_not_define_leaves_the_other_text_intact():
+    data = b'displayName = "Gr\xf6\xdfe M\xfcller"\nannotation = "\x81"\n'
+    assert vmx.parse_settings(data).take("displayname") == "Größe Müller"
+
+
 def test_proxmox_vm_keeps_its_settings_and_names_the_others():
     vm = describe(PROXMOX_VM, "scsi0")
     assert (vm.cores, vm.memory_mib, vm.smbios) == (2, 512, {"serial": "ABC 123"})
