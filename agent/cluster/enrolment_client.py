@@ -141,10 +141,7 @@ class EnrolmentClient:
         own = (str(self.folder.certificate), str(self.folder.key)) if identified else None
         try:
             with create_session(
-                (CONNECT_SECONDS, ANSWER_SECONDS),
-                ca=ca,
-                use_environment=True,
-                socket_options=KEEP_ALIVE,
+                (CONNECT_SECONDS, ANSWER_SECONDS), ca=ca, socket_options=KEEP_ALIVE
             ) as session:
                 response = session.post(
                     f"https://{address}{path}",

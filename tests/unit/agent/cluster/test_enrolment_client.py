@@ -107,6 +107,15 @@ def closed_port() -> str:
         return f"127.0.0.1:{free.getsockname()[1]}"
 
 
+def test_a_member_is_not_reached_through_the_shells_proxy(tmp_path, monkeypatch):
+    monkeypatch.setenv("https_proxy", f"http://{closed_port()}")
+    for name in ("no_proxy", "NO_PROXY"):
+        monkeypatch.delenv(name, raising=False)
+    ask, _ = answering(EnrolmentResponse(certificate="PEM"))
+    with running(tmp_path, ask) as member:
+        assert members(member).ask("/v1/enrol", request(member)).certificate == "PEM"
+
+
 def test_the_next_member_is_asked_when_one_is_down(tmp_path: Path) -> None:
     ask, _ = answering(EnrolmentResponse(certificate="PEM"))
     with running(tmp_path, ask) as member:
