@@ -34,7 +34,11 @@ def test_contents_and_control(tmp_path: Path, quick_packages: None) -> None:
     assert re.search(r'insert\(0, "(.*launcher)"', command)[1] + "/thin_client.py" in modes
     assert "/usr/lib/systemd/system/slipway-agent.service" in modes
     assert "/usr/lib/systemd/system-preset/85-slipway-stack.preset" in modes
-    assert "shim-signed | grub-pc |" in run(["dpkg-deb", "--field", deb, "Depends"]).stdout
+    depends = run(["dpkg-deb", "--field", deb, "Depends"]).stdout
+    assert "shim-signed | grub-pc |" in depends
+    # Recommendations are not installed, and a site's stack may replace the role that lists these.
+    for library in ("bs4", "jwt", "prometheus-client", "systemd"):
+        assert f"python3-{library}," in depends
     for path in ("doc/slipway/copyright", "man/man8/slipway.8.gz", "man/man8/slipway-ha.8.gz"):
         assert f"/usr/share/{path}" in modes
     for name in ("manifest.json", "index.html", "index.js"):
