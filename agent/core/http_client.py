@@ -172,6 +172,8 @@ def open_response(
         raise TransientHttpError("the response was truncated") from None
     except (requests.ConnectionError, requests.Timeout, urllib3.exceptions.HTTPError) as error:
         raise TransientHttpError(_reason(error)) from None
+    except requests.TooManyRedirects:
+        raise HttpError("the server redirects too often", where=str(server)) from None
     except requests.RequestException as error:
         raise HttpError(f"the request failed: {type(error).__name__}", where=str(server)) from None
 

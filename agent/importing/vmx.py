@@ -54,7 +54,9 @@ def parse_settings(data: bytes) -> Settings:
 
 def _decode(data: bytes) -> str:
     declared = re.search(rb'(?m)^\.encoding *= *"([\w-]{1,20})"', data)
-    return decode_configuration(data, declared[1].decode() if declared else "")
+    name = declared[1].decode() if declared else ""
+    # Windows gives this name to its own superset.
+    return decode_configuration(data, "cp932" if name.lower() == "shift_jis" else name)
 
 
 def describe_vm(data: bytes, bus: str = "", firmware: str = "") -> ForeignVm:

@@ -60,6 +60,7 @@ def test_result_does_not_depend_on_the_editor(name, encoding):
     "name, declared, actual",
     [
         ("サーバ", "Shift_JIS", "shift_jis"),
+        ("表示①", "Shift_JIS", "cp932"),
         ("Büro", "windows-1252", "cp1252"),
         ("Büro", "windows-1252", "utf-8"),
         ("Büro", "windows-1252", "utf-16"),
