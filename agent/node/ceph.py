@@ -127,4 +127,4 @@ def render_config(config: CephConfig) -> str:
 
 def save(config: CephConfig) -> None:
     """Write the file. Raises OSError."""
-    write_atomically(PATH, render_config(config))
+    write_atomically(PATH, render_config(config), mode=0o644)

@@ -51,7 +51,7 @@ def hide_guest_devices(
         "links": list(dict.fromkeys(links)),
         "groups": sorted(own_groups),
     }
-    if write_if_changed(RULES, render("agent/storages/guest-devices.rules", **values)):
+    if write_if_changed(RULES, render("agent/storages/guest-devices.rules", **values), mode=0o644):
         run(["udevadm", "control", "--reload"], check=False)
     patterns = (
         re.sub("([.+])", r"[\1]", x).replace("*", "[0-9]+") for x in (*values["links"], *mirrored)
@@ -116,4 +116,4 @@ def _write_filter(patterns: Collection[str]) -> None:
         text += "\n" if text and not text.endswith("\n") else ""
         text += f"{BEGIN}\ndevices {{\n\tglobal_filter = [ {rejected} ]\n}}\n{END}\n"
     if text != local:
-        write_if_changed(LVM_LOCAL_CONFIG, text)
+        write_if_changed(LVM_LOCAL_CONFIG, text, mode=0o644)

@@ -66,7 +66,7 @@ def save(name: str, storage: Storage, secret: str, folder: Path = FOLDER) -> Non
     """Save a storage. The secret is written first, so a configured storage always has it."""
     if secret:
         write_atomically(secret_path(name, folder), secret, mode=SECRET_MODE)
-    write_atomically(config_path(name, folder), render_storage(storage))
+    write_atomically(config_path(name, folder), render_storage(storage), mode=0o644)
 
 
 def delete_storage_config(name: str, folder: Path = FOLDER) -> None:

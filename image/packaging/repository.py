@@ -103,10 +103,12 @@ def write_release_index(repository: Path) -> None:
         json.loads(path.read_text()) for path in repository.glob(f"*/{RELEASE_METADATA_FILE}")
     ]
     releases.sort(key=_rank_release)
-    write_atomically(repository / INDEX, json.dumps({"releases": releases}, indent=2) + "\n")
+    write_atomically(
+        repository / INDEX, json.dumps({"releases": releases}, indent=2) + "\n", mode=0o644
+    )
     # A stored release may lack the file.
     if releases and (newest := repository / releases[-1]["name"] / SOURCES.name).exists():
-        write_atomically(repository / SOURCES.name, newest.read_text())
+        write_atomically(repository / SOURCES.name, newest.read_text(), mode=0o644)
 
 
 def _rank_release(about: dict[str, Any]) -> tuple[object, ...]:

@@ -150,7 +150,7 @@ class Build:
         lock, folder = self.steps.lock, release / BUILD_INPUTS_DIR
         others = [x for x in lock.packages if not (release / "pool" / x.file_name).exists()]
         self.steps.pool.copy_present(others, folder)
-        write_atomically(folder / LOCK_NAME, lock.format())
+        write_atomically(folder / LOCK_NAME, lock.format(), mode=0o644)
 
 
 def check_output_dir(out: Path) -> None:

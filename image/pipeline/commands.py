@@ -119,7 +119,7 @@ def write_lock(options: argparse.Namespace) -> None:
     if before and not changed:
         # The date is part of the version of Slipway's packages.
         lock = replace(lock, date=before.date)
-    write_atomically(path, lock.format())
+    write_atomically(path, lock.format(), mode=0o644)
     print(f"{path}: {len(lock.packages)} packages")
     if before:
         print(f"Packages that have changed: {', '.join(changed) or 'none'}")

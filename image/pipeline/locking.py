@@ -121,7 +121,7 @@ def obtain_cached_lock(
         changed = list_changed_packages(before, newest) if before else []
         if before and not changed:
             return before, []
-        write_atomically(path, newest.format())
+        write_atomically(path, newest.format(), mode=0o644)
         return newest, changed
 
 

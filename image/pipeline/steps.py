@@ -456,7 +456,7 @@ class BuildSteps:
         return BuildStep(
             "lock",
             {"lock": hash_inputs({USED_LOCK_NAME: text})},
-            lambda folder, _: write_atomically(folder / USED_LOCK_NAME, text),
+            lambda folder, _: write_atomically(folder / USED_LOCK_NAME, text, mode=0o644),
         )
 
     def _serve(self, hear: OutputListener, *groups: str) -> AbstractContextManager[Path]:

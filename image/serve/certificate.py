@@ -98,7 +98,9 @@ def _make(certificate: Path, key: Path, address: str) -> None:
         serialization.NoEncryption(),
     )
     write_atomically(key, text.decode(), mode=0o600)
-    write_atomically(certificate, made.public_bytes(serialization.Encoding.PEM).decode())
+    write_atomically(
+        certificate, made.public_bytes(serialization.Encoding.PEM).decode(), mode=0o644
+    )
 
 
 def _name(address: str) -> x509.GeneralName:

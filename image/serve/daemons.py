@@ -98,7 +98,7 @@ def _user_for(folder: Path, user: str) -> str:
 def start_nginx(run_folder: Path, configuration: str, ended: ExitCallback) -> ChildProcess:
     """Check the configuration and start nginx. Raises SlipwayError."""
     path = run_folder / "nginx.conf"
-    write_atomically(path, configuration)
+    write_atomically(path, configuration, mode=0o644)
     argv: list[Argument] = ["nginx", "-p", run_folder, "-e", "stderr", "-c", path]
     try:
         run([*argv, "-t", "-q"])
@@ -144,7 +144,7 @@ def start_dnsmasq(
     text = dnsmasq_configuration(
         dhcp, address, addresses.http, tftp, leases / "dnsmasq.leases", user
     )
-    write_atomically(path, text)
+    write_atomically(path, text, mode=0o644)
     argv = ["dnsmasq", f"--conf-file={path}"]
     try:
         run([*argv, "--test"])

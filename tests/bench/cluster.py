@@ -102,7 +102,7 @@ def allow_inotify_instances(needed: int) -> Iterator[None]:
 def start_nodes(lab: Laboratory, nodes: Sequence[Node], limit: float, word: str = "") -> Cost:
     """Power on nodes together, and wait until all are members. Raises EmulationTimeoutError."""
     for node in nodes:
-        write_atomically(node.root / NO_REAL_TIME, "[Service]\nRestrictRealtime=yes\n")
+        write_atomically(node.root / NO_REAL_TIME, "[Service]\nRestrictRealtime=yes\n", mode=0o644)
     begin, used = time.monotonic(), read_nodes_cpu_seconds(lab)
     with ThreadPoolExecutor(len(nodes)) as pool:
         list(pool.map(Node.boot, nodes))

@@ -19,7 +19,7 @@ def install_network_manager(node):
     for profile in plan(table, machine(card)).profiles:
         path = node.root / f"etc/NetworkManager/system-connections/{profile.id}.nmconnection"
         write_atomically(path, render_profile(profile), mode=0o600)
-    write_atomically(node.root / DROP_IN, LABORATORY_FILES[DROP_IN])
+    write_atomically(node.root / DROP_IN, LABORATORY_FILES[DROP_IN], mode=0o644)
     run(["systemctl", f"--root={node.root}", "enable", "NetworkManager.service"])
     for name, old, new in (
         ("etc/slipway/node.toml", "eth0", "vmbr0"),

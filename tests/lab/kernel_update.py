@@ -83,7 +83,7 @@ def make_update(tree: Path, repository: Path, zfs: bool) -> None:
             build_zfs_debs(compiled, keys, apt, TOP, repository)
     shutil.rmtree(work)
     listed = run(["dpkg-scanpackages", "--multiversion", "."], cwd=repository).stdout
-    write_atomically(repository / "Packages", listed)
+    write_atomically(repository / "Packages", listed, mode=0o644)
 
 
 def install_update(ssh: SshLogin, update: Update, packages: list[str]) -> None:

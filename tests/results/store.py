@@ -45,4 +45,4 @@ def write_results(top, results):
     writer = csv.writer(text, delimiter="\t", lineterminator="\n")
     writer.writerow(each.name for each in fields(Result))
     writer.writerows(sorted(map(astuple, results.values())))
-    write_atomically(top / RESULTS, text.getvalue())
+    write_atomically(top / RESULTS, text.getvalue(), mode=0o644)

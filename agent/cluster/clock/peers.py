@@ -34,7 +34,9 @@ STEP_SECONDS = 300
 
 def write_sources(addresses: Iterable[str], path: Path = SOURCES) -> bool:
     """List the other members for chrony; returns whether the list changed. Raises OSError."""
-    return write_if_changed(path, render(f"agent{SOURCES}", addresses=sorted(addresses)))
+    return write_if_changed(
+        path, render(f"agent{SOURCES}", addresses=sorted(addresses)), mode=0o644
+    )
 
 
 def remove_sources(path: Path = SOURCES) -> None:

@@ -51,7 +51,7 @@ def configure_corosync(kit: ClusterKit, node: str) -> None:
     """Configure Corosync and sbd. corosync.conf is written last. Raises OSError, CommandFailed."""
     write_atomically(SHARED_SECRET, kit.key, mode=0o400)
     if kit.ha:
-        write_atomically(sbd.SETTINGS, render_sbd_settings(kit, node))
+        write_atomically(sbd.SETTINGS, render_sbd_settings(kit, node), mode=0o644)
         # systemd reloads when Corosync is enabled.
         run(["systemctl", "enable", "--no-reload", sbd.UNIT], timeout=SECONDS)
         # systemctl does not flush its links, and corosync.conf marks this step as done.

@@ -52,7 +52,7 @@ def derive_key(shared: bytes) -> str:
 def configure(nodes: Iterable[str], own: str) -> None:
     """Write configurations and key for these members. Raises OSError."""
     for path, text in render_configurations(nodes, own).items():
-        write_if_changed(path, text)
+        write_if_changed(path, text, mode=0o644)
     write_if_changed(SECRET, derive_key(SHARED_SECRET.read_bytes()) + "\n", mode=0o600)
 
 

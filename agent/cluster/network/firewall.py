@@ -138,4 +138,4 @@ def write_rules(
     further: Sequence[str] = (),
 ) -> bool:
     """Write the rules, and return whether they changed. Raises OSError."""
-    return write_if_changed(path, render_rules(allowed, links, dedicated, further))
+    return write_if_changed(path, render_rules(allowed, links, dedicated, further), mode=0o644)

@@ -58,7 +58,7 @@ def edit_hosts_file(edit: Callable[[str], str], path: Path = PATH) -> bool:
         after = edit(before)
         if after != before:
             log.info("updating %s", path)
-            write_atomically(path, os.fsencode(after))
+            write_atomically(path, os.fsencode(after), mode=0o644)
     return after != before
 
 

@@ -45,4 +45,4 @@ def render_configurations(addresses: Sequence[str], folder: ClusterStateDir) -> 
 def configure(addresses: Sequence[str], folder: ClusterStateDir) -> bool:
     """Write the configuration, and return whether it changed. Raises OSError."""
     files = render_configurations(addresses, folder)
-    return any([write_if_changed(path, text) for path, text in files.items()])
+    return any([write_if_changed(path, text, mode=0o644) for path, text in files.items()])

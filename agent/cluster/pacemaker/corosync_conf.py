@@ -135,7 +135,7 @@ def parse_corosync_conf(text: str) -> CorosyncConf:
 def write_corosync_conf(text: str, parsed: CorosyncConf) -> None:
     """Write a new corosync.conf, and cache its parsed form. Raises OSError."""
     _write_cache(_locate_cache(text.encode(), KEPT), parsed.model_dump_json())
-    write_atomically(PATH, text)
+    write_atomically(PATH, text, mode=0o644)
 
 
 def add_totem_option(name: str, value: str) -> bool:
@@ -149,7 +149,7 @@ def add_totem_option(name: str, value: str) -> bool:
     with _copy_privately(content) as copy:
         update = ["pcs", "cluster", "config", "update", "totem", f"{name}={value}"]
         run([*update, "--corosync_conf", copy], timeout=SECONDS)
-        write_atomically(PATH, copy.read_text())
+        write_atomically(PATH, copy.read_text(), mode=0o644)
     return True
 
 
@@ -196,4 +196,4 @@ def _write_cache(cached: Path, text: str) -> None:
     cached.parent.mkdir(parents=True, exist_ok=True)
     for old in cached.parent.glob("*.json"):
         old.unlink(missing_ok=True)
-    write_atomically(cached, text)
+    write_atomically(cached, text, mode=0o644)

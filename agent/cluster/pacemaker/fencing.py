@@ -88,7 +88,9 @@ def ensure_watchdog(modules: Path = MODULES) -> Watchdog:
             hint="boot a kernel with the module softdog, or enable the server's hardware watchdog",
         )
     if not found.hardware and not modules.exists():
-        write_atomically(modules, render("agent/etc/modules-load.d/slipway-watchdog.conf"))
+        write_atomically(
+            modules, render("agent/etc/modules-load.d/slipway-watchdog.conf"), mode=0o644
+        )
     return found
 
 

@@ -18,5 +18,5 @@ BANNER_PATH = Path("/run/slipway/banner")
 def write_banner(status: AgentStatus, path: Path) -> None:
     """Write the banner and refresh the login prompts. Raises OSError, ToolMissing."""
     text = render("agent/run/slipway/banner", status=status)
-    if write_if_changed(path, text):
+    if write_if_changed(path, text, mode=0o644):
         run(["agetty", "--reload"], check=False)

@@ -99,7 +99,7 @@ def format_unmet_steps(progress: Mapping[str, StepProgress]) -> tuple[str, ...]:
 
 def publish(status: AgentStatus, path: Path) -> None:
     """Write the world-readable status file. Raises OSError."""
-    write_atomically(path, status.model_dump_json(indent=2) + "\n")
+    write_atomically(path, status.model_dump_json(indent=2) + "\n", mode=0o644)
 
 
 def load(path: Path) -> AgentStatus:

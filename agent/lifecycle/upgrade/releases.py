@@ -304,7 +304,7 @@ def list_held() -> set[str]:
 
 def download_release(name: str, source: str, *, zfs: bool) -> None:
     """Download all packages of a release without installing them. Raises SlipwayError."""
-    write_atomically(SOURCES, _sources(name, source))
+    write_atomically(SOURCES, _sources(name, source), mode=0o644)
     apt = _update(APT)
     run_after_dpkg_lock_wait([*apt, *DIST_UPGRADE_ARGUMENTS, "--download-only", *_wanted(zfs)])
 
@@ -312,7 +312,7 @@ def download_release(name: str, source: str, *, zfs: bool) -> None:
 def disable_release_apt_source() -> None:
     """Keep `apt update` from failing once the release has left its server. Raises OSError."""
     if SOURCES.exists() and DISABLED not in (text := SOURCES.read_text()):
-        write_atomically(SOURCES, text + DISABLED)
+        write_atomically(SOURCES, text + DISABLED, mode=0o644)
 
 
 def _update(apt: Sequence[str]) -> Sequence[str]:

@@ -233,7 +233,7 @@ def _install_rollback_program(root: RootVolume) -> None:
     with _mounted(root):
         _below(BTRFS_RESERVE).unlink(missing_ok=True)
         for path, text in render_rollback_files(root, config.load().boot.esps).items():
-            write_atomically(_below(path), text)
+            write_atomically(_below(path), text, mode=0o644)
         wanted = _below(WANTED)
         if not wanted.is_symlink():
             wanted.parent.mkdir(parents=True, exist_ok=True)

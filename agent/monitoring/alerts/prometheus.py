@@ -23,7 +23,7 @@ Sample = tuple[str, float, dict[str, str]]
 def write_metrics(found: Overview, path: Path = TEXTFILE_PATH) -> None:
     """Write the metrics file if the node exporter is installed. Raises OSError."""
     if path.parent.is_dir():
-        write_atomically(path, format_metrics(found))
+        write_atomically(path, format_metrics(found), mode=0o644)
 
 
 def delete_metrics(path: Path = TEXTFILE_PATH) -> None:

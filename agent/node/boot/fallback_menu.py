@@ -35,7 +35,7 @@ def add_fallback_entry(
     _copy_kernel(esp / "linux" / kernel, esp)
     run(["grub-editenv", esp / CHOICE_FILE, "create"])
     select_next_boot(esp, "old")
-    write_atomically(esp / OLD_MENU, render_fallback_menu(kernel, parameters, own))
+    write_atomically(esp / OLD_MENU, render_fallback_menu(kernel, parameters, own), mode=0o644)
 
 
 def refresh_fallback_entries(
@@ -54,12 +54,14 @@ def refresh_fallback_entries(
         if not (esp / OLD_MENU).exists():
             _copy_kernel(source / OLD_SYSTEM_DIRECTORY, esp)
             shutil.copyfile(source / CHOICE_FILE, esp / CHOICE_FILE)
-        write_atomically(esp / OLD_MENU, render_fallback_menu(kernel, parameters, own))
+        write_atomically(esp / OLD_MENU, render_fallback_menu(kernel, parameters, own), mode=0o644)
 
 
 def _copy_kernel(folder: Path, esp: Path) -> None:
     for name in KERNEL_FILES:
-        write_atomically(esp / OLD_SYSTEM_DIRECTORY / name, (folder / name).read_bytes())
+        write_atomically(
+            esp / OLD_SYSTEM_DIRECTORY / name, (folder / name).read_bytes(), mode=0o644
+        )
 
 
 def render_fallback_menu(kernel: str, parameters: Sequence[str], own: Sequence[str]) -> str:

@@ -130,7 +130,7 @@ def save_esp_uuids(uuids: tuple[str, ...], path: Path = config.PATH) -> None:
     text = re.sub(r"^esps = \[[^]]*\]", line, path.read_text(), count=1, flags=re.MULTILINE)
     if config.parse(text, path).boot.esps != uuids:
         raise SlipwayError("the list of EFI system partitions was not found", where=str(path))
-    write_atomically(path, text)
+    write_atomically(path, text, mode=0o644)
 
 
 def make_bootable(uuid: str) -> None:

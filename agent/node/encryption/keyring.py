@@ -116,7 +116,7 @@ def save(keyring: Keyring, root: Path = Path("/")) -> None:
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     write_atomically(path, keyring.model_dump_json(indent=2) + "\n", mode=0o600)
     if keyring.sealed_recovery_key:
-        write_atomically(sealed, keyring.sealed_recovery_key)
+        write_atomically(sealed, keyring.sealed_recovery_key, mode=0o644)
     else:
         sealed.unlink(missing_ok=True)
 

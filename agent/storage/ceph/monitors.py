@@ -50,7 +50,7 @@ def start_monitor(cluster: CephCluster, name: str) -> None:
     if has_moved or not _is_store_of(cluster, name):
         _create_store(cluster, name)
     elif not marker.exists():
-        write_atomically(marker, cluster.monitors[name])
+        write_atomically(marker, cluster.monitors[name], mode=0o644)
     keyring, own = keys.read_monitor_key(cluster.fsid), _store(name) / "keyring"
     if keys.parse_key(keyring) != keys.parse_key(own.read_text() if own.exists() else ""):
         log.info("giving the monitor its new key")

@@ -66,11 +66,11 @@ def write_node_files(members: Members, cluster: CephCluster, node: CephNode) -> 
     peers += [cluster.external] if cluster.external else []
     rules = render_rules(node.address, peers)
     run(["nft", "--file", "-"], input=rules)
-    write_if_changed(RULES, rules)
+    write_if_changed(RULES, rules, mode=0o644)
     _write_hosts(format_monitor_hosts(cluster))
     if "osd heartbeat grace" in _read(client.CONFIG):
         write_if_changed(PINNED, "")
-    write_if_changed(client.CONFIG, render_config(cluster, members.own, node.address))
+    write_if_changed(client.CONFIG, render_config(cluster, members.own, node.address), mode=0o644)
 
 
 def check_config_is_managed() -> None:

@@ -55,7 +55,7 @@ def derive_database_uuid(uuid: str) -> str:
 def grant_access(uuids: Collection[str]) -> None:
     """Have udev give the partitions to the OSDs' account. Raises SlipwayError or OSError."""
     rules = render("agent/ceph/disks.rules", disks=[*uuids, *map(derive_database_uuid, uuids)])
-    if write_if_changed(UDEV_RULES, rules):
+    if write_if_changed(UDEV_RULES, rules, mode=0o644):
         run(["udevadm", "control", "--reload"])
 
 
@@ -142,7 +142,7 @@ def _create_directory(ceph: Ceph, uuid: str, number: int, *, is_new: bool) -> No
     if is_new:
         run(["ceph-osd", "--mkfs", "--id", str(number), "--osd-uuid", uuid, *AS_CEPH])
     flush_directory(folder)
-    write_atomically(folder / MARKER, uuid)
+    write_atomically(folder / MARKER, uuid, mode=0o644)
 
 
 def _link_devices(uuid: str, number: int) -> None:
@@ -163,7 +163,7 @@ def set_stopped(number: int, *, stopped: bool) -> None:
     """Stop an OSD of this node until it is started here again, also across reboots."""
     marker = DATA / "osd" / f"ceph-{number}" / STOPPED_MARKER
     if stopped:
-        write_atomically(marker, "")
+        write_atomically(marker, "", mode=0o644)
         stop_daemon("osd", str(number))
     else:
         marker.unlink(missing_ok=True)

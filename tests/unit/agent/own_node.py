@@ -163,7 +163,7 @@ def libvirt() -> Iterator[None]:
 
 def _copy(source: Path, target: Path) -> None:
     for path in source.glob("*.xml"):
-        write_atomically(target / path.name, path.read_text())
+        write_atomically(target / path.name, path.read_text(), mode=0o644)
 
 
 def define(name: str, devices: str = "", firmware: str = "") -> None:

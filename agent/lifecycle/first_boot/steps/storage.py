@@ -78,7 +78,7 @@ class LocalStorageStep(LocalPoolsStep):
         if late:
             connection.start_autostart_vms()
         if not self._lxc_is_configured():
-            write_atomically(self.lxc_configuration, self.lxc_text)
+            write_atomically(self.lxc_configuration, self.lxc_text, mode=0o644)
 
     def _attach(self, name: str) -> None:
         """The pool's guests start even if the step then fails for another pool."""

@@ -79,7 +79,7 @@ def configure_members():
     ]
     corosync_conf.PATH.write_text("lab")
     cached = corosync_conf.KEPT / f"{hashlib.sha256(b'lab').hexdigest()}.json"
-    write_atomically(cached, json.dumps({"cluster_name": "lab", "nodes": nodes}))
+    write_atomically(cached, json.dumps({"cluster_name": "lab", "nodes": nodes}), mode=0o644)
 
 
 @pytest.fixture(scope="module")
