@@ -1,7 +1,7 @@
 """Authentication for the web UI: one password, signed cookies, and CSRF tokens for forms.
 
-A cookie is a JSON Web Token that is signed with the server's key. The server stores nothing about
-it, so sessions survive a restart.
+A cookie is a JSON Web Token that is signed with the server's key. Sessions survive a restart. The
+server stores only those that were ended by a logout, until their cookies expire.
 """
 
 from __future__ import annotations
@@ -33,12 +33,13 @@ SCRYPT = {"n": 1 << 15, "r": 8, "p": 3, "maxmem": 64 << 20}
 class Sessions:
     """Password verification, and the creation and validation of session cookies."""
 
-    def __init__(self, key: bytes, salt: bytes, password: bytes) -> None:
-        """`password` is the scrypt hash with this salt."""
+    def __init__(self, key: bytes, salt: bytes, password: bytes, ended: Path) -> None:
+        """`password` is the scrypt hash with this salt. `ended` has a file for each logout."""
         # Changing the password ends all sessions.
         self._key = hmac.new(key, password, hashlib.sha256).digest()
         self._salt = salt
         self._password = password
+        self._ended = ended
         self._known: bytes = b""
 
     def right(self, password: str) -> bool:
@@ -69,12 +70,26 @@ class Sessions:
 
     def valid(self, cookie: str) -> bool:
         """Whether this server made the cookie, and it is still good."""
+        note = self._locate_logout(cookie)
+        return note is not None and not note.exists()
+
+    def end(self, cookie: str) -> None:
+        """End a session, also for copies of its cookie. Raises OSError."""
+        if note := self._locate_logout(cookie):
+            write_atomically(note, "", mode=0o600)
+        for each in self._ended.glob("*-*"):
+            expiry = each.name.partition("-")[0]
+            if expiry.isdecimal() and int(expiry) < time.time():
+                each.unlink(missing_ok=True)
+
+    def _locate_logout(self, cookie: str) -> Path | None:
+        """Return the file that a logout creates; None if the cookie is forged or has expired."""
         try:
-            jwt.decode(cookie, self._key, [ALGORITHM], {"require": ["exp"]})
+            claims = jwt.decode(cookie, self._key, [ALGORITHM], {"require": ["exp", "jti"]})
         # The header is parsed before the signature is checked, and may be nested to any depth.
         except (jwt.InvalidTokenError, UnicodeError, RecursionError):
-            return False
-        return True
+            return None
+        return self._ended / f"{claims['exp']}-{self._sign(claims['jti'])}"
 
     def form_token(self, cookie: str) -> str:
         """What forms of this session carry, so that no other site can send them."""
@@ -90,16 +105,17 @@ def load_sessions_and_password(state: Path, password_file: Path | None) -> tuple
     Raises SlipwayError when the password cannot be read.
     """
     key = bytes.fromhex(_kept(state / "session.key", secrets.token_hex(32)))
+    ended = state / "ended-sessions"
     if password_file:
         # The same at each start, so that sessions survive it.
         salt = hashlib.sha256(b"salt " + key).digest()[:16]
-        return Sessions(key, salt, _derive(_read(password_file), salt)), ""
+        return Sessions(key, salt, _derive(_read(password_file), salt), ended), ""
     path = state / "password"
     made = "" if path.exists() else secrets.token_urlsafe(12)
     fresh = secrets.token_bytes(16)
     text = f"{fresh.hex()} {_derive(made, fresh).hex()}" if made else ""
     salt_hex, _, derived = _kept(path, text).partition(" ")
-    return Sessions(key, bytes.fromhex(salt_hex), bytes.fromhex(derived)), made
+    return Sessions(key, bytes.fromhex(salt_hex), bytes.fromhex(derived), ended), made
 
 
 def _kept(path: Path, new: str) -> str:

@@ -182,8 +182,9 @@ class WebUiHandlers:
 
     @require_session
     async def logout(self, request: Request) -> Response:
-        """The end of a session in this browser."""
+        """End the session."""
         self._check_form(request, await _form(request))
+        self._sessions.end(self.cookie(request))
         response = RedirectResponse("/login", 303)
         response.delete_cookie(COOKIE, secure=True, httponly=True, samesite="strict")
         return response
@@ -296,7 +297,7 @@ class WebUiHandlers:
 
     async def _changes(self, request: Request) -> AsyncIterator[str]:
         before, quiet = -1, 0.0
-        while not await request.is_disconnected():
+        while self.cookie(request) and not await request.is_disconnected():
             # Counts the commits of all other connections, that is, of the writer.
             version = self._store.reader.execute("PRAGMA data_version").fetchone()[0]
             version += self._rack.version if self._rack else 0

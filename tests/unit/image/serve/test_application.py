@@ -258,7 +258,10 @@ def test_only_who_knows_the_password_sees_the_page(client: TestClient) -> None:
         assert client.post("/logout", data=sent).status_code == 403
     assert client.post("/machines/1/approve", content=b"token=\xff").status_code == 403
     assert shown(client)["state"] == "seen"
+    copied = {"Cookie": f"{COOKIE}={client.cookies[COOKIE]}"}
+    assert client.get("/api/machines", headers=copied).status_code == 200
     left = client.post("/logout", data={"token": token})
+    assert client.get("/api/machines", headers=copied).status_code == 401
     assert (left.status_code, left.headers["location"]) == (303, "/login")
     assert client.get("/").status_code == 303
 
