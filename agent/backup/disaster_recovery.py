@@ -433,7 +433,9 @@ def _cluster(cib: ElementTree.Element, restorer: _GuestRestorer) -> Iterator[str
             yield restorer.format_command(key)
             if job := copied.get(key):
                 every = ["--every", f"{max(job.every // 60, 1)}m"]
-                yield shlex.join(["slipway", "replicate", "create", name, *job.targets(node), *every])
+                yield shlex.join(
+                    ["slipway", "replicate", "create", name, *job.targets(node), *every]
+                )
                 yield shlex.join(["slipway", "replicate", "run", name])
             if one := managed.get(key):
                 options = ["--group", one.group] if one.group else []
@@ -452,7 +454,7 @@ def _second_factors(folder: Path) -> Iterator[str]:
 
 def _tokens(texts: Mapping[str, str], folder: Path) -> Iterator[str]:
     if API_TOKENS.list_keys(texts):
-        yield "# on one node; this also restores the API tokens that were revoked after the backup"
+        yield "# on one node; the restored API tokens are disabled until you enable them"
         yield shlex.join(["slipway", "api", "token", "restore", str(folder)])
 
 

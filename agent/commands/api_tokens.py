@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import shlex
 import time
 from pathlib import Path
 from typing import Any, get_args
@@ -75,10 +76,21 @@ def add_token_commands(commands: Subcommands) -> None:
 
     parser = add_command(
         actions,
+        "enable",
+        "enable a disabled API token",
+        "Make a token's secret work again. A token is disabled when it is restored, and when its "
+        "account gets a new password, is locked, expires or is deleted.",
+        "slipway api token enable ansible --user root",
+    )
+    _add_token_arguments(parser)
+    set_handler(parser, enable_token, report="Enabled API token {name} of {user}.")
+
+    parser = add_command(
+        actions,
         "restore",
         "restore API tokens from a backup of the settings",
-        "Add the API tokens of a lost cluster or node, so that their secrets work again. Tokens "
-        "that exist or have expired are skipped.",
+        "Add the API tokens of a lost cluster or node. They are disabled until you enable them. "
+        "Tokens that exist or have expired are skipped.",
         "slipway api token restore found",
     )
     parser.add_argument(
@@ -111,7 +123,7 @@ def create_token(options: argparse.Namespace) -> int:
         comment=options.comment,
     )
     made = call_operation(options, operations.create_api_token, request)
-    shown = _describe(made.token) | {"secret": made.secret}
+    shown = _describe(made.token) | {"disabled": "", "secret": made.secret}
     print(json.dumps(shown, indent=2) if options.json else f"{shown['id']}={made.secret}")
     return 0
 
@@ -125,9 +137,8 @@ def show_tokens(options: argparse.Namespace) -> int:
     print(f"{'USER':16}  {'NAME':20}  {'ROLE':13}  {'EXPIRES (UTC)':16}  COMMENT")
     for each in tokens:
         expiry = _format_expiry(each)
-        print(
-            f"{each.user:16}  {each.name:20}  {each.role:13}  {expiry:16}  {each.comment}".rstrip()
-        )
+        notes = f"{each.comment} {each.disabled and f'(disabled: {each.disabled})'}".strip()
+        print(f"{each.user:16}  {each.name:20}  {each.role:13}  {expiry:16}  {notes}".rstrip())
     return 0
 
 
@@ -138,11 +149,22 @@ def revoke_token(options: argparse.Namespace) -> int:
     return 0
 
 
+def enable_token(options: argparse.Namespace) -> int:
+    """Enable a token."""
+    request = operations.TokenRequest(user=options.user, name=options.name)
+    call_operation(options, operations.enable_api_token, request)
+    return 0
+
+
 def restore_tokens(options: argparse.Namespace) -> int:
     """Restore the tokens in a backup of the settings, and name each."""
     request = operations.RestoreTokensRequest(folder=options.folder.absolute())
     added = call_operation(options, operations.restore_api_tokens, request)
-    lines = [f"Restored API token {each.name} of {each.user}." for each in added]
+    lines = [
+        f"Restored API token {x.name} of {x.user}. "
+        f"To use it, run: slipway api token enable {x.name} --user {shlex.quote(x.user)}"
+        for x in added
+    ]
     print("\n".join(lines) or "No API token had to be restored.")
     return 0
 

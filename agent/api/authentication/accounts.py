@@ -7,23 +7,15 @@ import os
 import pwd
 import re
 import time
-from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 
 from agent.access.sign_in.plan import SSSD_CONF_PATH
-from agent.api.authentication.file_cache import cached_until_changed
+from agent.access.withdrawal.local_accounts import read_local_accounts
+from agent.core.file_cache import cached_until_changed
 
-SHADOW = Path("/etc/shadow")
 SSSD_CONF = Path(SSSD_CONF_PATH)
 NO_LOGIN_SHELLS = ("nologin", "false")
-
-
-@dataclass(frozen=True)
-class _LocalAccount:
-    is_locked: bool
-    expiry_day: int | None
 
 
 def find_account(name: str) -> pwd.struct_passwd | None:
@@ -36,30 +28,32 @@ def find_account(name: str) -> pwd.struct_passwd | None:
 def find_obstacle(name: str, *, with_password: bool) -> str:
     """Return the reason why the account may not use the API on this node, or "".
 
-    Like an SSH key, a token needs neither a usable password nor a login shell.
+    A token needs neither a password nor a login shell.
     """
     account = find_account(name)
     if account is None:
         return "the account does not exist on this node"
     if with_password and os.path.basename(account.pw_shell) in NO_LOGIN_SHELLS:
         return "the account has no login shell"
-    local = _read_local_accounts(SHADOW).get(account.pw_name)
+    local = read_local_accounts().get(account.pw_name)
     if local is None:
         return "" if _is_admitted(account) else "the account is in no group that may log in"
-    if local.expiry_day is not None and time.time() // 86400 >= local.expiry_day:
+    if local.is_expired(time.time()):
         return "the account has expired"
-    return "the account's password is locked" if with_password and local.is_locked else ""
+    if local.is_locked or (with_password and not local.password):
+        return "the account's password is locked"
+    return ""
 
 
 def is_local(name: str) -> bool:
     """Return whether the account is one of this node, without asking the directory."""
-    return name in _read_local_accounts(SHADOW)
+    return name in read_local_accounts()
 
 
 def read_expiry(name: str) -> int:
     """Return the time at which a local account expires, or 0."""
-    local = _read_local_accounts(SHADOW).get(name)
-    return (local.expiry_day or 0) * 86400 if local else 0
+    local = read_local_accounts().get(name)
+    return (local.expires or 0) if local else 0
 
 
 def _is_admitted(account: pwd.struct_passwd) -> bool:
@@ -71,16 +65,6 @@ def _is_admitted(account: pwd.struct_passwd) -> bool:
             if grp.getgrnam(group).gr_gid in own:
                 return True
     return not admitted
-
-
-@cached_until_changed
-def _read_local_accounts(shadow: Path) -> Mapping[str, _LocalAccount]:
-    rows = (line.split(":") for line in shadow.read_text(errors="replace").splitlines())
-    return {
-        row[0]: _LocalAccount(row[1].startswith("!"), int(row[7]) if row[7].isdecimal() else None)
-        for row in rows
-        if len(row) > 7
-    }
 
 
 @cached_until_changed

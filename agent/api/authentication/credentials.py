@@ -12,7 +12,7 @@ from urllib.parse import unquote
 from agent.api.authentication import records, tickets
 from agent.api.authentication.failure_log import log_failure
 from agent.api.authentication.lookups import resolve_account
-from agent.api.authentication.model import hash_text
+from agent.api.authentication.model import RESTORED, hash_text
 from agent.api.authentication.user_ids import format_user_id, parse_user_id
 from agent.api.errors import ApiError
 from agent.core.caller import Caller, Role
@@ -50,11 +50,13 @@ async def _check_token(header: str, address: str) -> Caller:
         raise ApiError(401, "invalid API token")
     token = stored.token
     subject = format_user_id(token.user, token.name)
-    if not _is_equal(hash_text(parts[3]), stored.sha256):
+    if not _is_equal(hash_text(parts[3]), stored.sha256.removeprefix(RESTORED)):
         log_failure(subject, address, "the secret is wrong")
         raise ApiError(401, "invalid API token")
     if token.is_expired(time.time()):
         raise _reject(subject, address, "the API token has expired")
+    if reason := records.explain_disabled(stored):
+        raise _reject(subject, address, f"the API token is disabled because {reason}")
     limit = Role[token.role.upper()]
     caller, obstacle = await resolve_account(token.user, limit, with_password=False)
     if obstacle:

@@ -9,8 +9,8 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from agent.api.authentication import paths, records
-from agent.api.authentication.file_cache import cached_until_changed
 from agent.cluster.trust import authority
+from agent.core.file_cache import cached_until_changed
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 

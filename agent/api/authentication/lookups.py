@@ -11,11 +11,12 @@ from pathlib import Path
 
 from agent.access.identity import identify_account
 from agent.access.rights import read_rights
+from agent.access.withdrawal import local_accounts
 from agent.api.authentication import accounts
-from agent.api.authentication.file_cache import identify_version
 from agent.api.errors import ApiError
 from agent.api.workers import run_in_worker
 from agent.core.caller import Caller, Role, acting_as
+from agent.core.file_cache import identify_version
 
 ACCOUNT_FILES = (Path("/etc/passwd"), Path("/etc/group"))
 CACHE_SECONDS, LOOKUP_SECONDS = 2.0, 20.0
@@ -47,7 +48,8 @@ _cache = _Cache()
 
 async def resolve_account(user: str, limit: Role, *, with_password: bool) -> Account:
     """Return an account's current state. Its requests share one lookup. Raises ApiError."""
-    version = read_rights(), tuple(map(identify_version, (accounts.SHADOW, *ACCOUNT_FILES)))
+    files = (local_accounts.SHADOW, *ACCOUNT_FILES)
+    version = read_rights(), tuple(map(identify_version, files))
     if version != _cache.version:
         _cache.version, _cache.entries = version, {}
     entry = _cache.entries.setdefault((user, limit, with_password), _Entry())

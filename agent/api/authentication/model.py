@@ -13,6 +13,8 @@ from agent.core.model import LenientModel
 
 TokenName = Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9._-]{0,63}$")]
 RoleName = Literal["viewer", "operator", "administrator"]
+# Precedes the hash of a restored token, so that every release rejects its secret.
+RESTORED = "!"
 
 
 class Token(LenientModel):
@@ -35,11 +37,22 @@ class Token(LenientModel):
         return 0 < self.expires <= now
 
 
+class ListedToken(Token):
+    """A token, and the reason why it is disabled, if it is."""
+
+    disabled: str = ""
+
+
 class StoredToken(LenientModel):
-    """A token's record, which has only the hash of the secret."""
+    """A token's record, which has only the hash of the secret.
+
+    Attributes:
+        enabled: When it was created or last enabled; 0 if only the former is known.
+    """
 
     token: Token
     sha256: str
+    enabled: float = 0
 
 
 TOKENS = registry.API_TOKENS.with_codec(

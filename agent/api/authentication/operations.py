@@ -12,7 +12,9 @@ from pydantic import Field
 from agent.access.known_accounts import spell_user
 from agent.api.authentication import accounts, records
 from agent.api.authentication.model import (
+    RESTORED,
     TOKENS,
+    ListedToken,
     RoleName,
     StoredToken,
     Token,
@@ -67,20 +69,14 @@ class NewToken(LenientModel):
 @operation("api.token.create", role=Role.ADMINISTRATOR, changes=True)
 def create_api_token(request: CreateTokenRequest) -> NewToken:
     """Create a token for an account, and return when the online members accept it."""
-    if reason := accounts.find_obstacle(request.user, with_password=False):
-        raise SlipwayError(f"{request.user} cannot have a token: {reason}", code=ErrorCode.INVALID)
+    _check_account(request.user)
     if not request.comment.isprintable():
         raise SlipwayError("the comment must be one line of printable text", code=ErrorCode.INVALID)
     values = request.model_dump() | {"user": spell_user(request.user)}
     token, secret = Token(**values, created=int(time.time())), str(uuid.uuid4())
     if token.is_expired(time.time()):
         raise SlipwayError("the token's expiry is in the past", code=ErrorCode.INVALID)
-    if (latest := read_callers_expiry()) and not 0 < token.expires <= latest:
-        raise SlipwayError(
-            "a token cannot create a token that expires later than it does",
-            hint="Log in with a password, or run: slipway api token create",
-            code=ErrorCode.FORBIDDEN,
-        )
+    _check_not_outliving_caller(token, "create")
     store = records.open_store()
     if len(TOKENS.list_keys(store.texts())) >= MAX_TOKENS:
         raise SlipwayError(
@@ -88,7 +84,7 @@ def create_api_token(request: CreateTokenRequest) -> NewToken:
             hint="Revoke unused and expired tokens; see: slipway api token list",
             code=ErrorCode.CONFLICT,
         )
-    stored = StoredToken(token=token, sha256=hash_text(secret))
+    stored = StoredToken(token=token, sha256=hash_text(secret), enabled=time.time())
     if not find_record(token.user, token.name).create(store, stored):
         raise SlipwayError(
             f"the API token {token.name} of {token.user} already exists",
@@ -101,9 +97,12 @@ def create_api_token(request: CreateTokenRequest) -> NewToken:
 
 
 @operation("api.token.list", role=Role.ADMINISTRATOR, changes=False)
-def list_api_tokens(_request: Request) -> tuple[Token, ...]:
-    """List the tokens of all accounts, including expired ones."""
-    found = (each.token for each in TOKENS.read_all(records.open_store().texts()).values())
+def list_api_tokens(_request: Request) -> tuple[ListedToken, ...]:
+    """List the tokens of all accounts, including expired and disabled ones."""
+    found = (
+        ListedToken(**dict(each.token), disabled=records.explain_disabled(each))
+        for each in TOKENS.read_all(records.open_store().texts()).values()
+    )
     return tuple(sorted(found, key=lambda token: (token.user, token.name)))
 
 
@@ -112,24 +111,39 @@ def revoke_api_token(request: TokenRequest) -> None:
     """Delete a token, and return when the online members reject it."""
     store, record = records.open_store(), find_record(spell_user(request.user), request.name)
     if not record.exists(store.texts()):
-        raise SlipwayError(
-            f"the API token {request.name} of {request.user} does not exist",
-            hint="See: slipway api token list",
-            code=ErrorCode.NOT_FOUND,
-        )
+        raise _unknown_token_error(request)
     record.delete(store)
     _notify_members("may still accept the token")
 
 
+@operation("api.token.enable", role=Role.ADMINISTRATOR, changes=True)
+def enable_api_token(request: TokenRequest) -> None:
+    """Make a disabled token's secret work again, and return when the online members accept it."""
+
+    def enable(stored: StoredToken | None) -> StoredToken:
+        if stored is None:
+            raise _unknown_token_error(request)
+        _check_account(stored.token.user)
+        _check_not_outliving_caller(stored.token, "enable")
+        sha256 = stored.sha256.removeprefix(RESTORED)
+        return StoredToken(token=stored.token, sha256=sha256, enabled=time.time())
+
+    find_record(spell_user(request.user), request.name).update(records.open_store(), enable)
+    _notify_members("may reject the token")
+
+
 @operation("api.token.restore", role=Role.ROOT, changes=True)
 def restore_api_tokens(request: RestoreTokensRequest) -> tuple[Token, ...]:
-    """Add the saved tokens that have not expired and do not exist, and return them."""
+    """Add the saved tokens that have not expired and do not exist, and return them.
+
+    They are disabled, because some may have been revoked after the backup.
+    """
     saved, store = TOKENS.read_all(read_saved_records(request.folder)), records.open_store()
     added = [
         each.token
         for each in saved.values()
         if not each.token.is_expired(time.time())
-        and find_record(each.token.user, each.token.name).create(store, each)
+        and find_record(each.token.user, each.token.name).create(store, _mark_restored(each))
     ]
     _notify_members("may reject the tokens")
     return tuple(added)
@@ -149,6 +163,32 @@ def read_callers_expiry() -> int:
     if stored := records.find_token(caller.name, caller.token):
         return stored.token.expires
     raise SlipwayError(f"the API token {caller.token} was revoked", code=ErrorCode.FORBIDDEN)
+
+
+def _mark_restored(stored: StoredToken) -> StoredToken:
+    return StoredToken(token=stored.token, sha256=RESTORED + stored.sha256.removeprefix(RESTORED))
+
+
+def _check_account(user: str) -> None:
+    if reason := accounts.find_obstacle(user, with_password=False):
+        raise SlipwayError(f"{user} cannot have a token: {reason}", code=ErrorCode.INVALID)
+
+
+def _check_not_outliving_caller(token: Token, action: str) -> None:
+    if (latest := read_callers_expiry()) and not 0 < token.expires <= latest:
+        raise SlipwayError(
+            f"a token cannot {action} a token that expires later than it does",
+            hint=f"Log in with a password, or run: slipway api token {action}",
+            code=ErrorCode.FORBIDDEN,
+        )
+
+
+def _unknown_token_error(request: TokenRequest) -> SlipwayError:
+    return SlipwayError(
+        f"the API token {request.name} of {request.user} does not exist",
+        hint="See: slipway api token list",
+        code=ErrorCode.NOT_FOUND,
+    )
 
 
 def _notify_members(consequence: str) -> None:

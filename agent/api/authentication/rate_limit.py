@@ -16,9 +16,9 @@ from pathlib import Path
 from pydantic import BaseModel, ValidationError
 
 from agent.api.authentication import paths
-from agent.api.authentication.file_cache import cached_until_changed
 from agent.api.authentication.model import hash_text
 from agent.api.errors import ApiError
+from agent.core.file_cache import cached_until_changed
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 from agent.core.rate_limit import rate_limit_key

@@ -1,4 +1,4 @@
-"""This node's view of the tokens and of the members' keys, which is read without a process.
+"""This node's view of the tokens, withdrawals and members' keys, read without a process.
 
 A member reads the CIB that Pacemaker saves after each change, also while Pacemaker is down. That
 file is written with a delay, and not at all on a full disk. A change of a token therefore also
@@ -13,14 +13,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from agent.access.withdrawal.memory import read_memory
+from agent.access.withdrawal.model import WITHDRAWALS, Withdrawal, select_latest
 from agent.api.authentication import paths
-from agent.api.authentication.file_cache import cached_until_changed
-from agent.api.authentication.model import TOKENS, StoredToken, find_record
+from agent.api.authentication.model import RESTORED, TOKENS, StoredToken, find_record
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker import cib, corosync_conf
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust.records import TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.core.file_cache import cached_until_changed
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 
@@ -31,6 +33,7 @@ COPY_NAME = "records.json"
 @dataclass(frozen=True)
 class _ClusterView:
     tokens: Mapping[tuple[str, str], StoredToken]
+    withdrawals: Mapping[str, Withdrawal]
     member_keys: frozenset[str]
 
 
@@ -49,6 +52,20 @@ def find_token(user: str, name: str) -> StoredToken | None:
     if is_member():
         return _read_view().tokens.get((user, name))
     return find_record(user, name).read(open_store().texts())
+
+
+def explain_withdrawal(user: str, since: float) -> str:
+    """Return why access from that time has ended, or "". Raises SlipwayError or OSError."""
+    shared = _read_view().withdrawals.get(user) if is_member() else None
+    latest = select_latest(shared, read_memory().withdrawals.get(user))
+    return latest.reason if latest and since <= latest.time else ""
+
+
+def explain_disabled(stored: StoredToken) -> str:
+    """Return why a token is disabled, or "". Raises SlipwayError or OSError."""
+    if stored.sha256.startswith(RESTORED):
+        return "it was restored from a backup"
+    return explain_withdrawal(stored.token.user, stored.enabled or stored.token.created)
 
 
 def is_member_key(digest: str) -> bool:
@@ -81,6 +98,7 @@ def _parse_view(saved: Path, copy: Path, conf: Path) -> _ClusterView:
     certificates = TrustRecords(texts).certificates()
     return _ClusterView(
         tokens={(x.token.user, x.token.name): x for x in TOKENS.read_all(texts).values()},
+        withdrawals={each.user: each for each in WITHDRAWALS.read_all(texts).values()},
         member_keys=frozenset(each.key for each in certificates if each.node in members),
     )
 

@@ -15,6 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from jwt.utils import base64url_decode, base64url_encode
 
+from agent.access.withdrawal.model import MAX_LOGIN_SECONDS
 from agent.api.authentication import keys, records
 from agent.api.authentication.model import hash_text
 from agent.cluster.trust.authority import key_digest
@@ -30,11 +31,12 @@ AUDIENCE = "slipway-api"
 
 @dataclass(frozen=True)
 class Ticket:
-    """A login. `session` is random, and stays the same when the ticket is renewed."""
+    """A login. A renewal keeps the random `session`, and the time at which it `began`."""
 
     user: str
     issued: int
     session: str
+    began: float
 
     @property
     def csrf_token(self) -> str:
@@ -44,7 +46,7 @@ class Ticket:
 
 def start_session(user: str, now: float) -> Ticket:
     """Return the first ticket of a login."""
-    return Ticket(user, int(now), secrets.token_hex(16))
+    return Ticket(user, int(now), secrets.token_hex(16), now)
 
 
 def sign_ticket(ticket: Ticket) -> str:
@@ -52,11 +54,12 @@ def sign_ticket(ticket: Ticket) -> str:
     key = keys.read_signing_key()
     public = key.public_key().public_bytes(Encoding.X962, PublicFormat.CompressedPoint)
     claims = {"aud": AUDIENCE, "sub": ticket.user, "iat": ticket.issued, "sid": ticket.session}
+    claims["auth_time"] = ticket.began
     return PREFIX + jwt.encode(claims, key, ALGORITHM, {"kid": base64url_encode(public).decode()})
 
 
 def verify_ticket(text: str, now: float) -> Ticket | None:
-    """Return the ticket, if it is current and a member has signed it.
+    """Return the ticket, if a member has signed it and its login has not ended.
 
     Raises SlipwayError or OSError.
     """
@@ -70,7 +73,10 @@ def verify_ticket(text: str, now: float) -> Ticket | None:
     if not records.is_member_key(signer):
         if signer != key_digest(keys.read_signing_key().public_key()):
             return None
-    return ticket if -CLOCK_SKEW_SECONDS <= now - ticket.issued < LIFETIME_SECONDS else None
+    is_current = -CLOCK_SKEW_SECONDS <= now - ticket.issued < LIFETIME_SECONDS
+    if not is_current or now - ticket.began >= MAX_LOGIN_SECONDS:
+        return None
+    return None if records.explain_withdrawal(ticket.user, ticket.began) else ticket
 
 
 @lru_cache(maxsize=1024)
@@ -80,6 +86,6 @@ def _check_signature(token: str) -> tuple[Ticket, str]:
     key = ec.EllipticCurvePublicKey.from_encoded_point(ec.SECP256R1(), public)
     # The result is cached, so the caller checks the time.
     options = {"verify_iat": False, "verify_exp": False, "verify_nbf": False}
-    required = {"require": ["sub", "iat", "sid"]}
+    required = {"require": ["sub", "iat", "sid", "auth_time"]}
     claims = jwt.decode(token, key, [ALGORITHM], options | required, audience=AUDIENCE)
-    return Ticket(claims["sub"], claims["iat"], claims["sid"]), key_digest(key)
+    return Ticket(claims["sub"], claims["iat"], claims["sid"], claims["auth_time"]), key_digest(key)

@@ -8,7 +8,7 @@ from pydantic import Field
 
 from agent.access.known_accounts import spell_user
 from agent.api.authentication import operations
-from agent.api.authentication.model import RoleName, Token, TokenName
+from agent.api.authentication.model import ListedToken, RoleName, Token, TokenName
 from agent.api.authentication.user_ids import REALM, format_user_id, parse_user_id
 from agent.api.errors import ApiError, invalid
 from agent.api.parameters import Flag, Parameters
@@ -59,7 +59,10 @@ def describe_token(token: Token) -> dict[str, Any]:
     """Return a token's properties. Only one with all rights of its user has `privsep` 0."""
     comment = {"comment": token.comment} if token.comment else {}
     privsep = int(token.role != "administrator")
-    return {"expire": token.expires, "privsep": privsep, "role": token.role, **comment}
+    state = (
+        {"disabled": token.disabled} if isinstance(token, ListedToken) and token.disabled else {}
+    )
+    return {"expire": token.expires, "privsep": privsep, "role": token.role, **comment, **state}
 
 
 @route("GET", "/access/users/{userid}/token", Role.ADMINISTRATOR)
@@ -95,6 +98,13 @@ def create_token(params: NewTokenParameters) -> dict[str, Any]:
     made = router.call(operations.create_api_token, request)
     token_id = format_user_id(made.token.user, made.token.name)
     return {"full-tokenid": token_id, "info": describe_token(made.token), "value": made.secret}
+
+
+@route("POST", f"{TOKEN_PATH}/enable", Role.ADMINISTRATOR)
+def enable_token(params: TokenParameters) -> None:
+    """Enable a disabled token. Proxmox VE lacks this route."""
+    request = operations.TokenRequest(user=params.user, name=params.tokenid)
+    router.call(operations.enable_api_token, request)
 
 
 @route("DELETE", TOKEN_PATH, Role.ADMINISTRATOR)

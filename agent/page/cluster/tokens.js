@@ -37,6 +37,11 @@ export const revokeTokenForm = ({ user, name }) => ({
     success: `Revoked API token ${name}`, operation: "api.token.revoke", command: ["api token delete"], request: { user, name },
 });
 
+export const enableTokenForm = ({ user, name, disabled }) => ({
+    title: `Enable API token ${name}?`, text: `The token is disabled because ${disabled}. Anyone who has its secret will have access again.`, submit: "Enable",
+    success: `Enabled API token ${name}`, operation: "api.token.enable", command: ["api token enable"], request: { user, name },
+});
+
 function expiry({ expires }) {
     if (!expires)
         return "never";
@@ -61,9 +66,13 @@ export function tokensTab() {
             { title: "Name", cell: token => token.name, sort: token => token.name },
             { title: "User", cell: token => token.user, sort: token => token.user },
             { title: "Role", cell: token => token.role },
+            { title: "State", cell: token => token.disabled ? label("red", "disabled") : "enabled" },
             { title: "Expires", cell: expiry },
             { title: "Comment", cell: token => token.comment },
-            actionColumn(key, token => token.name, token => [formItem("revoke", "Revoke", () => revokeTokenForm(token), true)]),
+            actionColumn(key, token => token.name, token => [
+                ...token.disabled ? [formItem("enable", "Enable", () => enableTokenForm(token))] : [],
+                formItem("revoke", "Revoke", () => revokeTokenForm(token), true),
+            ]),
         ],
     })))];
 }

@@ -171,7 +171,7 @@ def test_a_ticket_needs_a_members_key_and_the_right_algorithm(monkeypatch):
     ]
     with monkeypatch.context() as patched:
         patched.setattr(keys, "read_signing_key", authority.new_key)
-        wrong += [sign(), tickets.sign_ticket(tickets.Ticket("anna", 10**310, ""))]
+        wrong += [sign(), tickets.sign_ticket(tickets.Ticket("anna", 10**310, "", 0))]
     assert {identify(each) for each in wrong} == {"invalid or expired ticket"}
 
 

@@ -60,6 +60,8 @@ def test_a_token_has_the_lower_of_its_role_and_its_users(create, user, role, exp
 def test_a_token_follows_its_account(create, node):
     token = create("anna", "--role", "administrator")
     node.set_shadow("anna", f"!{HASH}")
+    assert identify(token) == "the account's password is locked"
+    node.set_shadow("anna", "!")
     node.shells["anna"] = "/usr/sbin/nologin"
     assert identify(token).role is Role.ADMINISTRATOR
     node.groups["sudo"][1].clear()
@@ -166,7 +168,7 @@ def test_the_secret_is_shown_once_and_stored_nowhere(create, capsys):
         (["create", "a!b", "--user", "anna"], "name: "),
         (["create", "x", "--user", "anna", "--comment", "a\nb"], "one line"),
         (["create", "x", "--user", "anna"], "limit of 2"),
-        (["revoke", "x", "--user", "anna"], "does not exist"),
+        (["delete", "x", "--user", "anna"], "does not exist"),
     ],
 )
 def test_refusals(create, capsys, monkeypatch, words, message):

@@ -55,10 +55,14 @@ def test_guests_schedules_and_tokens_are_recovered(tmp_path, monkeypatch):
         make_parser().parse_args(shlex.split(line)[1:])
     tokens.revoke_api_token(tokens.TokenRequest(user="root", name="ci"))
     assert main(shlex.split(lines[-1])[1:]) == 0
-    assert records.find_token("root", "ci") == saved is not None
+    assert records.explain_disabled(records.find_token("root", "ci"))
+    assert main("api token enable ci --user root".split()) == 0
+    enabled = records.find_token("root", "ci")
+    assert (enabled.token, enabled.sha256) == (saved.token, saved.sha256)
+    assert not records.explain_disabled(enabled)
 
     (folder / disaster_recovery.LOCAL_STATE_NAME).unlink()
-    assert "lack the node's guests" in str(
+    assert "lacks the node's guests" in str(
         disaster_recovery.build_recovery_commands(folder, "vault")
     )
 

@@ -10,6 +10,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from agent.access.withdrawal import local_accounts
 from agent.api import workers
 from agent.api.authentication import accounts, failure_log, lookups, pam, paths, records
 from agent.cluster import view
@@ -62,7 +63,7 @@ class Accounts:
         enter = ("unshare", "--mount", "sh", "-c", 'mount -n --bind "$0" /etc && exec "$@"')
         monkeypatch.setattr(pam, "PROGRAM", (*enter, str(etc), *pam.PROGRAM))
         monkeypatch.setattr(pam, "SERVICE", etc / "pam.d/cockpit")
-        monkeypatch.setattr(accounts, "SHADOW", etc / "shadow")
+        monkeypatch.setattr(local_accounts, "SHADOW", etc / "shadow")
         monkeypatch.setattr(accounts, "SSSD_CONF", etc / "sssd.conf")
         monkeypatch.setattr(pwd, "getpwnam", self._find_user)
         monkeypatch.setattr(pwd, "getpwall", lambda: list(map(self._find_user, self.users)))

@@ -79,5 +79,6 @@ export default [
     [pools.deletePoolForm, [{ name: "lab" }], {}],
     [tokens.switchApiForm, [true], {}],
     [tokens.createTokenForm, ["root"], { name: "ansible", lifetime: "never", comment: "Deployments" }],
+    [tokens.enableTokenForm, [{ user: "root", name: "ansible", disabled: "it was restored from a backup" }], {}],
     [tokens.revokeTokenForm, [{ user: "root", name: "ansible" }], {}],
 ];

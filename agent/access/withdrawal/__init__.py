@@ -1,0 +1,1 @@
+"""Ends the logins, tokens and grants of a local account that has changed."""

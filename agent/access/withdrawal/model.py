@@ -1,0 +1,57 @@
+"""A withdrawal, its record, and what a node remembers about its accounts."""
+
+from __future__ import annotations
+
+import hashlib
+
+from agent.cluster.store import registry
+from agent.cluster.store.records import Record
+from agent.core.model import LenientModel
+
+# A login ends at this age, even if it is in use.
+MAX_LOGIN_SECONDS = 24 * 3600
+
+
+class Withdrawal(LenientModel):
+    """The account's logins and tokens from before `time` are no longer valid."""
+
+    user: str
+    time: float
+    reason: str
+
+
+class AccountState(LenientModel):
+    """The digest of an account's password, and why the account is blocked, if it is."""
+
+    password: str = ""
+    blocked: str = ""
+
+
+class Memory(LenientModel):
+    """What a node has last seen of its accounts.
+
+    Attributes:
+        withdrawals: The latest one of each account on this node.
+        unpublished: The accounts whose withdrawal the cluster does not have yet.
+        deleted: The deleted accounts whose grants have not been revoked yet.
+    """
+
+    accounts: dict[str, AccountState] = {}
+    withdrawals: dict[str, Withdrawal] = {}
+    unpublished: frozenset[str] = frozenset()
+    deleted: frozenset[str] = frozenset()
+
+
+WITHDRAWALS = registry.WITHDRAWALS.with_codec(
+    Withdrawal.model_validate_json, Withdrawal.model_dump_json
+)
+
+
+def find_record(user: str) -> Record[Withdrawal]:
+    """Return an account's record. A record's name cannot contain every character of a user's."""
+    return WITHDRAWALS[hashlib.sha256(user.encode()).hexdigest()[:32]]
+
+
+def select_latest(*found: Withdrawal | None) -> Withdrawal | None:
+    """Return the latest of the withdrawals that exist."""
+    return max(filter(None, found), key=lambda each: each.time, default=None)

@@ -1,0 +1,158 @@
+"""A new password, a lock, an expiry and a deletion end an account's access."""
+
+import json
+import os
+import time
+from types import SimpleNamespace
+
+import pytest
+
+from agent.__main__ import main
+from agent.access.rights import read_rights
+from agent.access.sign_in.query import locate
+from agent.access.withdrawal import memory, web_sessions
+from agent.access.withdrawal.model import MAX_LOGIN_SECONDS
+from agent.access.withdrawal.reconcile import reconcile_accounts
+from agent.api.authentication import operations, records
+from agent.configuration import store
+from agent.core.errors import TransientError
+from agent.core.files import write_atomically
+from agent.core.process import run
+from agent.core.template import TEMPLATES
+from tests.root.agent.api.authentication import test_tickets as by_ticket
+from tests.root.agent.api.authentication.test_tokens import create, identify
+from tests.unit.agent.api.authentication.conftest import HASH
+
+__all__ = ["create"]
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+ENDED = "invalid or expired ticket"
+CHANGES = {
+    "got a new password": {"hashed": "$6$other$hash"},
+    "was locked": {"hashed": f"!{HASH}"},
+    "expired": {"expiry_day": "1"},
+}
+
+
+def change(node, user="anna", **values):
+    # A file's time is as coarse as the kernel's tick.
+    time.sleep(0.02)
+    node.set_shadow(user, **values)
+    reconcile_accounts()
+
+
+@pytest.mark.parametrize("event", CHANGES)
+def test_access_does_not_return_with_the_account(node, create, event, api, capsys):
+    reconcile_accounts()
+    token, ticket, other = create(), by_ticket.sign(), by_ticket.sign("bert")
+    change(node, **CHANGES[event])
+    assert f"disabled because the account {event} on " in identify(token)
+    change(node)
+    assert "disabled" in identify(token) and by_ticket.identify(ticket) == ENDED
+    assert by_ticket.identify(other).name == "bert"
+    assert by_ticket.identify(by_ticket.sign()).name == identify(create(name="new")).name == "anna"
+    assert main(["api", "token", "list"]) == 0
+    assert capsys.readouterr().out.count("(disabled: the account") == 1
+    path = "/access/users/anna@pam/token"
+    assert "disabled" in api.get(f"{path}/ci").data
+    assert api.post(f"{path}/ci/enable").status == 200
+    assert identify(token).name == "anna"
+    assert "does not exist" in api.post(f"{path}/none/enable").message
+
+
+def test_a_first_password_withdraws_nothing(node, create):
+    change(node, hashed="!")
+    token = create()
+    change(node)
+    assert identify(token).name == "anna"
+
+
+@pytest.mark.parametrize("is_seen_missing", [True, False])
+def test_a_new_account_of_the_same_name_inherits_nothing(node, create, is_seen_missing):
+    for user in ("bert", "carl"):
+        assert main(["acl", "grant", "operator", "--user", user, "--cluster"]) == 0
+    reconcile_accounts()
+    token = create("carl")
+    if is_seen_missing:
+        del node.shadow["carl"]
+        change(node, "root")
+    else:
+        hook = (TEMPLATES / "package/etc/shadow-maint/userdel-post.d/slipway").read_text()
+        hook = hook.replace(memory.DELETED_PATH, str(locate(memory.DELETED_PATH)))
+        run(["sh", "-c", hook], env={"SUBJECT": "carl"})
+    change(node, "carl")
+    assert "the account was deleted" in identify(token)
+    assert [grant.user for grant in read_rights().config.grants] == ["bert"]
+    assert main(["acl", "grant", "viewer", "--user", "carl", "--cluster"]) == 0
+    reconcile_accounts()
+    assert len(read_rights().config.grants) == 2
+
+
+def test_other_members_follow_once_there_is_quorum(node, cluster, create, monkeypatch):
+    def lack_quorum(**_options):
+        raise TransientError("no quorum")
+
+    reconcile_accounts()
+    token, ticket = create(), by_ticket.sign()
+    snapshot = SimpleNamespace(cluster=True, store=cluster.store, read=lambda x: x.default)
+    with monkeypatch.context() as patched:
+        patched.setattr(store, "read_snapshot", lack_quorum)
+        with pytest.raises(TransientError):
+            change(node, hashed="$6$other$hash")
+        assert by_ticket.identify(ticket) == ENDED
+        patched.setattr(store, "read_snapshot", lambda **_: snapshot)
+        reconcile_accounts()
+    locate(memory.MEMORY_PATH).unlink()
+    cluster.use("node2")
+    assert by_ticket.identify(ticket).name == "anna"
+    time.sleep(0.02)
+    cluster.save()
+    assert by_ticket.identify(ticket) == ENDED and "disabled" in identify(token)
+
+
+def test_renewals_do_not_extend_a_login_beyond_its_maximum_age(stranger, pass_time):
+    ticket = by_ticket.log_in(stranger).data["ticket"]
+    for _ in range(MAX_LOGIN_SECONDS // 7000):
+        pass_time(7000)
+        ticket = by_ticket.log_in(stranger, password=ticket).data["ticket"]
+    pass_time(MAX_LOGIN_SECONDS % 7000)
+    assert by_ticket.identify(ticket) == ENDED
+    assert by_ticket.log_in(stranger, password=ticket).status == 401
+
+
+def test_a_restored_token_is_disabled_until_it_is_enabled(create, monkeypatch, tmp_path):
+    token = create()
+    saved = records.open_store().texts()
+    monkeypatch.setattr(operations, "read_saved_records", lambda _: saved)
+    assert main(["api", "token", "delete", "ci", "--user", "anna"]) == 0
+    assert main(["api", "token", "restore", str(tmp_path)]) == 0
+    assert identify(token) == "the API token is disabled because it was restored from a backup"
+    assert identify(token[:-1]) == "invalid API token"
+    assert main(["api", "token", "enable", "ci", "--user", "anna"]) == 0
+    assert identify(token).name == "anna"
+
+
+def test_only_withdrawn_and_old_sessions_of_the_web_ui_are_ended(node, monkeypatch):
+    sessions = {
+        "withdrawn": ("anna", "cockpit", 60),
+        "new": ("anna", "cockpit", -60),
+        "ssh": ("anna", "sshd", MAX_LOGIN_SECONDS),
+        "other": ("bert", "cockpit", 60),
+        "old": ("bert", "cockpit", MAX_LOGIN_SECONDS),
+    }
+
+    def loginctl(argv, **_options):
+        if argv[1] == "list-sessions":
+            return SimpleNamespace(stdout=json.dumps([{"session": x} for x in sessions]))
+        user, service, age = sessions[argv[2]]
+        if argv[1] == "terminate-session":
+            del sessions[argv[2]]
+        began = int((time.monotonic() - age) * 1e6)
+        lines = f"Name={user}\nService={service}\nState=active\nTimestampMonotonic={began}\n"
+        return SimpleNamespace(stdout=lines)
+
+    reconcile_accounts()
+    write_atomically(locate(web_sessions.LOGIND_SESSIONS_PATH) / "1", "")
+    monkeypatch.setattr(web_sessions, "run", loginctl)
+    change(node, hashed="$6$other$hash")
+    assert list(sessions) == ["new", "ssh", "other"]
