@@ -6,13 +6,15 @@ A name proves nothing, because another user can give a deleted guest's name to a
 from __future__ import annotations
 
 from dataclasses import replace
+from time import gmtime, strftime
 from typing import Any, TypeVar
 
+from agent.access.former_pools import read_deletion_time
 from agent.access.references import read_definition
 from agent.access.rights import read_rights
 from agent.access.scopes import CreationScope
 from agent.backup.labels import BackupLabel, read_label
-from agent.backup.model import Backup
+from agent.backup.model import TIME_FORMAT, Backup
 from agent.backup.repository.snapshots import RepositoryBackup
 from agent.core.caller import Caller, Role, current_caller
 from agent.core.errors import ErrorCode, SlipwayError
@@ -32,15 +34,21 @@ class RestoreScope(CreationScope):
         return super().admit(role, named, caller)
 
 
-def role_for_backup(caller: Caller, key: str, label: BackupLabel, owner: str) -> Role:
-    """Return the role that grants give a caller on a backup; see `Backup` for `owner`.
+def find_pool(label: BackupLabel, time: str) -> str | None:
+    """Return the pool of a backup from that time; "" without one, and None if it was deleted."""
+    deleted = label.pool and read_deletion_time(label.pool)
+    return None if deleted and time <= strftime(TIME_FORMAT, gmtime(deleted)) else label.pool
+
+
+def role_for_backup(caller: Caller, key: str, pool: str | None, owner: str) -> Role:
+    """Return the role that grants give a caller on a backup; see `find_pool` and `Backup.owner`.
 
     A backup belongs to the pool that its guest was in, and to that guest while it exists.
     """
     rights, limited = read_rights(), replace(caller, role=Role.ANYONE)
-    role, on_guest = rights.role_for_pool(limited, label.pool), rights.granted_role(limited, key)
+    role, on_guest = rights.role_for_pool(limited, pool or ""), rights.granted_role(limited, key)
     # Unlike a UUID, the MAC address that identifies an older container can be chosen.
-    is_traceable = ":" not in owner or label.pool == rights.pool_of(key)
+    is_traceable = ":" not in owner or pool == rights.pool_of(key)
     is_same = (
         on_guest > role
         and is_traceable
@@ -60,7 +68,8 @@ def is_own_backup(backup: Backup | RepositoryBackup) -> bool:
     if not caller.is_delegated:
         return True
     label = read_label(backup.path) if isinstance(backup, Backup) else backup.label
-    return role_for_backup(caller, key, label, backup.owner) >= Role.ADMINISTRATOR
+    pool = find_pool(label, backup.time)
+    return role_for_backup(caller, key, pool, backup.owner) >= Role.ADMINISTRATOR
 
 
 def select_own_backups(backups: list[AnyBackup]) -> list[AnyBackup]:

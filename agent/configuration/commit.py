@@ -79,6 +79,8 @@ def commit_updates(snapshot: Snapshot, updates: Sequence[Update], summary: str) 
     unsplit = [x.section.name for x in updates if x.section.table and not snapshot.cluster]
     transaction = plan_revision(snapshot.texts, revision, after, unsplit)
     for update in updates:
+        if update.section.add_records:
+            update.section.add_records(transaction, update.old, update.new)
         if snapshot.cluster and update.section.records:
             update.section.records.write(transaction, snapshot.texts, update.new)
         elif update.section.records and update.section.records.standalone:

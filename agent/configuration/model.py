@@ -81,6 +81,7 @@ class Section(Generic[T]):
         complete: `complete(current, given)` returns the value from a user's file, with the settings
             decided that it leaves out and whose stored default does not apply to files.
         spell_out: `spell_out(value, data)` adds to an export what `complete` would get wrong.
+        add_records: `add_records(transaction, old, new)` adds records to every kind of change.
         table: The key of a table without secrets that has an entry for each guest; see
             agent.configuration.large_sections.
         version: A release raises it to make every node run `take_over` and `apply` once more.
@@ -99,6 +100,7 @@ class Section(Generic[T]):
     check_references: Callable[[T, T, SectionReader], Iterable[str]] | None = None
     complete: Callable[[T, T], T] = lambda _current, given: given
     spell_out: Callable[[T, Any], Any] = lambda _value, data: data
+    add_records: Callable[[Transaction, T, T], None] | None = None
     table: str = ""
     version: int = 1
     has_own_settings: Callable[[], bool] = bool

@@ -16,6 +16,7 @@ from agent.backup.labels import BackupLabel, read_label
 from agent.backup.lookup import find_own_backup
 from agent.backup.model import KINDS, NamedBackup, identify_backup
 from agent.backup.options import FROM, NAMED_TARGET
+from agent.backup.permissions import find_pool
 from agent.backup.replacement.containers import replace_container
 from agent.backup.replacement.vms import replace_vm
 from agent.backup.repository import access, editing
@@ -122,7 +123,7 @@ def replace_guest(request: ReplaceRequest) -> Plan:
     _check_possible(old, name, backup, label)
     restore = RestoreRequest(guest=backup.guest, target=request.target, name=name, pool=pool)
     with (
-        acting_as(_admit(guest, restore, label)),
+        acting_as(_admit(guest, restore, find_pool(label, backup.time))),
         lock_guests({old.name, name}, "backup replace", skip=dry_run),
         nullcontext() if dry_run else hold_backups(request.target, backup.guest),
         open_backup(request.target, backup.guest, backup.time) as source,
@@ -175,7 +176,7 @@ def _check_possible(old: NumberedGuest, name: str, backup: NamedBackup, label: B
         )
 
 
-def _admit(guest: GuestId, restore: RestoreRequest, label: BackupLabel) -> Caller:
+def _admit(guest: GuestId, restore: RestoreRequest, saved_pool: str | None) -> Caller:
     """A role on the guest alone is not enough: the caller must be allowed to restore the backup."""
     caller = current_caller()
     if caller.is_delegated:
@@ -184,7 +185,7 @@ def _admit(guest: GuestId, restore: RestoreRequest, label: BackupLabel) -> Calle
         admitted = router.admit(restore_backup, restore, caller)
     if not admitted.is_delegated:
         return admitted
-    if read_rights().role_for_pool(caller, label.pool) < Role.ADMINISTRATOR:
+    if read_rights().role_for_pool(caller, saved_pool or "") < Role.ADMINISTRATOR:
         reason = "with a backup from before it joined the pool, or from another pool"
     elif restore.pool != pool_of(guest.key):
         reason = "and move it to another pool"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from agent.access.scopes import ListScope, Visibility
-from agent.backup.permissions import role_for_backup
+from agent.backup.permissions import find_pool, role_for_backup
 from agent.core.caller import Role
 from agent.core.operation import Request, operation
 from agent.core.request_fields import Open
@@ -36,9 +36,8 @@ def _identify(item: StoredItem) -> str:
 def _keep_own_items(items: tuple[StoredItem, ...], visible: Visibility) -> tuple[StoredItem, ...]:
     def is_visible(item: StoredItem) -> bool:
         if item.kind == "backup":
-            role = role_for_backup(
-                visible.caller, item.guest_now or item.guest, item.label, _identify(item)
-            )
+            key, pool = item.guest_now or item.guest, find_pool(item.label, item.name)
+            role = role_for_backup(visible.caller, key, pool, _identify(item))
             return role >= Role.VIEWER
         if item.kind in ("snippet", "volume", "archive"):
             return False
