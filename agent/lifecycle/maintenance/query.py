@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.crm_mon import NodeState
@@ -13,7 +13,7 @@ from agent.guest_model.lxc.record import parse_metadata
 from agent.guest_model.policy import GuestOperation
 from agent.guests.placement.survey import survey_cluster
 from agent.guests.vm.migration import plan as migration
-from agent.guests.vm.migration.channel import check_target_room
+from agent.guests.vm.migration.channel import check_encryption, check_target_room
 from agent.guests.vm.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.guests.vm.migration.query import (
     read_migrating_guest,
@@ -77,20 +77,24 @@ def read_drain_plan(own: str) -> DrainPlan:
         - managed
     )
     targets = {node: _target(node) for node in free}
-    full = _find_full(free) if managed or others else {}
+    full = _find_refusing(free, check_target_room) if managed or others else {}
     vms = {key for key in others if parse_guest_key(key)[0] == "vm"}
     guests = {key: _read_guest(key) for key in (managed | vms) - stops}
     needs = {key: list_copy_needs(x) for key, x in guests.items() if isinstance(x, MigratingGuest)}
     rooms = _find_tight(free, [need for each in needs.values() for need in each])
     needs = needs if rooms else {}
+    copying = {key for key, guest in guests.items() if _copies_disks_live(guest)}
+    insecure = _find_refusing(free, check_encryption) if copying else {}
     residents = []
     for key in managed:
         lacking = full | _lacking_replica_room(key, replicated.get(key, frozenset()) & {*free})
+        lacking |= insecure if key in copying else {}
         copies = needs.get(key, ())
         barred = _tied(guests[key], members, targets, lacking, copies) if key in guests else {}
         residents.append(GuestToDrain(key, True, key in stops, barred, needs=copies))
     for key in others:
         barred = _barred(guests[key], members, targets) | full if key in guests else {}
+        barred |= insecure if key in copying else {}
         copied = frozenset(free) if _is_shared(key) else replicated.get(key, frozenset())
         if copied and key not in vms and _has_local_mounts(key):
             copied = frozenset()
@@ -136,11 +140,19 @@ def _lacking_replica_room(key: str, nodes: Collection[str]) -> dict[str, Problem
     return found
 
 
-def _find_full(nodes: Collection[str]) -> dict[str, ProblemWithRemedy]:
+def _copies_disks_live(guest: MigratingGuest | ProblemWithRemedy) -> bool:
+    if isinstance(guest, ProblemWithRemedy):
+        return False
+    return parse_guest_key(guest.key)[0] == "vm" and guest.runs and guest.copies_disks
+
+
+def _find_refusing(
+    nodes: Collection[str], check: Callable[[str], None]
+) -> dict[str, ProblemWithRemedy]:
     found = {}
     for node in nodes:
         try:
-            check_target_room(node)
+            check(node)
         except SlipwayError as error:
             found[node] = describe_error_with_remedy(error)
     return found

@@ -7,7 +7,6 @@ libvirt and its AppArmor profile use FOLDER by default, and QEMU reads it for ev
 
 from __future__ import annotations
 
-import re
 import secrets
 import shutil
 from collections.abc import Collection
@@ -28,23 +27,7 @@ TRUSTED = FOLDER / "ca-cert.pem"
 IDENTITY_LINKS = ("server-cert.pem", "server-key.pem", "client-cert.pem", "client-key.pem")
 LOCK = Path("/run/slipway/migration-certificates.lock")
 QEMU_GROUP = "libvirt-qemu"
-QEMU_CONF = Path("/etc/libvirt/qemu.conf")
-# libvirt prefers this directory to FOLDER.
-PREFERRED_FOLDER = Path("/etc/pki/libvirt-migrate")
-_SITE_SETTING = re.compile(
-    rf'^\s*((default|migrate)_tls_x509_cert_dir\s*=|group\s*=\s*"(?!{QEMU_GROUP}"|root"))',
-    re.MULTILINE,
-)
 _BEGIN = "-----BEGIN CERTIFICATE-----"
-
-
-def has_site_certificates() -> bool:
-    """Return whether the site has set up QEMU's TLS in its own way, which Slipway leaves alone."""
-    return (
-        PREFERRED_FOLDER.exists()
-        or (not IDENTITY.parent.exists() and any(FOLDER.glob("*")))
-        or (QEMU_CONF.exists() and bool(_SITE_SETTING.search(QEMU_CONF.read_text())))
-    )
 
 
 def ensure_identity(own: str) -> str:
@@ -63,7 +46,7 @@ def trust_member(node: str, ca: str, members: Collection[str]) -> None:
     """Make QEMU trust a member's CA, and no longer trust former members. Raises SlipwayError."""
     now, text = datetime.now(UTC), authority.to_pem(authority.load_certificate(ca))
     with file_lock(LOCK):
-        write_atomically(PEERS / f"{node}.pem", text)
+        write_atomically(PEERS / f"{node}.pem", text, mode=0o644)
         # QEMU looks for its own CA only among the first 16, and rejects a file with an expired one.
         trusted = [_read_own_ca()]
         for path in sorted(PEERS.glob("*.pem")):
@@ -72,7 +55,7 @@ def trust_member(node: str, ca: str, members: Collection[str]) -> None:
                 trusted.append(peer)
             else:
                 path.unlink()
-        write_atomically(TRUSTED, "".join(trusted))
+        write_atomically(TRUSTED, "".join(trusted), mode=0o644)
 
 
 def _is_outdated(identity: str, own: str, now: datetime) -> bool:

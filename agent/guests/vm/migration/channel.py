@@ -15,8 +15,14 @@ from agent.core.operation import Request
 from agent.core.ports import format_host
 from agent.core.progress import warn
 from agent.core.wait import Backoff, retry_with_backoff
-from agent.guests.vm.migration import certificates
-from agent.guests.vm.migration.target import TrustRequest, check_room, exchange_certificates
+from agent.guests.vm.migration import certificates, site_tls
+from agent.guests.vm.migration.target import (
+    TrustRequest,
+    check_room,
+    exchange_certificates,
+    read_site_certificates,
+    refuse_clear_text,
+)
 from agent.ha.plan import MIGRATION_URI
 from agent.ha.transfers.model import Route
 from agent.ha.transfers.query import find_route
@@ -68,14 +74,16 @@ def prepare_channel(node: str, *, tunnelled: bool, dry_run: bool = False) -> Cha
     route = find_route("migration", node)
     if tunnelled and not route.address:
         return Channel(route)
-    obstacle = _exchange_certificates(node, dry_run)
-    if not obstacle:
-        return Channel(route, uses_tls=True)
-    if tunnelled:
-        warn(f"the migration uses the first cluster link to stay encrypted, because {obstacle}")
+    # An attacker who blocks a port must not disable encryption, so a silent target is an error.
+    attempt = partial(_establish_trust, node, dry_run=dry_run)
+    try:
+        retry_with_backoff(attempt, ServiceUnreachable, lambda *_: None, SERVICE_RETRIES)
+    except SlipwayError as error:
+        if not tunnelled or error.code is not ErrorCode.CONFLICT:
+            raise
+        warn(f"using the first cluster link, because otherwise {error.message}")
         return Channel(replace(route, address=""))
-    warn(f"the migration to {node} is not encrypted, because {obstacle}")
-    return Channel(route)
+    return Channel(route, uses_tls=True)
 
 
 def acting_as_administrator() -> AbstractContextManager[None]:
@@ -94,18 +102,36 @@ def check_target_room(node: str) -> None:
             raise
 
 
-def _exchange_certificates(node: str, dry_run: bool) -> str:
-    """Make QEMU on both nodes trust each other, or return why that is impossible."""
-    own = local_node_name()
-    if certificates.has_site_certificates():
-        return f"{own} has its own TLS settings for QEMU"
-    request = TrustRequest(ca="" if dry_run else certificates.ensure_identity(own), dry_run=dry_run)
-    call = partial(router.call, exchange_certificates, request, node)
-    # An attacker who blocks a port must not disable encryption, so a silent target is an error.
+def check_encryption(node: str) -> None:
+    """Raise SlipwayError if a migration with local disks is known to be refused."""
+    try:
+        _establish_trust(node, dry_run=True)
+    except SlipwayError as error:
+        if error.code is ErrorCode.CONFLICT:
+            raise
+
+
+def _establish_trust(node: str, *, dry_run: bool) -> None:
+    """Make QEMU on both nodes trust each other. Raises SlipwayError or OSError."""
     with acting_as_administrator():
-        reply = retry_with_backoff(call, ServiceUnreachable, lambda *_: None, SERVICE_RETRIES)
+        if site_tls.has_site_settings():
+            _check_site_certificates(node)
+            return
+        ca = "" if dry_run else certificates.ensure_identity(local_node_name())
+        reply = router.call(exchange_certificates, TrustRequest(ca=ca, dry_run=dry_run), node)
     if not reply.encrypts:
-        return f"{node} has its own TLS settings for QEMU"
+        raise refuse_clear_text(f"{node} has its own TLS settings for QEMU")
     if not dry_run:
         certificates.trust_member(node, reply.ca, corosync_conf.list_node_names())
-    return ""
+
+
+def _check_site_certificates(node: str) -> None:
+    own = f"{local_node_name()} has its own TLS settings for QEMU"
+    try:
+        theirs = router.call(read_site_certificates, Request(), node)
+    except SlipwayError as error:
+        if error.code is ErrorCode.NOT_FOUND:
+            raise refuse_clear_text(f"{own}, and {node} has not been upgraded yet") from error
+        raise
+    if reason := site_tls.explain_distrust(site_tls.read_certificates(), theirs, node):
+        raise refuse_clear_text(f"{own}, and {reason}")

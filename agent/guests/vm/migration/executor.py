@@ -75,8 +75,7 @@ def _choose_channel(what: MigratingGuest, node: str, own: str, dry_run: bool) ->
         return Channel()
     if not what.runs:
         return Channel(find_route("migration", node) if what.uploads else Route())
-    copies = what.resource.local if what.resource else any(not x.shared for x in what.disks)
-    return prepare_channel(node, tunnelled=not copies, dry_run=dry_run)
+    return prepare_channel(node, tunnelled=not what.copies_disks, dry_run=dry_run)
 
 
 def _run_migration(move: MigrationPlan, what: MigratingGuest, node: str, route: Route) -> None:

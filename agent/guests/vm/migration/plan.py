@@ -82,6 +82,11 @@ class MigratingGuest:
     uuid: str = ""
     diverged: frozenset[str] = frozenset()
 
+    @property
+    def copies_disks(self) -> bool:
+        """Whether a live migration copies disks, which libvirt's tunnel cannot carry."""
+        return self.resource.local if self.resource else any(not x.shared for x in self.disks)
+
 
 @dataclass(frozen=True)
 class MigrationMembers:

@@ -16,7 +16,8 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import check_free_space
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Request, operation
-from agent.guests.vm.migration import certificates, uploads
+from agent.guests.vm.migration import certificates, site_tls, uploads
+from agent.guests.vm.migration.site_tls import SiteCertificates
 from agent.runtime.dispatch.ssh_sessions import PublicKey, SessionOffer
 from agent.storage.volumes.files import FileVolume
 from agent.storage.volumes.query import read_storages
@@ -29,7 +30,7 @@ class TrustRequest(ChangeRequest):
 
 
 class TrustReply(LenientModel):
-    """Whether this node can encrypt a migration, and the CA of its QEMU."""
+    """The CA of this node's QEMU. Only 0.4.0 replies that it cannot encrypt."""
 
     encrypts: bool
     ca: str = ""
@@ -78,12 +79,38 @@ def exchange_certificates(request: TrustRequest) -> TrustReply:
     source, cluster = current_caller().origin, corosync_conf.read_corosync_conf()
     if not source or cluster is None:
         raise SlipwayError("only another member can begin a migration", code=ErrorCode.FORBIDDEN)
-    encrypts = not certificates.has_site_certificates()
-    if request.dry_run or not encrypts:
-        return TrustReply(encrypts=encrypts)
+    _require_client_verification()
+    if site_tls.has_site_settings():
+        # After any reply without a CA, a source that runs 0.4.0 would migrate unencrypted.
+        raise refuse_clear_text(f"{local_node_name()} has its own TLS settings for QEMU")
+    if request.dry_run:
+        return TrustReply(encrypts=True)
     ca = certificates.ensure_identity(local_node_name())
     certificates.trust_member(source, request.ca, [node.name for node in cluster.nodes])
     return TrustReply(encrypts=True, ca=ca)
+
+
+@operation("migrate.certificates", role=Role.ADMINISTRATOR, changes=False)
+def read_site_certificates(_request: Request) -> SiteCertificates:
+    """Return the certificates that the site has given to this node's QEMU."""
+    _require_client_verification()
+    return site_tls.read_certificates()
+
+
+def _require_client_verification() -> None:
+    if not site_tls.verifies_clients():
+        raise refuse_clear_text(f"tls_x509_verify is 0 for QEMU on {local_node_name()}")
+
+
+def refuse_clear_text(reason: str) -> SlipwayError:
+    """Return the error for a migration that cannot use mutual TLS."""
+    return SlipwayError(
+        f"the migration cannot be encrypted and authenticated: {reason}",
+        hint="On both nodes, remove the site's TLS settings from /etc/libvirt/qemu.conf, "
+        "/etc/pki/qemu and /etc/pki/libvirt-migrate, and restart libvirtd; or give QEMU "
+        "certificates with the nodes' names from one CA. A stopped VM can always be migrated.",
+        code=ErrorCode.CONFLICT,
+    )
 
 
 @operation("migrate.upload", role=Role.ADMINISTRATOR, changes=True)

@@ -1,5 +1,6 @@
 """Each realistic definition goes through the planners that move a guest to another node."""
 
+from dataclasses import replace
 from types import SimpleNamespace
 from xml.etree.ElementTree import Element
 
@@ -91,6 +92,7 @@ def node(monkeypatch):
         (migration_query, "build_ha_status", lambda *_: (started,)),
         (migration_query, "run", lambda _argv: SimpleNamespace(stdout=here.snapshots)),
         (maintenance, "Cib", lambda: cib),
+        (maintenance, "check_encryption", lambda _node: None),
         (maintenance, "read_migration_members", lambda _own: CLUSTER),
         (maintenance, "survey_cluster", lambda: SimpleNamespace(layout=None)),
         (maintenance, "read_migration_target", lambda _node: TARGET),
@@ -141,6 +143,26 @@ def test_maintenance_promises_a_move_only_to_vms_without_ties(node, managed):
     for name, ties in TIES.items():
         assert (rows[name].fate == "cannot move") == bool(ties)
         assert all(tie in rows[name].why for tie in ties)
+
+
+@pytest.mark.parametrize("managed", [False, True])
+def test_a_drain_sends_no_local_disks_unencrypted(node, monkeypatch, managed):
+    def refuse(_node):
+        raise SlipwayError("the migration cannot be encrypted")
+
+    def replicated(*arguments, **options):
+        return replace(read_migrating_guest(*arguments, **options), keeps=MEMBERS)
+
+    name = "several-disks"
+    if managed:
+        node.managed = {f"vm-{name}": HaResource(name, None, "started", False, local=True)}
+        monkeypatch.setattr(maintenance, "read_migrating_guest", replicated)
+        monkeypatch.setattr(maintenance, "list_copy_needs", lambda _guest: [])
+    assert fates()[name].fate.startswith("moves")
+    monkeypatch.setattr(maintenance, "check_encryption", refuse)
+    assert fates()["windows11"].fate == "moves"
+    row = fates()[name]
+    assert row.fate == "cannot move" and "cannot be encrypted" in row.why
 
 
 def test_a_container_does_not_start_elsewhere_without_its_mount(node):

@@ -7,13 +7,14 @@ from pathlib import Path
 import pytest
 
 from agent.cluster.trust import authority
-from agent.core.caller import Role, current_caller
+from agent.core.caller import Role, acting_as, current_caller
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.wait import Backoff
-from agent.guests.vm.migration import certificates, channel
+from agent.guests.vm.migration import certificates, channel, site_tls, target
 from agent.guests.vm.migration.channel import Channel, adapt_options, prepare_channel
 from agent.guests.vm.migration.plan import compute_migration_timeout, plan_migration
+from agent.guests.vm.migration.site_tls import SiteCertificates
 from agent.guests.vm.migration.target import TrustReply, TrustRequest, exchange_certificates
 from agent.ha.transfers.model import Route
 from agent.runtime.dispatch.client import ServiceUnreachable
@@ -87,7 +88,7 @@ def test_an_old_certificate_is_renewed():
     certificates._create_identity("node1", datetime.now(UTC) - timedelta(days=700))
     before = certificates.IDENTITY.read_text()
     assert certificates.ensure_identity("node1") not in before
-    assert not certificates.has_site_certificates()
+    assert not site_tls.has_site_settings()
 
 
 @pytest.mark.usefixtures("node")
@@ -123,12 +124,13 @@ def test_a_silent_member_never_gets_clear_text(cluster):
     assert prepare_channel("node2", tunnelled=False).uses_tls and not warnings
 
 
-def test_a_target_with_its_own_tls_settings_gets_clear_text_or_the_tunnel(cluster):
+def test_a_target_with_its_own_tls_settings_gets_only_the_tunnel(cluster):
     replies, warnings = cluster
     replies += [TrustReply(encrypts=False)] * 2
-    assert prepare_channel("node2", tunnelled=False) == Channel(Route("192.0.2.2"))
-    assert "not encrypted" in warnings.pop()
+    with pytest.raises(SlipwayError, match="cannot be encrypted.*node2 has its own"):
+        prepare_channel("node2", tunnelled=False)
     assert prepare_channel("node2", tunnelled=True) == Channel()
+    assert "first cluster link" in warnings.pop()
 
 
 def test_a_dry_run_creates_no_key(cluster):
@@ -143,5 +145,41 @@ def test_a_dry_run_creates_no_key(cluster):
 def test_a_sites_own_certificates_are_left_alone(cluster, path):
     Path(path).parent.mkdir(parents=True, exist_ok=True)
     Path(path).write_text('migrate_tls_x509_cert_dir = "/srv/pki"\n')
-    assert not prepare_channel("node2", tunnelled=False).uses_tls
-    assert "node1 has its own TLS settings" in cluster[1][0] and not certificates.IDENTITY.exists()
+    cluster[0].append(SiteCertificates())
+    with pytest.raises(SlipwayError, match="node1 has its own TLS settings"):
+        prepare_channel("node2", tunnelled=False)
+    assert not certificates.IDENTITY.exists()
+
+
+def install_site_certificates(name, signer, trusted):
+    """Return what a migration's source learns about them."""
+    key, folder = authority.new_key(), site_tls.PREFERRED_FOLDER
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / "ca-cert.pem").write_text(authority.to_pem(trusted.certificate))
+    certificate = authority.to_pem(signer.sign(key.public_key(), name, (), datetime.now(UTC)))
+    for file in certificates.IDENTITY_LINKS:
+        (folder / file).write_text(certificate + authority.key_pem(key))
+    return target.read_site_certificates(None)
+
+
+def test_a_sites_own_certificates_are_used_if_both_nodes_accept_them(cluster):
+    site, other = (authority.CertificateAuthority.create(x, datetime.now(UTC)) for x in "ab")
+    cases = ("node2", site, site), ("node3", site, site), ("node2", other, site)
+    cases += (("node2", site, other),)
+    cluster[0].extend(install_site_certificates(*case) for case in cases)
+    assert "PRIVATE" not in install_site_certificates("node1", site, site).model_dump_json()
+    assert prepare_channel("node2", tunnelled=False).uses_tls
+    for role in ("server", "server", "client"):
+        with pytest.raises(SlipwayError, match=f"no {role} certificate"):
+            channel.check_encryption("node2")
+
+
+@pytest.mark.usefixtures("node")
+@pytest.mark.parametrize("line", ["default_tls_x509_verify = 0 # off", 'group = "kvm"'])
+def test_a_target_refuses_a_source_that_would_go_without_mutual_tls(monkeypatch, line):
+    monkeypatch.setattr(target.corosync_conf, "read_corosync_conf", object)
+    site_tls.QEMU_CONF.parent.mkdir(parents=True, exist_ok=True)
+    site_tls.QEMU_CONF.write_text(f"#migrate_tls_x509_verify = 1\n{line}\n")
+    with acting_as(replace(current_caller(), origin="node2")):
+        with pytest.raises(SlipwayError, match="cannot be encrypted"):
+            exchange_certificates(TrustRequest(dry_run=True))
