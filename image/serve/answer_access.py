@@ -6,9 +6,9 @@ import sqlite3
 from collections.abc import Mapping
 
 from agent.core.errors import SlipwayError
-from image.serve import answers, boot, machines, match, tokens
+from image.serve import answers, bmc_access, boot, machines, match, tokens
 from image.serve.answers import RenderedAnswer, Webhook
-from image.serve.facts import MachineFacts, list_installed_node_ids
+from image.serve.facts import MachineFacts, list_disk_identifiers, list_installed_node_ids
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
 from image.serve.tokens import Token
@@ -38,8 +38,8 @@ def serve_answer(
     """Return the answer for the installer that posted these facts with this token.
 
     It returns None if the disks hold a node whose erasure was not confirmed; the machine then boots
-    from disk. `hook` is the URL and certificate fingerprint for its reports. A machine may ask
-    again until its installation has started, because a response can get lost.
+    from disk. `hook` is the URL and certificate fingerprint for its reports. Only the
+    machine that got the answer gets it again, after a lost response or a loss of power.
 
     Raises InvalidTokenError, RequestDeniedError, ApprovalPendingError,
     AnswerRenderError, AmbiguousMatchError.
@@ -58,7 +58,9 @@ def serve_answer(
         machines.store_installer_host_report(db, machine, facts.identity)
     webhook = Webhook(hook[0], hook[1], tokens.issue_token(db, machine, "events"))
     rendered = answers.render_answer(db, loaded, matched, machine, facts, webhook, bmc)
-    _check_repetition(db, machine, rendered, client)
+    _check_repetition(db, machine, facts, rendered, client)
+    if rendered.answer.webhook and rendered.answer.webhook.bmc_url:
+        bmc_access.allow_fetching(db, machine, webhook.token)
     answers.record_served_answer(db, machine, matched, rendered, client)
     machines.record_refusal(db, machine, "")
     machines.apply_transition(db, machine, "answered", f"got its answer, at {client}")
@@ -97,12 +99,17 @@ def _require_numbers(machine: Machine, facts: MachineFacts) -> None:
 
 
 def _check_repetition(
-    db: sqlite3.Connection, machine: Machine, rendered: RenderedAnswer, client: str
+    db: sqlite3.Connection,
+    machine: Machine,
+    facts: MachineFacts,
+    rendered: RenderedAnswer,
+    client: str,
 ) -> None:
     """Record that an answer is repeated to another address.
 
-    Raises RequestDeniedError if only the address identifies the machine, and for every repetition
-    of an answer that has the private key of a cluster's CA.
+    Boot loaders send the MAC address, serial number and UUID in the clear, so those prove nothing.
+    Raises RequestDeniedError for a client with other disks, at another address if the disks have no
+    identifiers, and for every repetition of an answer that has the private key of a cluster's CA.
     """
     row = db.execute(
         "SELECT client FROM served WHERE machine = ? AND attempt = ? ORDER BY id DESC LIMIT 1",
@@ -114,9 +121,12 @@ def _check_repetition(
     hint = "If that is the same server, press Retry on the page and reboot it."
     if rendered.answer.cluster.authority:
         raise RequestDeniedError(f"{text}, but it holds the key of the cluster's CA", hint=hint)
+    disks = list_disk_identifiers(machines.read_installer_host_report(db, machine))
+    if disks != list_disk_identifiers(facts.identity):
+        raise RequestDeniedError(f"{text}, by a server with other disks", hint=hint)
     if row["client"] == client:
         return
-    if not (machine.serial or machine.uuid):
+    if not disks:
         raise RequestDeniedError(text, hint=hint)
     machines.add_event(db, machine, "news", text)
 

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
+from urllib.parse import urljoin
 
 from agent.core.errors import SlipwayError
 from agent.core.key_positions import KeyPath
@@ -65,7 +66,8 @@ def render_answer(
 ) -> RenderedAnswer:
     """Render the machine's answer file. Allocated numbers stay allocated. Raises AnswerRenderError.
 
-    `bmc` is the table with which the machine's cluster fences it.
+    `bmc` is the table with which the machine's cluster fences it. Only a node that cannot fetch it
+    after its join gets it here.
     """
     try:
         content = render_unvalidated_answer(db, loaded, matched, machine, facts)
@@ -79,13 +81,13 @@ def render_answer(
         content["global"] = content.get("global", {}) | {"reboot-on-error": True}
     elif machine.erase_pending:
         content |= {"wipe": "selected"}
-    content = _format_bmc_table(content, matched, bmc) | content
     if webhook:
         content["webhook"] = {
             "url": webhook.url,
             "token": webhook.token,
             "cert-fingerprint": webhook.fingerprint,
         }
+    content |= _offer_bmc(content, matched, bmc, webhook if facts.fetches_bmc else None)
     text = json.dumps(content, indent=2).encode()
     try:
         return validate_rendered_answer(text, f"answer of {machine.name}")
@@ -96,6 +98,19 @@ def render_answer(
         ) from None
     except SlipwayError as error:
         raise AnswerRenderError(error.message, where=error.where, hint=error.hint) from None
+
+
+def _offer_bmc(
+    content: Mapping[str, Any],
+    matched: MatchedSiteEntries,
+    bmc: Mapping[str, str] | None,
+    webhook: Webhook | None,
+) -> dict[str, Any]:
+    if "bmc" in content or not (bmc and matched.group and matched.group.cluster):
+        return {}
+    if webhook:
+        return {"webhook": content["webhook"] | {"bmc-url": urljoin(webhook.url, "bmc")}}
+    return {"bmc": {content["global"]["fqdn"].partition(".")[0]: bmc}}
 
 
 def validate_rendered_answer(text: bytes, name: str) -> RenderedAnswer:
@@ -138,14 +153,6 @@ def render_unvalidated_answer(
             # The kit decides, or the node that creates the cluster.
             content["cluster"].pop("ha", None)
     return content
-
-
-def _format_bmc_table(
-    content: Mapping[str, Any], matched: MatchedSiteEntries, bmc: Mapping[str, str] | None
-) -> dict[str, Any]:
-    if not (bmc and matched.group and matched.group.cluster):
-        return {}
-    return {"bmc": {content["global"]["fqdn"].partition(".")[0]: bmc}}
 
 
 def render_network_table(

@@ -11,6 +11,7 @@ from typing import Any
 
 from agent.core.errors import SlipwayError
 from agent.core.server_identity import clean_serial, clean_uuid
+from installer.answers.host_identity import FETCHES_BMC
 
 MAC = re.compile(r"[0-9a-f]{2}(:[0-9a-f]{2}){5}")
 # The Linux names of USB NICs. Many mainboards have one for their BMC, with a MAC address that all
@@ -51,6 +52,12 @@ class MachineFacts:
         return str(medium.get("release", "")) if isinstance(medium, dict) else ""
 
     @property
+    def fetches_bmc(self) -> bool:
+        """Whether its node can fetch its BMC after the join. Those of 0.4.0 cannot."""
+        features = (self.identity or {}).get("features")
+        return isinstance(features, list) and FETCHES_BMC in features
+
+    @property
     def nodes(self) -> dict[str, str]:
         """The IDs of the completely installed nodes on its disks, by disk name."""
         disks = _disks_with_nodes(self.identity)
@@ -64,11 +71,22 @@ def list_installed_node_ids(identity: Mapping[str, Any] | None) -> frozenset[str
     return frozenset(str(disk["node"]) for disk in _disks_with_nodes(identity))
 
 
+def list_disk_identifiers(identity: Mapping[str, Any] | None) -> frozenset[str]:
+    """Return the disks' serial numbers and WWNs, which only ever travel over HTTPS.
+
+    USB drives and virtual media come and go.
+    """
+    fixed = (disk for disk in _list_disks(identity) if disk.get("bus") != "usb")
+    return frozenset(str(disk[key]) for disk in fixed for key in ("serial", "wwn") if disk.get(key))
+
+
 def _disks_with_nodes(identity: Mapping[str, Any] | None) -> Iterator[Mapping[str, Any]]:
+    return (disk for disk in _list_disks(identity) if disk.get("node"))
+
+
+def _list_disks(identity: Mapping[str, Any] | None) -> list[Mapping[str, Any]]:
     disks = (identity or {}).get("disks")
-    for disk in disks if isinstance(disks, list) else ():
-        if isinstance(disk, dict) and disk.get("node"):
-            yield disk
+    return [disk for disk in disks if isinstance(disk, dict)] if isinstance(disks, list) else []
 
 
 def parse_boot_query(query: Mapping[str, str]) -> MachineFacts:

@@ -22,6 +22,7 @@ from image.serve import (
     address_probe,
     allocation,
     answer_access,
+    bmc_access,
     boot,
     facts,
     kits,
@@ -91,6 +92,7 @@ class MachineApi:
             Route("/boot/grub", self.grub),
             Route("/grub/grub.cfg", self.grub_first),
             Route("/answer", self.answer, methods=["POST"]),
+            Route("/bmc", self.bmc, methods=["POST"]),
             Route("/events", self.events, methods=["POST"]),
             Route("/logs", self.logs, methods=["POST"]),
         ]
@@ -174,6 +176,14 @@ class MachineApi:
             log.warning(
                 "%s is in use by another host; the machine gets another address", ", ".join(others)
             )
+
+    async def bmc(self, request: Request) -> Response:
+        """The BMC of a node that has joined its cluster."""
+        token, address = read_bearer_token(request), client_address(request)
+        known = await self._change(lambda db: bmc_access.admit_request(db, token, address))
+        if not (table := self._find_bmc(known)):
+            raise AnswerRenderError("the site file has no BMC that is known to fence this machine")
+        return JSONResponse(dict(table))
 
     async def events(self, request: Request) -> Response:
         """Receive the reports of an installer or an agent."""

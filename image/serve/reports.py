@@ -8,7 +8,7 @@ import time
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
-from image.serve import kits, machines, report_parser, states, tokens
+from image.serve import bmc_access, kits, machines, report_parser, states, tokens
 from image.serve.answer_access import RequestDeniedError
 from image.serve.documents import parse_json
 from image.serve.facts import list_installed_node_ids
@@ -67,6 +67,7 @@ def apply_reports(
             _apply(db, machine, item)
             if item.report == "ready":
                 kits.erase_node_cluster_secrets(db, machine, clusters)
+                bmc_access.forbid_fetching(db, machine)
         elif item.text:
             machines.add_event(db, machine, "late", f"of attempt {token.attempt}: {item.text}")
 

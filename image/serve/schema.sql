@@ -41,7 +41,9 @@ CREATE TABLE tokens (
     kind TEXT NOT NULL CHECK (kind IN ('answer', 'events')),
     made_at REAL NOT NULL,
     used_at REAL,
-    closed INTEGER NOT NULL DEFAULT 0
+    closed INTEGER NOT NULL DEFAULT 0,
+    -- The address that has fetched the machine's BMC with it. Empty: none yet. NULL: none may.
+    bmc_client TEXT
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX tokens_of_machine ON tokens (machine, attempt);
 

@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 
 from agent.core.errors import SlipwayError
 
-SCHEMA_VERSION = 4
+SCHEMA_VERSION = 5
 SCHEMA = Path(__file__).with_name("schema.sql")
 # The migration from each schema version to the next.
 MIGRATIONS = {
@@ -50,6 +50,7 @@ MIGRATIONS = {
     CREATE INDEX sizes_of_logs ON logs (id, bytes);
     """,
     3: SCHEMA.with_name("migration-4.sql").read_text(),
+    4: "ALTER TABLE tokens ADD COLUMN bmc_client TEXT;",
 }
 # Unauthenticated clients add to the state. Beyond this size it behaves as on a full disk.
 MAXIMUM_BYTES = 4 << 30

@@ -65,9 +65,16 @@ class Webhook(AnswerTable):
     token: Annotated[SecretStr, AfterValidator(_token)] | None = Field(
         None, description="Sent as `Authorization: Bearer TOKEN`; requires HTTPS"
     )
+    bmc_url: HttpUrl | None = Field(
+        None,
+        description="HTTPS URL from which the node fetches its BMC after its join, with this token "
+        "and fingerprint; the netboot server sets it",
+    )
 
     @model_validator(mode="after")
     def _check_token(self) -> Webhook:
         if self.token is not None and not self.url.startswith("https://"):
             raise conflict_error("a token needs a URL that starts with https://")
+        if self.bmc_url and not self.bmc_url.startswith("https://"):
+            raise conflict_error("bmc-url must start with https://")
         return self

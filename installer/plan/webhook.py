@@ -20,6 +20,7 @@ def serialize_webhook_settings(hook: Webhook | None) -> Mapping[str, SecretStr]:
         return {}
     token = hook.token.get_secret_value() if hook.token else ""
     target = {"url": hook.url, "fingerprint": hook.cert_fingerprint or "", "token": token}
+    target |= {"bmc_url": hook.bmc_url} if hook.bmc_url else {}
     return {SECRET_NAME: SecretStr(json.dumps(target))}
 
 

@@ -12,9 +12,17 @@ from dataclasses import dataclass
 import httpx
 import pytest
 
+from agent.bmc import section
+from agent.configuration import read_section
+from agent.core.errors import TransientError
 from agent.core.wait import wait_until
+from agent.lifecycle.first_boot.steps.bmc import BmcStep
+from agent.lifecycle.first_boot.webhook import WebhookTarget
 from image.serve.netboot_scripts import BLANK_MENU, BOOT_IMAGE
 from image.tryout.bmc import USERNAME
+from installer.answers.host_identity import FETCHES_BMC
+from installer.answers.load import load_answer
+from installer.plan.webhook import serialize_webhook_settings
 from tests.bmcs import PASSWORD, Recorded, redfish
 from tests.serve.process import (
     TOP,
@@ -27,7 +35,9 @@ from tests.serve.process import (
     stop,
     wait_until_it_answers,
 )
-from tests.serve.simulated import SimulatedMachine, mac_of, trusting
+from tests.serve.simulated import SimulatedMachine, identity, mac_of, trusting
+from tests.unit.agent.configuration.members import Members
+from tests.unit.image.serve.samples import CLUSTER
 
 SECONDS = 120
 INSTALL = (sys.executable, "-m", "image", "serve", "install")
@@ -176,6 +186,40 @@ def test_the_page_asks_before_it_cuts_the_power(rack, client):
         client.post("/power/off", data=form | {"sure": "yes"})
         wait_until(lambda: "Power on server1" in client.get("/power").text, SECONDS, "power-off")
         assert mock.events == ["off"] and "Qx7" not in page + server.log
+
+
+def test_a_node_fetches_its_bmc_unless_its_installer_is_old(rack, client, tmp_path, monkeypatch):
+    Members(tmp_path, monkeypatch).standalone.add("node1")
+    monkeypatch.setattr(section, "IN_USE", tmp_path / "in-use")
+    for number in (1, 2):
+        rack.add(number, boots=False)
+    rack.tables += f'{CLUSTER}approve = "on-sight"\n'
+
+    def install(number, **said):
+        machine = SimulatedMachine(number, server.http)
+        wait_until(lambda: f"Power on server{number}" in client.get("/power").text, SECONDS, "BMC")
+        machine.understand(client.get(machine.boot_url()).text)
+        headers = {"Authorization": machine.answer_request().headers["Authorization"]}
+        machine.take(reply := client.post("/answer", json=identity(number) | said, headers=headers))
+        return machine, reply.content
+
+    with serving(rack.folder, rack.format_site) as server:
+        client.base_url, client.follow_redirects = server.https, True
+        client.post("/login", data={"password": "let me in"})
+        machine, answer = install(1, features=[FETCHES_BMC])
+        assert PASSWORD.encode() not in answer and PASSWORD.encode() in install(2)[1]
+        shown = {"Authorization": f"Bearer {machine.parameters['slipway.events-token']}"}
+        assert client.post("/bmc", headers=shown).status_code == 401
+        hook = load_answer(answer, "answer", "json").answer.webhook
+        (stored,) = serialize_webhook_settings(hook).values()
+        step = BmcStep("node1", WebhookTarget.model_validate_json(stored.get_secret_value()))
+        assert step.observe() and step._fetch()
+        step.act()
+        assert read_section(section.SECTION)["node1"].password.get_secret_value() == PASSWORD
+        assert not step.observe()
+        client.send(machine.report({"stage": "ready"})).raise_for_status()
+        with pytest.raises(TransientError, match="401"):
+            step._fetch()
 
 
 def test_a_node_is_erased_only_after_a_question_that_counts_it(rack, client):

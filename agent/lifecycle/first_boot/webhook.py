@@ -31,6 +31,7 @@ class WebhookTarget(BaseModel):
     url: str
     fingerprint: str = ""
     token: SecretStr = SecretStr("")
+    bmc_url: str = ""
 
 
 @dataclass(frozen=True)
@@ -123,7 +124,7 @@ def open_webhook(
     path: Path = WEBHOOK, patience: WebhookTimeouts = WebhookTimeouts()
 ) -> Iterator[StatusWebhook | None]:
     """Open the node's webhook for one run of the agent. Yields None if none is configured."""
-    target = _load(path)
+    target = read_webhook_target(path)
     if target is None:
         yield None
         return
@@ -134,7 +135,8 @@ def open_webhook(
         hook.close()
 
 
-def _load(path: Path) -> WebhookTarget | None:
+def read_webhook_target(path: Path = WEBHOOK) -> WebhookTarget | None:
+    """Return the answer file's webhook, until the secrets have been deleted."""
     try:
         return WebhookTarget.model_validate_json(path.read_bytes())
     except FileNotFoundError:

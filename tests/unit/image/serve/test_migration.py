@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from image.serve import machines
+from image.serve import machines, store
 from image.serve.states import MachineStatus
 from tests.places import DATA
 from tests.unit.image.serve.server import Make, Server, read_schema
@@ -53,8 +53,11 @@ def stored(tmp_path: Path) -> dict[str, list[dict[str, object]]]:
         return read_tables(db)
 
 
-@pytest.fixture
-def server(stored: object, make: Make) -> Server:
+@pytest.fixture(params=[3, 4])
+def server(request, stored: object, make: Make, tmp_path: Path) -> Server:
+    if request.param == 4:
+        with closing(sqlite3.connect(tmp_path / "state.sqlite")) as db:
+            db.executescript(f"{store.MIGRATIONS[3]} PRAGMA user_version = 4;")
     return make()
 
 
@@ -69,6 +72,7 @@ def test_nothing_is_lost(stored, server: Server, tmp_path: Path) -> None:
     for old, new in zip(stored.pop("machines"), now.pop("machines"), strict=True):
         moved = {"state", "reason", "percent", "changed_at"} if old["id"] in SENT_BACK else set()
         assert all(new[name] == old[name] for name in old.keys() - moved - {"boot"})
+    assert {token.pop("bmc_client") for token in now["tokens"]} == {None}
     added = now["events"][len(stored["events"]) :]
     assert tuple(event["machine"] for event in added) == SENT_BACK
     assert now == stored | {"events": stored["events"] + added}

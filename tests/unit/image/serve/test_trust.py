@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import datetime
+from functools import partial
 
 import pytest
 
 from agent.cluster import kit
 from agent.cluster.trust.token import JoinToken, TokenRecord
-from image.serve import boot, machines, reports
+from image.serve import bmc_access, boot, machines, reports
 from image.serve.answer_access import RequestDeniedError
 from image.serve.answers import AnswerRenderError
 from image.serve.facts import MachineFacts, parse_boot_query
 from image.serve.report_parser import parse_report
+from image.serve.tokens import InvalidTokenError
 from tests.serve.simulated import identity, mac_of
 from tests.unit.image.serve.samples import CLUSTER
 
@@ -71,15 +73,32 @@ def test_the_ca_key_is_not_repeated(make, client):
     assert server.answer(1, server.boot(1), client=client)["cluster"]["authority"]
 
 
-def test_another_address_needs_numbers_and_is_recorded(make):
+def with_disks(*serials):
+    stick = {"name": "sdz", "bus": "usb", "serial": str(serials)}
+    return identity(1) | {"disks": [stick, *({"name": x, "serial": x} for x in serials)]}
+
+
+@pytest.mark.parametrize("reboots", [False, True])
+@pytest.mark.parametrize("client", ["192.0.2.9", ELSEWHERE])
+def test_only_the_server_with_the_same_disks_gets_an_answer_again(make, reboots, client):
     server = make()
-    server.install(1)
-    assert server.answer(1, server.boot(1), client=ELSEWHERE)
-    assert any(ELSEWHERE in text for text in history(server))
-    decision, said = server.boot(2, serial="", uuid=""), without(2, "serial", "uuid")
-    assert server.answer(2, decision, said=said) and server.answer(2, decision, said=said)
+    decision = server.boot(1)
+    assert server.answer(1, decision, said=with_disks("A", "B"))
+    decision = server.boot(1) if reboots else decision
+    for guess in ((), ("A",), ("A", "B", "C")):
+        with pytest.raises(RequestDeniedError, match="other disks"):
+            server.answer(1, decision, said=with_disks(*guess), client=client)
+    assert server.answer(1, decision, said=with_disks("B", "A"), client=client)
+    assert any(client in text for text in history(server))
+    server.press(server.machine(1), "retry")
+    assert server.answer(1, server.boot(1), said=with_disks("C"), client=client)
+
+
+def test_disks_without_identifiers_need_the_same_address(make):
+    server = make()
+    assert server.install(1) and server.install(1)
     with pytest.raises(RequestDeniedError, match=ELSEWHERE):
-        server.answer(2, decision, said=said, client=ELSEWHERE)
+        server.answer(1, server.boot(1), client=ELSEWHERE)
 
 
 @pytest.mark.parametrize("listed", [UUID, SWAPPED.upper()])
@@ -89,6 +108,18 @@ def test_both_byte_orders_are_one_uuid(make, listed):
     assert server.answer(1, first)
     again = server.boot(1, serial="", uuid=SWAPPED).machine
     assert (again.id, again.uuid, again.site_machine) == (first.machine.id, UUID, "a")
+
+
+def test_a_bmc_goes_to_one_address_with_the_newest_answer(make):
+    server = make()
+    old, new = (server.install(1)["webhook"]["token"] for _ in range(2))
+    machine = server.machine(1)
+    for token in (old, new):
+        server.do(partial(bmc_access.allow_fetching, machine=machine, bearer=token))
+    assert server.do(lambda db: bmc_access.admit_request(db, new, "192.0.2.9")).uuid == UUID
+    for token, client in ((old, "192.0.2.9"), (new, ELSEWHERE)):
+        with pytest.raises(InvalidTokenError):
+            server.do(partial(bmc_access.admit_request, bearer=token, client=client))
 
 
 def test_a_placeholder_uuid_is_none_in_both_byte_orders():
