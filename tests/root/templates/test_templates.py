@@ -245,6 +245,7 @@ UNREAD = {
     "initramfs/etc/udev/*": "links",
     "package/etc/systemd/journald.conf.d/*": "journald reads it when it takes over the log",
     "package/usr/share/lintian/*": "lintian reads it in another test",
+    "package/usr/share/polkit-1/*": "polkitd reads it in another test",
     "package/usr/share/slipway/cockpit/*": "Chromium shows them in tests/cluster/test_page.py",
     "live/etc/hostname": "one name",
     "live/etc/issue": "people read it",
