@@ -52,7 +52,7 @@ def _keep_own(found: Coverage, visible: Visibility) -> Coverage:
     return Coverage(optional=tuple(filter(visible.has_key, found.optional)))
 
 
-@operation("backup.coverage", role=Role.ANYONE, changes=False, scope=ListScope(_keep_own))
+@operation("backup.coverage", role=Role.VIEWER, changes=False, scope=ListScope(_keep_own))
 def read_coverage(_request: Request) -> Coverage:
     """Return this node's guests that need no backup, and the state of its saved settings."""
     jobs = list_own_jobs()

@@ -272,7 +272,7 @@ def _keep_status(found: status.BackupStatus, visible: Visibility) -> object:
     return status.BackupStatus(guests=tuple(own))
 
 
-@operation("backup.status", role=Role.ANYONE, changes=False, scope=ListScope(_keep_status))
+@operation("backup.status", role=Role.VIEWER, changes=False, scope=ListScope(_keep_status))
 def read_status(_request: Request) -> status.BackupStatus:
     """Return the backup status of each guest of this node."""
     return status.read_backup_status()

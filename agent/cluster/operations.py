@@ -37,6 +37,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import report_output
 from agent.core.request_fields import Option
+from agent.core.scope import Scope
 from agent.node import config
 from agent.node.systemd import Systemd
 
@@ -143,7 +144,7 @@ def remove_qdevice(_request: Request) -> None:
     qdevice.remove_device(local_node_name())
 
 
-@operation("cluster.address.show", role=Role.ANYONE, changes=False)
+@operation("cluster.address.show", role=Role.VIEWER, changes=False, scope=Scope())
 def read_address(_request: Request) -> VirtualIpStatus:
     """Return the virtual IP address and the node that has it."""
     virtual_ip = floating_ip.read_virtual_ip()

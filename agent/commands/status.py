@@ -7,6 +7,7 @@ import argparse
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
+from agent.core.errors import SlipwayError
 from agent.core.operation import Request
 from agent.core.wait import poll_until
 from agent.lifecycle.first_boot import status
@@ -45,11 +46,19 @@ def show_status(options: argparse.Namespace) -> int:
     current = wait_until_ready(options.wait)
     print(current.model_dump_json(indent=2) if options.json else format_status(current), flush=True)
     if current.ready and not options.json:
-        # Imported late, so that programs that poll with --json do not pay for it.
-        from agent.commands import problems
-
-        print(problems.format_problems(problems.read_cluster_problems()))
+        _show_problems()
     return READY if current.ready else NOT_READY
+
+
+def _show_problems() -> None:
+    """Readiness needs neither a role nor the node's service, so their absence is no failure."""
+    # Imported late, so that programs that poll with --json do not pay for it.
+    from agent.commands import problems
+
+    try:
+        print(problems.format_problems(problems.read_cluster_problems()))
+    except SlipwayError as error:
+        print(f"the cluster's problems are not shown: {error}")
 
 
 def wait_until_ready(seconds: float) -> status.AgentStatus:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 
+from agent.commands.calls import call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -44,7 +45,7 @@ def run_monitoring(_options: argparse.Namespace) -> int:
     monitor_forever()
 
 
-def show_health(_options: argparse.Namespace) -> int:
+def show_health(options: argparse.Namespace) -> int:
     """Print the latest health check results. Raises SlipwayError if they are outdated."""
-    print(read_health(Request()).model_dump_json())
+    print(call_operation(options, read_health, Request()).model_dump_json())
     return 0

@@ -113,13 +113,13 @@ def _locate(request: StartRequest | ActivityQuery) -> str:
     return power.choose_power_node(request.name, request.kind)
 
 
-@operation("guest.list", role=Role.ANYONE, changes=False, scope=ListScope(keep_guests))
+@operation("guest.list", role=Role.VIEWER, changes=False, scope=ListScope(keep_guests))
 def list_local_guests(_request: Request) -> GuestList:
     """List this node's guests with their state."""
     return GuestList(guests=query.list_guests())
 
 
-@operation("guest.list-cluster", role=Role.ANYONE, changes=False, scope=ListScope(keep_guests))
+@operation("guest.list-cluster", role=Role.VIEWER, changes=False, scope=ListScope(keep_guests))
 def list_cluster_guests(_request: Request) -> GuestOwnerList:
     """List the guests of all members with their owners."""
     return GuestOwnerList(guests=query.list_guest_owners())

@@ -77,7 +77,7 @@ class SetGroupRequest(GroupRequest):
     restricted: bool = False
 
 
-@operation("ha.list", role=Role.ANYONE, changes=False, scope=ListScope(keep_guests))
+@operation("ha.list", role=Role.VIEWER, changes=False, scope=ListScope(keep_guests))
 def list_ha(_request: Request) -> HaOverview:
     """Return the HA-managed guests and the HA groups."""
     return query.read_ha_overview(local_node_name())

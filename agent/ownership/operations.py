@@ -9,7 +9,7 @@ from agent.ownership import query
 from agent.ownership.keys import make_guest_key
 
 
-@operation("guest.list-keys", role=Role.ANYONE, changes=False)
+@operation("guest.list-keys", role=Role.VIEWER, changes=False)
 def list_local_keys(_request: Request) -> tuple[str, ...]:
     """List the keys of the guests that are defined here, or are being created here."""
     vms = (make_guest_key("vm", x.stem) for x in query.LIBVIRT_DEFINITIONS_DIR.glob("*.xml"))

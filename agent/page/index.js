@@ -5,14 +5,14 @@
 import { overview } from "./core/cluster.js";
 import { h, patch } from "./core/dom.js";
 import { time } from "./core/format.js";
-import { queryRights, rights } from "./core/rights.js";
+import { hasRole, queryRights, rights } from "./core/rights.js";
 import { clickWanted, currentLocation, href } from "./core/router.js";
 import { findRoute } from "./core/routes.js";
 import { drawWith, pause, redraw, subscribe } from "./core/store.js";
 import { followTheme } from "./core/theme.js";
 import { closeSidebar, openSearch, searchDialog, sidebar } from "./frame/sidebar.js";
 import { taskBar } from "./frame/task-bar.js";
-import { emptyState, failure, link, loaded, spinner } from "./widgets/basic.js";
+import { emptyState, failure, header, link, loaded, quiet, spinner } from "./widgets/basic.js";
 import { closeForms, drawDialog } from "./widgets/form.js";
 import { toasts } from "./widgets/toasts.js";
 
@@ -35,7 +35,13 @@ function loadView(directory) {
     });
 }
 
+function isRefused() {
+    return Boolean(queryRights().value) && !hasRole();
+}
+
 function drawView(route, { path, options }) {
+    if (isRefused())
+        return [header({ title: "You have no role" }), quiet(`An administrator can grant ${rights().user} a role under Cluster, Users and roles.`)];
     const module = route && loadView(route.directory);
     if (queryRights().loading)
         return spinner();
@@ -52,7 +58,7 @@ function drawView(route, { path, options }) {
 function draw() {
     const location = currentLocation();
     const route = findRoute(location.path);
-    const error = overview().error ?? queryRights().error;
+    const error = isRefused() ? queryRights().error : overview().error ?? queryRights().error;
     patch(page, h("div", { id: page.id, class: page.className, "data-role": rights().role ?? "none" },
                   error && h("div", { id: "error", role: "status" }, failure(error)),
                   h("div", { id: `view-${route?.directory}`, class: "slipway-stack" }, drawView(route, location))));

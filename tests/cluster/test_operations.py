@@ -97,7 +97,9 @@ def test_a_role_applies_to_the_guests_of_other_nodes(members):
     assert "mail" in running(first)
     event = read_json(first, "events", "--here")[-1]
     assert event["who"] == "operator1" and "from node2" in event["what"]
-    assert "mail" in slipway(second, "guest list --node node1", user="anyone").stdout
+    assert "mail" in slipway(second, "guest list --node node1", user="viewer").stdout
+    refused = slipway(second, "guest list --node node1", user="anyone", check=False)
+    assert not refused.stdout and "You have no role" in refused.stderr, refused
 
 
 def test_guest_and_container_commands(members):

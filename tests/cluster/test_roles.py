@@ -54,12 +54,13 @@ def test_who_may_do_what(node: Node) -> None:
         assert [line for line in OTHERS if allowed(node, account, line)] == []
 
 
-def test_libvirt_lets_them_look_and_no_more(node: Node) -> None:
+def test_libvirt_lets_them_neither_look_nor_act(node: Node) -> None:
     """Who manages libvirt can read every file of the node as a disk."""
     for account in GROUPS:
         virsh = ["runuser", "-u", account, "--", "virsh", "--connect", "qemu:///system"]
         done = node.run([*virsh, "start", "web"], check=False)
         assert done.status != 0
+        assert node.run([*virsh, "--readonly", "dumpxml", "web"], check=False).status != 0
     assert "shut off" in node.run(["virsh", "domstate", "web"]).stdout
 
 
@@ -104,7 +105,6 @@ def test_an_operator_starts_and_stops(node: Node) -> None:
 @pytest.mark.parametrize(
     ("account", "administer", "role"),
     [
-        ("visitor", False, "none"),
         ("viewer", False, "viewer"),
         ("runner", False, "operator"),
         ("chief", False, "administrator"),
@@ -130,4 +130,13 @@ def test_the_page_offers_what_the_role_permits(
             page.shows("vm-web", "stopped")
             assert "shut off" in node.run(["virsh", "domstate", "web"]).stdout
         page.screenshot(f"role-{account}-{role}")
+        assert page.complaints() == []
+
+
+def test_the_page_shows_nothing_without_a_role(lab: Laboratory, node: Node) -> None:
+    with cable(lab.switch), browsing(node.addresses[0], TOP / "out/cluster-page") as page:
+        page.sign_in("visitor", administer=False)
+        page.shows("page", "You have no role")
+        assert not page.has("vm-web") and not page.has("error")
+        page.screenshot("role-visitor-none")
         assert page.complaints() == []

@@ -95,7 +95,7 @@ def _is_locked(path: Path) -> bool:
     return False
 
 
-@operation("guest.numbers.here", role=Role.ANYONE, changes=False)
+@operation("guest.numbers.here", role=Role.VIEWER, changes=False)
 def describe_local_numbers(_request: Request) -> NodeNumbers:
     """Report this node's guests, their former numbers, and the numbers that it holds."""
     return read_node_numbers()

@@ -66,7 +66,7 @@ class TemplateRequest(Request):
     name: str
 
 
-@operation("template.list", role=Role.ANYONE, changes=False)
+@operation("template.list", role=Role.VIEWER, changes=False, scope=SHARED)
 def list_templates(_request: Request) -> TemplateList:
     """List this node's templates."""
     return TemplateList(

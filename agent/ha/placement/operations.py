@@ -154,7 +154,7 @@ def _commit(edit: Callable[[dict[str, Rule]], object], request: RuleRequest, ver
 
 @operation(
     "ha.placement",
-    role=Role.ANYONE,
+    role=Role.VIEWER,
     changes=False,
     scope=ListScope(lambda _status, _visible: PlacementStatus()),
 )

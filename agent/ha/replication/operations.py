@@ -53,7 +53,7 @@ def _keep_replicas(found: ReplicationStatus, visible: Visibility) -> object:
     )
 
 
-@operation("replicate.list", role=Role.ANYONE, changes=False, scope=ListScope(_keep_replicas))
+@operation("replicate.list", role=Role.VIEWER, changes=False, scope=ListScope(_keep_replicas))
 def list_replicas(_request: Request) -> ReplicationStatus:
     """Return the status of every replica in the cluster."""
     return jobs.read_replication_status()

@@ -91,7 +91,7 @@ def _keep_rows(found: DrainPlan, visible: Visibility) -> object:
     return found.model_copy(update={"rows": rows})
 
 
-@operation("maintenance.status", role=Role.ANYONE, changes=False, scope=ListScope(_keep_moved))
+@operation("maintenance.status", role=Role.VIEWER, changes=False, scope=ListScope(_keep_moved))
 def read_maintenance_status(_request: Request) -> MaintenanceStatus:
     """Return the nodes in maintenance, and the guests that will return to them."""
     corosync_conf.require_corosync_conf()
@@ -108,7 +108,7 @@ def read_maintenance_status(_request: Request) -> MaintenanceStatus:
 
 @operation(
     "maintenance.table",
-    role=Role.ANYONE,
+    role=Role.VIEWER,
     changes=False,
     locate=lambda request: request.node and _check_member(request.node),
     scope=ListScope(_keep_rows),

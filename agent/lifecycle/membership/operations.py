@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pydantic import IPvAnyAddress
 
+from agent.access.scopes import ListScope, Visibility
 from agent.cluster import leave, local_daemons, readdress, remove_node, status
 from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.kit_state import is_forming
@@ -85,7 +86,11 @@ class JoinClusterRequest(Request):
     links: tuple[str, ...] = ()
 
 
-@operation("cluster.status", role=Role.ANYONE, changes=False)
+def _drop_guests(state: ClusterStatus, _visible: Visibility) -> ClusterStatus:
+    return state.model_copy(update={"guests": report.DefinitionsReport()})
+
+
+@operation("cluster.status", role=Role.VIEWER, changes=False, scope=ListScope(_drop_guests))
 def read_cluster_status(_request: Request) -> ClusterStatus:
     """Return the state of the cluster as this node sees it."""
     own = local_node_name()

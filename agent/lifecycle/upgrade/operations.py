@@ -10,6 +10,7 @@ from typing import Annotated
 
 from pydantic import field_validator
 
+from agent.access.scopes import SHARED
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
@@ -133,7 +134,7 @@ def begin_upgrade(request: StartRequest) -> tuple[str, ...]:
     return nodes
 
 
-@operation("upgrade.status", role=Role.ANYONE, changes=False)
+@operation("upgrade.status", role=Role.VIEWER, changes=False, scope=SHARED)
 def read_upgrade_status(_request: Request) -> UpgradeStatus:
     """Read the progress of each node."""
     texts = steps.open_upgrade_store().texts()
@@ -176,7 +177,7 @@ def check_local_node(_request: Request) -> list[FailedCheck]:
     return list(query.run_node_checks(local_node_name()))
 
 
-@operation("upgrade.installed", role=Role.ANYONE, changes=False)
+@operation("upgrade.installed", role=Role.VIEWER, changes=False, scope=SHARED)
 def read_installation(_request: Request) -> NodeVersionAndKey:
     """Read this node's package version and the digest of its site key."""
     return releases.read_node_version_and_key()

@@ -9,6 +9,7 @@ from typing import Any, Self
 
 from pydantic import Field, model_validator
 
+from agent.access.scopes import ListScope, Visibility
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.names import local_node_name
 from agent.configuration import store
@@ -63,7 +64,12 @@ class SilenceRequest(Request):
     seconds: float = Field(default=0, ge=0, allow_inf_nan=False)
 
 
-@operation("alerts.show", role=Role.ANYONE, changes=False)
+def _drop_alerts(status: AlertsStatus, _visible: Visibility) -> AlertsStatus:
+    """Alerts and silences name guests. `problems` lists those of a limited caller's guests."""
+    return status.model_copy(update={"known": {}, "silences": {}})
+
+
+@operation("alerts.show", role=Role.VIEWER, changes=False, scope=ListScope(_drop_alerts))
 def read_alerts(_request: Request) -> AlertsStatus:
     """Read the settings, the alerts that were sent, and the active silences."""
     shown, stored = settings.load().shown(), state.parse_alert_state(state.select_store().texts())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 
+from agent.access.scopes import ListScope, Visibility
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request, operation
@@ -14,7 +15,12 @@ from agent.monitoring.health.model import HealthReport
 STALE_AFTER_SECONDS = 600.0
 
 
-@operation("watch.show", role=Role.ANYONE, changes=False)
+def _keep_own_restarts(health: HealthReport, visible: Visibility) -> HealthReport:
+    restarts = {key: count for key, count in health.restarts.items() if visible.has_key(key)}
+    return health.model_copy(update={"restarts": restarts})
+
+
+@operation("watch.show", role=Role.VIEWER, changes=False, scope=ListScope(_keep_own_restarts))
 def read_health(_request: Request) -> HealthReport:
     """Read the latest health check results. Raises SlipwayError if they are outdated."""
     results = collector.load()

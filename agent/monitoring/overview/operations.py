@@ -1,7 +1,7 @@
 """The operations that show the whole cluster: its nodes, its problems and its events.
 
-They only poll the nodes' reports or read public files, so they also work without the node's
-service. The router limits them for a caller who has roles only on pools or guests.
+They poll the nodes' reports, which only root may request. The router limits them for a caller who
+has roles only on pools or guests.
 """
 
 from __future__ import annotations
@@ -11,7 +11,6 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from agent.access.operations import RightsRequest, read_effective_rights
 from agent.access.rights import read_rights
 from agent.access.scopes import ListScope, Visibility
 from agent.cluster.names import local_node_name
@@ -38,7 +37,7 @@ class EventsRequest(Request):
     last: Open[int] = 0
 
 
-@operation("overview", role=Role.ANYONE, changes=False, scope=ListScope(keep_own_guests))
+@operation("overview", role=Role.VIEWER, changes=False, scope=ListScope(keep_own_guests))
 def read_overview(_request: Request) -> Overview:
     """Poll every node once."""
     return OverviewPoller(local_node_name()).once()
@@ -47,16 +46,16 @@ def read_overview(_request: Request) -> Overview:
 def follow_overview(seconds: float) -> Iterator[Overview]:
     """Poll every node at this interval, and yield the overview whenever a report arrives.
 
-    Only the node's service can tell which guests are those of a limited user.
+    Other users than root get it from the node's service.
     """
-    if not router.call(read_effective_rights, RightsRequest()).is_limited:
+    if current_caller().role is Role.ROOT:
         yield from OverviewPoller(local_node_name()).follow(seconds)
     while True:
         yield router.call(read_overview, Request())
         time.sleep(seconds)
 
 
-@operation("overview.follow", role=Role.ANYONE, changes=False, scope=Scope())
+@operation("overview.follow", role=Role.VIEWER, changes=False, scope=Scope())
 def report_overview_changes(_request: Request) -> None:
     """Report each change of the overview as a line of JSON, until the client disconnects."""
     caller, shown = current_caller(), None
@@ -69,20 +68,20 @@ def report_overview_changes(_request: Request) -> None:
         shown = current
 
 
-@operation("problems", role=Role.ANYONE, changes=False, scope=Scope())
+@operation("problems", role=Role.VIEWER, changes=False, scope=Scope())
 def list_problems(request: Request) -> tuple[Problem, ...]:
     """List the cluster's problems, the most severe first."""
     is_limited = current_caller().is_limited
     return (router.call(read_overview, request) if is_limited else read_overview(request)).problems
 
 
-@operation("events", role=Role.ANYONE, changes=False, scope=Scope())
+@operation("events", role=Role.VIEWER, changes=False, scope=Scope())
 def list_events(request: EventsRequest) -> list[dict[str, Any]]:
     """List the events of all nodes, oldest first, each with its node's name."""
     return _select_newest(merge_events(fetch_events()), request.last)
 
 
-@operation("events.here", role=Role.ANYONE, changes=False, scope=Scope())
+@operation("events.here", role=Role.VIEWER, changes=False, scope=Scope())
 def list_local_events(request: EventsRequest) -> list[dict[str, Any]]:
     """List this node's events, oldest first."""
     rows = [event.model_dump() for event in event_log.read_events(time.time())]

@@ -1,7 +1,7 @@
 """This node's reports, which the node's service offers to the dashboard and other members.
 
-Reports contain no secrets, so every local account may request them. They are cached briefly, so
-that many open dashboards cost no more than one.
+Reports are not filtered, so usr/lib/slipway/guard-consoles opens their port only to root and the
+tunnel. They are cached briefly, so that many open dashboards cost no more than one.
 """
 
 from __future__ import annotations

@@ -18,7 +18,10 @@ def keep_own_guests(overview: Overview, visible: Visibility) -> Overview:
     nodes = {name: _filter_report(x, of_nodes, visible) for name, x in overview.nodes.items()}
     cluster = _filter_report(overview.cluster, {**SECTIONS["cluster"], **SECTIONS["ceph"]}, visible)
     kept = overview.model_copy(update={"nodes": nodes, "cluster": cluster})
-    return kept.model_copy(update={"problems": find_problems(kept)})
+    # The filtered reports lack the sent alerts, which date the problems.
+    since = {each.name: each.since for each in overview.problems}
+    problems = (x.model_copy(update={"since": since.get(x.name)}) for x in find_problems(kept))
+    return kept.model_copy(update={"problems": tuple(problems)})
 
 
 def _filter_report(

@@ -8,6 +8,7 @@ from typing import Annotated, Any
 
 from pydantic import TypeAdapter, ValidationError
 
+from agent.access.scopes import SHARED
 from agent.cluster.names import local_node_name
 from agent.configuration import change_section, read_local_section, read_section
 from agent.core.caller import Role
@@ -100,7 +101,7 @@ def list_networks(_request: Request) -> NetworkList:
     return NetworkList(networks=dict(sorted(read_section(SECTION).items())))
 
 
-@operation("network.available", role=Role.ANYONE, changes=False)
+@operation("network.available", role=Role.VIEWER, changes=False, scope=SHARED)
 def read_node_networks(_request: Request) -> NodeNetworks:
     """Return the bridges and libvirt networks to which guests can connect on this node."""
     bridges = list_bridges()

@@ -2,7 +2,6 @@
 
 import { h } from "../core/dom.js";
 import { bytes } from "../core/format.js";
-import { hasRole } from "../core/rights.js";
 import { currentLocation, setOptions } from "../core/router.js";
 import { query } from "../core/store.js";
 import { alert, button, card, loaded, quiet } from "../widgets/basic.js";
@@ -35,10 +34,8 @@ function drawCharts(history) {
     ].map(options => chart(history, options)));
 }
 
-/* guest: an entry of `guests()`; or node: a name. An account without a role gets nothing. */
+/* guest: an entry of `guests()`; or node: a name. */
 export function usageCharts({ guest, node }) {
-    if (!hasRole())
-        return null;
     const asked = currentLocation().options.period;
     const period = Object.hasOwn(PERIODS, asked) ? asked : "hour";
     const state = guest

@@ -1,4 +1,4 @@
-/* The cluster's nodes and guests, for all views. Every account may read them. */
+/* The cluster's nodes and guests, for all views. */
 
 import { compareText } from "./format.js";
 import { mergeGuests } from "./guest-list.js";

@@ -4,7 +4,7 @@
 const RANK = { claim: 1, stoppedCopy: 2, stopped: 3, reportedActive: 4, ha: 5, active: 6 };
 
 /* overview: the result of `overview`, or undefined. readings: the state of each node's query of `inventory.guests`.
- * A reading is newer than the overview, which is the only source for accounts without a role. */
+ * A reading is newer than the overview. */
 export function mergeGuests(overview, readings) {
     const found = new Map();
     const ranks = new Map();

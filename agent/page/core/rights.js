@@ -36,7 +36,7 @@ export function mayOnAnyPool(role) {
     return may(role) || Object.values(rights().pools).some(held => includes(held, role));
 }
 
-/* Whether the user has any role. Other accounts can call only the operations that are open to anyone. */
+/* Whether the user has any role. The node's service shows nothing to other accounts. */
 export function hasRole() {
     return may("viewer") || rights().is_limited;
 }

@@ -1,6 +1,6 @@
 /* The views, each of which is a directory whose index.js exports view(path, options). */
 
-import { hasRole, may, rights } from "./rights.js";
+import { may, rights } from "./rights.js";
 
 /* The entries of the main navigation. `name` is the first segment of the URL. */
 export const SECTIONS = [
@@ -22,7 +22,7 @@ export const NODE_PAGES = [
 /* Returns { section, directory } for a URL's path, or undefined if the user has no such view. */
 export function findRoute([name = "", ...rest]) {
     if (name === "create")
-        return hasRole() ? { section: "guests", directory: "create" } : undefined;
+        return { section: "guests", directory: "create" };
     if (name === "guests" && rest.length)
         return { section: name, directory: "guest" };
     const found = SECTIONS.find(section => section.name === name && (section.isOffered?.() ?? true));

@@ -5,7 +5,7 @@ import { adminButton } from "../cluster/controls.js";
 import { areGuestsLoading, guests, nodes, overview } from "../core/cluster.js";
 import { h } from "../core/dom.js";
 import { bytes, compareText, count, duration, percent } from "../core/format.js";
-import { hasRole, mayOnAnyPool, mayOnGuest } from "../core/rights.js";
+import { mayOnAnyPool, mayOnGuest } from "../core/rights.js";
 import { href, setOptions } from "../core/router.js";
 import { redraw } from "../core/store.js";
 import { listPools } from "../frame/tree.js";
@@ -78,7 +78,7 @@ function selectionColumn(selectable) {
 
 function nameCell(guest) {
     const tag = name => h("a", { class: "slipway-tag", href: href(["guests"], { tag: name }) }, label("purple", name));
-    return buttons(hasRole() ? link(guest.name, ["guests", guest.kind, guest.name]) : guest.name, guest.tags.map(tag));
+    return buttons(link(guest.name, ["guests", guest.kind, guest.name]), guest.tags.map(tag));
 }
 
 function consoleLink(guest) {
@@ -148,7 +148,7 @@ function grantButton(pool) {
 
 export function view(_path, options) {
     const all = guests();
-    pools = new Map((hasRole() ? listPools() : []).flatMap(pool => pool.guests.map(word => [word, pool.name])));
+    pools = new Map(listPools().flatMap(pool => pool.guests.map(word => [word, pool.name])));
     const create = id => mayOnAnyPool("administrator") && link("Create guest", ["create"], { kind: "primary", id });
     const silent = nodes().filter(node => node.report.error).map(node => node.name);
     const { value } = overview();

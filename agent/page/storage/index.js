@@ -1,7 +1,7 @@
 /* The Storage view: #/storage/TAB, and #/storage/contents/NODE/NAME. */
 
 import { overview } from "../core/cluster.js";
-import { hasRole, may } from "../core/rights.js";
+import { may } from "../core/rights.js";
 import { header, loaded, tabs } from "../widgets/basic.js";
 import { cephTab } from "./ceph.js";
 import { contentsView } from "./contents.js";
@@ -19,7 +19,7 @@ const TABS = [
 
 export function view([tab, ...rest], options) {
     return loaded({ ...overview(), error: null }, () => {
-        if (tab === "contents" && rest.length === 2 && hasRole())
+        if (tab === "contents" && rest.length === 2)
             return contentsView(...rest, options);
         const offered = TABS.filter(one => one.isOffered?.() ?? true);
         return [header({ title: "Storage" }), tabs(["storage"], tab, offered.map(one => ({ ...one, render: () => one.render(rest) })))];

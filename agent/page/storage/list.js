@@ -3,7 +3,7 @@
 import { actionColumn, adminButton, formItem, nodeNames } from "../cluster/controls.js";
 import { nodes } from "../core/cluster.js";
 import { bytes, compareText } from "../core/format.js";
-import { hasRole, may } from "../core/rights.js";
+import { may } from "../core/rights.js";
 import { query } from "../core/store.js";
 import { bar, card, failure, label, link } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
@@ -65,7 +65,7 @@ export function storagesTab() {
     return card({ title: "Storages", actions }, errors.map(([name, error]) => error ? failure(`On ${name}: ${error}`, "warning") : null), table({
         id: "storages", label: "Storages", rows, key, empty: "No node has reported a storage yet.",
         columns: [
-            { title: "Name", cell: row => hasRole() ? link(row.name, ["storage", "contents", row.node, row.name]) : row.name, sort: row => row.name },
+            { title: "Name", cell: row => link(row.name, ["storage", "contents", row.node, row.name]), sort: row => row.name },
             { title: "Nodes", cell: describeNodes, sort: row => row.node },
             { title: "Type", cell: row => [kindTitle(row.kind), KINDS[row.kind]?.shared && [" ", label("blue", "shared")]] },
             { title: "Location", cell: row => row.where },

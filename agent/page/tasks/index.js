@@ -3,7 +3,6 @@
 import { nodes, overview } from "../core/cluster.js";
 import { h } from "../core/dom.js";
 import { time } from "../core/format.js";
-import { hasRole } from "../core/rights.js";
 import { setOptions } from "../core/router.js";
 import { query } from "../core/store.js";
 import { card, failure, header, label, levelName, quiet, spinner, tabs } from "../widgets/basic.js";
@@ -71,7 +70,7 @@ export function view([name], options) {
     return [
         header({ title: "Tasks and audit log" }),
         tabs(["tasks"], name, [
-            hasRole() && { id: "list", title: "Tasks", render: () => tasksTab(options) },
+            { id: "list", title: "Tasks", render: () => tasksTab(options) },
             { id: "audit", title: "Audit log", render: () => auditTab(options) },
         ]),
     ];

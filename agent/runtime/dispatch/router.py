@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import socket
 from collections.abc import Collection
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -93,8 +94,7 @@ def submit(
 ) -> ResultT | StartedTask:
     """Like `call`, but return as soon as a task has started. `waiting`: the caller will wait."""
     if os.geteuid() != 0:
-        outcome = _submit_unprivileged(operation, request, node)
-        return outcome
+        return _send(client.connect_locally(), operation, request, node, None)
     caller = current_caller()
     if caller.highest_role is Role.ANYONE:
         # This refusal is not audited, because any account could fill the disk with it.
@@ -211,9 +211,13 @@ def authorize(operation: Operation[Any, Any], caller: Caller) -> None:
     needed = "root" if operation.role is Role.ROOT else f"the role {operation.role.name.lower()}"
     if caller.scoped_role >= operation.role:
         needed += " on the whole cluster"
+    hint = "Ask an administrator to run it, or to give you the role; see docs/access.md."
+    if caller.highest_role is Role.ANYONE and operation.role is not Role.ROOT:
+        grant = f"{operation.role.name.lower()} --user {shlex.quote(caller.name)} --cluster"
+        hint = f"You have no role. An administrator can give you one: slipway acl grant {grant}"
     raise SlipwayError(
         f"{caller.name} may not run `{operation.name.replace('.', ' ')}`, which needs {needed}",
-        hint="Ask an administrator to run it, or to give you the role; see docs/access.md.",
+        hint=hint,
         code=ErrorCode.FORBIDDEN,
     )
 
@@ -229,23 +233,6 @@ def connect_to_node(node: str) -> socket.socket:
         hint="See: slipway cluster status",
         code=ErrorCode.NOT_FOUND,
     )
-
-
-def _submit_unprivileged(
-    operation: Operation[RequestT, ResultT], request: RequestT, node: str
-) -> ResultT | StartedTask:
-    try:
-        outcome = _send(client.connect_locally(), operation, request, node, None)
-    except client.ServiceUnreachable as unreachable:
-        if operation.role > Role.ANYONE or node:
-            raise
-        # The user's own privileges may be enough to read public state.
-        try:
-            return operation(request)
-        except (SlipwayError, OSError):
-            report_note(f"slipway: {unreachable}")
-            raise
-    return outcome
 
 
 def _send(

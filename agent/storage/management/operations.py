@@ -26,6 +26,7 @@ from agent.core.node_entries import remove_nodes, select_by_name, select_for_nod
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.core.progress import report_note, warn
 from agent.core.request_fields import Option
+from agent.core.scope import Scope
 from agent.core.sizes import format_bytes
 from agent.node.storage import MOUNTS, Zfs
 from agent.node.systemd import Systemd
@@ -119,13 +120,13 @@ class StorageState:
     where: str
 
 
-@operation("storage.list", role=Role.ANYONE, changes=False)
+@operation("storage.list", role=Role.VIEWER, changes=False, scope=Scope())
 def list_storages(_request: Request) -> StorageList:
     """Return libvirt's pools and the registered storages, with their sizes."""
     return StorageList(usage.storage_usage())
 
 
-@operation("storage.states", role=Role.ANYONE, changes=False)
+@operation("storage.states", role=Role.VIEWER, changes=False, scope=Scope())
 def list_storage_states(_request: Request) -> tuple[StorageState, ...]:
     """Return the storages without their sizes, which a dead server would make us wait for."""
     registered, pools = registry.load(), read_storage_states()

@@ -4,6 +4,8 @@ import pytest
 
 from agent.core import event_log
 from agent.core.caller import acting_as
+from agent.core.errors import SlipwayError
+from agent.monitoring.health.model import DailyCounter, HealthReport
 from agent.monitoring.overview import operations
 from agent.monitoring.overview.client import OverviewPoller
 from agent.monitoring.overview.model import NodeReport, Overview, Problem, ReportSection
@@ -45,14 +47,29 @@ def test_the_dashboard_has_only_the_users_guests_and_their_problems(accounts, ov
     assert problems == followed.problems and any("web" in each.what for each in problems)
 
 
-def test_an_account_without_grants_sees_everything_as_before(accounts, overview):
-    with acting_as(accounts("guest")):
+def test_a_viewer_sees_everything_and_an_account_without_a_role_nothing(accounts, overview):
+    with acting_as(accounts("watcher")):
         assert next(operations.follow_overview(5)) == overview
-    assert call(accounts("guest"), "problems") == overview.problems
+    assert call(accounts("watcher"), "problems") == overview.problems
+    with acting_as(accounts("guest")), pytest.raises(SlipwayError, match="You have no role"):
+        next(operations.follow_overview(5))
+
+
+def test_alerts_and_restarts_do_not_name_the_guests_of_others(accounts, overview):
+    sent = {"restarts/vm-payroll": {"level": "warning", "what": "payroll", "since": 1}}
+    alerts = {"settings": {}, "known": sent, "silences": {"backup/payroll": 2}}
+    restarts = {key: DailyCounter(total=9) for key in ("vm-web", "vm-payroll")}
+    overview.cluster.parts["alerts"] = ReportSection(value=alerts)
+    health = HealthReport(restarts=restarts).model_dump(mode="json")
+    overview.nodes["node1"].parts["health"] = ReportSection(value=health)
+    seen = call(accounts("olga"), "overview")
+    assert "payroll" not in seen.model_dump_json()
+    assert seen.cluster.parts["alerts"].value["known"] == {}
+    assert list(seen.nodes["node1"].parts["health"].value["restarts"]) == ["vm-web"]
 
 
 def test_a_limited_user_sees_only_own_events(accounts, monkeypatch):
     events = [event_log.Event(time=1, kind="done", what="x", who=x) for x in ("olga", "ann", "")]
     monkeypatch.setattr(event_log, "read_events", lambda now: events)
     assert [x["who"] for x in call(accounts("olga"), "events.here", last=1)] == ["olga"]
-    assert len(call(accounts("guest"), "events.here")) == 3
+    assert len(call(accounts("watcher"), "events.here")) == 3

@@ -81,6 +81,23 @@ def test_an_operation_without_a_scope_needs_the_role_on_the_cluster(accounts):
                 router.admit(operation, Request(), ann)
 
 
+def test_an_account_without_a_role_learns_only_about_itself_and_the_software(accounts):
+    permitted = set()
+    for name, operation in OPERATIONS.items():
+        try:
+            router.authorize(operation, accounts("guest"))
+            permitted.add(name)
+        except SlipwayError as error:
+            assert operation.role is Role.ROOT or "slipway acl grant" in error.hint
+    # A task's steps are authorized one by one.
+    assert permitted == {"acl.show", "api.task.start", "api.version", "command.syntax", "status"}
+
+
+def test_members_do_not_list_their_guests_for_a_limited_user(accounts):
+    assert refusal(accounts("ann"), "guest.list-keys")
+    assert refusal(accounts("ann"), "guest.numbers.here")
+
+
 def test_only_operations_on_guests_and_own_tasks_let_a_limited_user_change_something():
     # These check the owner of the task or the backup themselves.
     checking = ("task.cancel", "backup.delete", "backup.set")
@@ -192,7 +209,7 @@ def test_lists_have_only_a_limited_users_guests(accounts, monkeypatch):
     monkeypatch.setattr(query, "list_guests", lambda: guests)
     assert call(accounts("olga"), "guest.list").guests == guests[::2]
     assert call(accounts("vic"), "guest.list").guests == guests[:1]
-    assert call(accounts("guest"), "guest.list").guests == guests
+    assert call(accounts("watcher"), "guest.list").guests == guests
     assert [x.name for x in call(accounts("olga"), "pool.list")] == ["shop"]
     assert call(accounts("vic"), "pool.list") == ()
     assert [x.group for x in call(accounts("ann"), "acl.list")] == ["shop"]
