@@ -38,6 +38,7 @@ from agent.ownership import unfinished
 from agent.service.reconcile.guests import reconcile_guests
 from agent.service.reconcile.mirrors import reconcile_mirrors
 from agent.service.reconcile.model import Reconciler, Repair
+from agent.service.reconcile.private_files import SUBGID, reconcile_private_files
 from agent.service.reconcile.records import reconcile_records
 from agent.service.reconcile.storages import reconcile_discard, reconcile_guest_devices
 from agent.service.reconcile.unfinished import reconcile_unfinished
@@ -193,6 +194,7 @@ RECONCILERS = (
         retry=balancing.PERIOD,
     ),
     Reconciler("usb", usb.reconcile_usb, inputs=(RUNNING_VMS,), needs=(usb.IN_USE,), timeout=300),
+    Reconciler("private-files", reconcile_private_files, (SUBGID,), (config.PATH,), period=60),
     Reconciler("consoles", _guard_consoles, needs=(config.PATH,), period=60, timeout=60),
     Reconciler("ports", reconcile_ports, needs=(config.PATH,), period=60, timeout=300),
     Reconciler("thin-pools", grow_with_pools, needs=(config.PATH,), period=60),
