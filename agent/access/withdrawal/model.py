@@ -54,4 +54,5 @@ def find_record(user: str) -> Record[Withdrawal]:
 
 def select_latest(*found: Withdrawal | None) -> Withdrawal | None:
     """Return the latest of the withdrawals that exist."""
-    return max(filter(None, found), key=lambda each: each.time, default=None)
+    existing = [each for each in found if each]
+    return max(existing, key=lambda each: each.time) if existing else None

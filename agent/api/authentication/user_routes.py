@@ -13,7 +13,7 @@ from pydantic import Field
 
 from agent.access.identity import identify_account, list_groups_with_roles
 from agent.api.authentication import accounts, operations
-from agent.api.authentication.model import Token
+from agent.api.authentication.model import ListedToken
 from agent.api.authentication.token_routes import UserParameters, describe_token
 from agent.api.authentication.user_ids import REALM, format_user_id
 from agent.api.errors import ApiError
@@ -96,7 +96,7 @@ def _require_cluster_role() -> None:
         raise ApiError(403, "Permission check failed: this needs a role on the whole cluster")
 
 
-def _list_visible_tokens() -> tuple[Token, ...]:
+def _list_visible_tokens() -> tuple[ListedToken, ...]:
     if current_caller().role < operations.list_api_tokens.role:
         return ()
     return router.call(operations.list_api_tokens, Request())
