@@ -133,6 +133,8 @@ GUEST_HANDLERS = (
 GUEST_DRIVERS = {"vm": "agent.guests.vm.driver", "container": "agent.guests.container.driver"}
 # It has USERS: agent.storage.users.StorageUsers.
 STORAGE_USERS = "agent.ownership.disk_dependencies"
+# It has record_known_secrets; see agent.cluster.remove_node.
+KNOWN_SECRETS = "agent.lifecycle.membership.known_secrets"
 # It has start_containers_on_storage; see agent.storage.users.
 LATE_STORAGES = "agent.guests.late_storages"
 # It has read_recent_usage; see agent.guests.placement.load.

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from importlib import import_module
+
+from agent import features
 from agent.cluster import removal_cleanup
 from agent.cluster.kit_closing import close_kit
 from agent.cluster.kit_state import list_absent_nodes
@@ -69,6 +72,8 @@ def remove_member(node: str, state: ClusterState, *, off: bool = False) -> None:
         absent = close_kit(shared, pcsd)
         try:
             if node in {member.name for member in state.members}.difference(absent):
+                known = import_module(features.KNOWN_SECRETS)
+                known.record_known_secrets(node, shared, state.quorum.server)
                 pcsd.remove_node(node)
             removal_cleanup.rotate_shared_keys(shared)
             pcsd.forget_host(node)

@@ -132,6 +132,22 @@ def _add_membership(actions: Subcommands) -> None:
 
     parser = add_command(
         actions,
+        "forget",
+        "confirm that a removed node was erased",
+        "Resolve the alert about the secrets that a removed node knows. Run this after you have "
+        "erased its system disk, or have rotated everything that the alert lists.",
+        "slipway cluster forget node3",
+    )
+    parser.add_argument("node", metavar="NODE", help="name of the removed node")
+    set_handler(
+        parser,
+        forget_removed_node,
+        question="Has {node} been erased, or have its secrets been rotated?",
+        report="The secrets of {node} are no longer reported.",
+    )
+
+    parser = add_command(
+        actions,
         "leave",
         "leave the cluster and become a standalone node",
         "Remove this node from its cluster. It keeps its guests, and they keep running; "
@@ -369,6 +385,13 @@ def remove_member(options: argparse.Namespace) -> int:
     return _print(options)
 
 
+def forget_removed_node(options: argparse.Namespace) -> int:
+    """Confirm that a removed node was erased."""
+    request = membership.ForgetRequest(node=options.node)
+    call_operation(options, membership.forget_removed_node, request)
+    return 0
+
+
 def _print(options: argparse.Namespace) -> int:
     """Print the cluster's status after a change."""
     print(_format_status(call_operation(options, membership.read_cluster_status, Request())))
@@ -376,7 +399,8 @@ def _print(options: argparse.Namespace) -> int:
 
 
 def _format_status(state: membership.ClusterStatus) -> str:
-    return format_cluster_state(state, format_definitions_report(state.guests))
+    known = (f"the removed node {x.node} still has {x.what}: {x.todo}" for x in state.known_secrets)
+    return "\n".join((format_cluster_state(state, format_definitions_report(state.guests)), *known))
 
 
 def serve_ntp_to_members(_options: argparse.Namespace) -> int:

@@ -10,8 +10,9 @@ from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.kit_state import is_forming
 from agent.cluster.membership_lock import retry_while_locked
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker import corosync_conf, pcs
+from agent.cluster.pacemaker import cib, corosync_conf, pcs
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.store.registry import REMOVED_NODES
 from agent.cluster.trust.records import TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.configuration import read_section
@@ -24,6 +25,7 @@ from agent.core.progress import report_output
 from agent.guests.vm.migration import cpu_model
 from agent.lifecycle.membership import joining
 from agent.lifecycle.membership import leaving as guests
+from agent.lifecycle.membership.known_secrets import KnownSecret, list_known_secrets
 from agent.lifecycle.membership.link_address import plan_link_move
 from agent.node.ceph import STORAGE
 from agent.node.config import FORMING_KIT
@@ -41,9 +43,10 @@ from agent.storage.model import SharedGroup
 
 
 class ClusterStatus(status.ClusterState):
-    """The cluster's state with the report on its guests."""
+    """The cluster's state with the report on its guests, and what removed nodes know."""
 
     guests: report.DefinitionsReport
+    known_secrets: tuple[KnownSecret, ...] = ()
 
 
 class CommonCpu(LenientModel):
@@ -62,6 +65,12 @@ class RemoveMemberRequest(Request):
     node: str
     off: bool = False
     accept_data_loss: bool = False
+
+
+class ForgetRequest(Request):
+    """A removed node."""
+
+    node: str
 
 
 class LinkMoveRequest(ChangeRequest):
@@ -95,7 +104,10 @@ def read_cluster_status(_request: Request) -> ClusterStatus:
     """Return the state of the cluster as this node sees it."""
     own = local_node_name()
     state = status.read_cluster(own)[0]
-    return ClusterStatus(**dict(state, guests=report.read_definitions_report(own)))
+    known = list_known_secrets(cib.read_saved_records(), state.quorum.server)
+    return ClusterStatus(
+        **dict(state, guests=report.read_definitions_report(own)), known_secrets=known
+    )
 
 
 @operation("cluster.processor", role=Role.VIEWER, changes=False)
@@ -126,6 +138,21 @@ def _check_and_remove(request: RemoveMemberRequest) -> None:
         hint = f"Start {request.node}. If it is lost for good, add --accept-data-loss."
         raise SlipwayError(reason, hint=hint, code=ErrorCode.CONFLICT)
     remove_node.remove_member(request.node, state, off=request.off)
+
+
+@operation("cluster.forget", role=Role.ADMINISTRATOR, changes=True)
+def forget_removed_node(request: ForgetRequest) -> None:
+    """Confirm that a removed node was erased, which resolves the alert about its secrets."""
+    corosync_conf.require_corosync_conf()
+    shared, record = Cib(), REMOVED_NODES[request.node]
+    if not record.exists(shared.texts()):
+        raise SlipwayError(
+            f"the cluster lists no secrets of a removed node {request.node}",
+            hint="See: slipway cluster status",
+            code=ErrorCode.NOT_FOUND,
+            field="node",
+        )
+    record.delete(shared)
 
 
 @operation("cluster.links.set", role=Role.ROOT, changes=True)

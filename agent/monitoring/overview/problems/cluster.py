@@ -43,6 +43,7 @@ def evaluate_cluster(found: Overview) -> Iterator[Problem]:
         yield from (link for member in state["members"] for link in _evaluate_links(member))
         yield from map(_evaluate_fenced, state.get("fenced", ()))
         yield from _evaluate_notes(found.node, state)
+        yield from _evaluate_removed(state.get("known_secrets", ()))
     for guest in (get_section_value(found.cluster, "ha") or {}).get("guests", ()):
         yield from _evaluate_guest(guest)
     for job in (get_section_value(found.cluster, "replicas") or {}).get("jobs", ()):
@@ -102,6 +103,18 @@ def _evaluate_notes(own: str, state: dict[str, Any]) -> Iterator[Problem]:
             "cannot start on another node",
             todo="slipway cluster status",
             node=own,
+        )
+
+
+def _evaluate_removed(known: Collection[dict[str, str]]) -> Iterator[Problem]:
+    for node in sorted({each["node"] for each in known}):
+        own = [each for each in known if each["node"] == node]
+        steps = "; ".join(f"{each['what']}: {each['todo']}" for each in own)
+        yield Problem(
+            name=f"cluster/removed/{node}",
+            level="warning",
+            what=f"the removed node {node} still has {', '.join(each['what'] for each in own)}",
+            todo=f"erase it, and run: slipway cluster forget {node}. Otherwise replace {steps}",
         )
 
 
