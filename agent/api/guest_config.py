@@ -25,6 +25,7 @@ from agent.api.parameters import Flag, Parameters, list_numbered_keys, parse_fla
 from agent.api.properties import OptionTexts, format_properties, parse_properties
 from agent.core.errors import SlipwayError
 from agent.guest_model.metadata import GuestMetadata
+from agent.guest_model.port_policy import ANY, normalize_trunks
 from agent.guests.metadata import MetadataRequest
 
 Config = dict[str, str | int | float]
@@ -209,3 +210,15 @@ def list_pending(current: Config, later: Config) -> list[dict[str, object]]:
         elif current.get(key) != later[key]:
             rows[-1]["pending"] = later[key]
     return rows
+
+
+def parse_trunks(text: str) -> str:
+    """Return the VLANs in a NIC's property `trunks`. Raises ValueError."""
+    if text == ANY:
+        raise ValueError("trunks is a list of VLAN IDs and ranges, such as 10;20-29")
+    return normalize_trunks(text.replace(";", ","))
+
+
+def format_trunks(trunks: str) -> str:
+    """The protocol has no word for an older NIC's trunk, which a client therefore never changes."""
+    return "" if trunks == ANY else trunks.replace(",", ";")

@@ -230,7 +230,9 @@ def restore_config(text: str, name: str, record: ContainerMetadata) -> tuple[str
     restored = nics.parse_nics(config)
     for index, nic in nics.parse_nics(saved).items():
         if index in restored:
-            config = nics.with_nic(config, replace(restored[index], rate=nic.rate))
+            kept = replace(restored[index], rate=nic.rate, policy=nic.policy.for_restore())
+            config = nics.with_nic(config, kept)
+            left += (f"guard off of net{index}",) if nic.policy.guard == "off" else ()
     config = ContainerConfig(with_disks(config.text, name, record))
     known = {
         *map(str, config.lines),

@@ -10,6 +10,7 @@ from agent.core.errors import SlipwayError
 from agent.guest_model import firmware, restore
 from agent.guest_model.cloud_init import as_new_instance
 from agent.guest_model.excluded_disks import DISK_KINDS, list_excluded_disks
+from agent.guest_model.nics import list_nics, with_nic_policies
 from agent.guest_model.parts import DeviceKind, DeviceOrSetting
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guest_model.vm import DRIVES, Vm
@@ -94,6 +95,10 @@ def make_restored_definition(
     )
     # A backup has neither snapshots nor detached disks.
     new = without_volume_record(restore.restrict_host_access(new)).with_new_generation_id()
+    nics = list_nics(new)
+    new = with_nic_policies(new, {nic.mac: nic.policy.for_restore() for nic in nics})
+    unguarded = (f"guard off of {nic.name}" for nic in nics if nic.guard == "off")
+    omitted += [DeviceOrSetting(DeviceKind.SECURITY_OVERRIDE, each) for each in unguarded]
     if vm.name != name if is_copy is None else is_copy:
         new = as_new_instance(new.as_clone(name, uuid))
     # Another VM may have, or may get, the file that is named after the saved VM.

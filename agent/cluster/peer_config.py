@@ -104,9 +104,14 @@ def read_transfer_addresses(members: Collection[str]) -> list[str]:
     return _read_published(TRANSFER_ADDRESSES, members) or []
 
 
+def read_known_addresses() -> list[str]:
+    """Return the members' addresses outside the cluster's links, as they were last published."""
+    return KNOWN_ADDRESSES.read_text().split() if KNOWN_ADDRESSES.exists() else []
+
+
 def _read_further_addresses(members: Collection[str]) -> list[str]:
     """Until Pacemaker runs, guests behind NAT stay blocked at the addresses that were known."""
-    known = KNOWN_ADDRESSES.read_text().split() if KNOWN_ADDRESSES.exists() else []
+    known = read_known_addresses()
     found = _read_published(FURTHER_ADDRESSES, members)
     if found is None or found == known:
         return known

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 import secrets
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from itertools import count
 from typing import Annotated, ClassVar, Literal
@@ -24,6 +24,15 @@ from agent.guest_model.document import (
     get_attribute,
     remove_children,
     serialize,
+)
+from agent.guest_model.port_policy import (
+    Guard,
+    GuardChange,
+    NicTags,
+    PortPolicy,
+    TrunksChange,
+    read_policies,
+    with_policies,
 )
 from agent.guest_model.vlan_tags import split_tag
 from agent.guest_model.vm import Vm
@@ -61,6 +70,13 @@ class Nic(LenientModel):
     mtu: int
     connected: bool
     queues: int = 0
+    trunks: str = ""
+    guard: Guard = "on"
+
+    @property
+    def policy(self) -> PortPolicy:
+        """Its exceptions from the baseline."""
+        return PortPolicy(trunks=self.trunks, guard=self.guard)
 
 
 class NicChange(Model):
@@ -89,6 +105,8 @@ class NicChange(Model):
         OPEN,
         Option("queues of a virtio NIC; 0 for one", "NUMBER"),
     ] = None
+    trunks: TrunksChange = None
+    guard: GuardChange = None
 
 
 def list_interfaces(root: Element) -> dict[str, Element]:
@@ -102,7 +120,24 @@ def list_interfaces(root: Element) -> dict[str, Element]:
 
 def list_nics(vm: Vm) -> tuple[Nic, ...]:
     """Return the VM's NICs."""
-    return tuple(_describe(*each) for each in list_interfaces(vm.root).items())
+    policies = read_policies(vm, _list_tags(vm))
+    nics = (_describe(*each) for each in list_interfaces(vm.root).items())
+    return tuple(nic.model_copy(update=dict(policies[nic.mac])) for nic in nics)
+
+
+def with_nic_policies(vm: Vm, policies: Mapping[str, PortPolicy]) -> Vm:
+    """Give the NICs these policies, by MAC address."""
+    return with_policies(vm, _list_tags(vm), policies)
+
+
+def _list_tags(vm: Vm) -> list[NicTags]:
+    found = ((_describe(*each), each[1]) for each in list_interfaces(vm.root).items())
+    return [NicTags(nic.mac, bool(nic.vlan), _is_trunk(element)) for nic, element in found]
+
+
+def _is_trunk(interface: Element) -> bool:
+    """A running VM has the VLANs of a libvirt network in a further element."""
+    return any(x.get("trunk") == "yes" or len(x) > 1 for x in interface.iter("vlan"))
 
 
 def list_host_interfaces(running: Vm) -> dict[str, str]:
@@ -127,8 +162,7 @@ def list_bridge_ports(running: Vm) -> list[BridgePort]:
     ports = []
     for nic in list_interfaces(running.root).values():
         bridge, tags = get_attribute(nic, "source", "bridge"), nic.findall("vlan/tag")
-        is_trunk = len(tags) > 1 or get_attribute(nic, "vlan", "trunk") == "yes"
-        native = [x for x in tags if not is_trunk or x.get("nativeMode") == "untagged"]
+        native = [x for x in tags if not _is_trunk(nic) or x.get("nativeMode") == "untagged"]
         if bridge and nic.find("virtualport") is None:
             ports.append(
                 BridgePort(
@@ -174,7 +208,15 @@ def with_nic(vm: Vm, name: str, change: NicChange | None) -> Vm:
     for each, interface in interfaces.items():
         if interface.find("alias") is None:
             SubElement(interface, "alias", name=f"ua-{each}")
-    return Vm(serialize(root))
+    policies = {nic.name: nic.policy for nic in list_nics(vm)}
+    changed = Vm(serialize(root))
+    if change is not None:
+        _, vlan = split_tag(change.bridge or "", change.vlan or 0)
+        before = policies.get(name, PortPolicy())
+        policies[name] = before.with_change(change.trunks, change.guard, vlan)
+    return with_nic_policies(
+        changed, {x.mac: policies[x.name] for x in list_nics(changed) if x.name in policies}
+    )
 
 
 def with_ovs_ports(vm: Vm, ovs_bridges: Collection[str]) -> Vm:

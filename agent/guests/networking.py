@@ -16,6 +16,7 @@ from agent.guest_model.container import ContainerConfig
 from agent.guest_model.lxc import query
 from agent.guest_model.lxc.nics import parse_nics
 from agent.guest_model.nics import list_nics
+from agent.guest_model.port_policy import list_vlan_ranges
 from agent.guest_model.vlan_tags import split_tag
 from agent.guest_model.vm import Vm
 from agent.network.guest_networks.needs import list_network_needs
@@ -68,6 +69,18 @@ def check_bridge(bridge: str, vlan: int = 0) -> None:
             hint="See 'VLANs on a bridge' in docs/network.md.",
             code=ErrorCode.INVALID,
             field="vlan",
+        )
+
+
+def check_trunks(bridge: str, trunks: str) -> None:
+    """Raise SlipwayError if a NIC on the bridge in its definition cannot use these VLANs."""
+    parent, vlan = split_tag(bridge, 0)
+    if vlan and list_vlan_ranges(trunks):
+        raise SlipwayError(
+            f"the bridge {parent} is not VLAN-aware, so a NIC cannot have both a VLAN and trunks",
+            hint=f"Use --vlan 0, and add {vlan} to --trunks.",
+            code=ErrorCode.INVALID,
+            field="trunks",
         )
 
 

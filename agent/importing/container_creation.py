@@ -11,6 +11,7 @@ from agent.guest_model.lxc.model import (
     ContainerNetwork,
     ContainerSpec,
 )
+from agent.guest_model.port_policy import PortPolicy
 from agent.guests.container import plan, rootfs
 from agent.guests.container.creation import recheck_name
 from agent.guests.images.compression import find_decompressor
@@ -75,7 +76,13 @@ def _configure(text: ContainerConfig, foreign: ForeignContainer) -> ContainerCon
     for index, nic in enumerate(foreign.nics):
         name, mac = nic.interface or f"eth{index}", nic.mac or query.generate_mac()
         network = ContainerNetwork(
-            nic.network, mac, index=index, name=name, vlan=nic.vlan, rate=nic.rate_mbit
+            nic.network,
+            mac,
+            index=index,
+            name=name,
+            vlan=nic.vlan,
+            rate=nic.rate_mbit,
+            policy=PortPolicy(trunks=nic.trunks),
         )
         text = nics.with_nic(text, network)
         if nic.mtu:

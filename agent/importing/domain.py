@@ -16,6 +16,7 @@ from agent.guest_model.cloud_init import with_cloud_init
 from agent.guest_model.document import serialize
 from agent.guest_model.new_vm import add_root_ports
 from agent.guest_model.nics import NicChange, with_nic
+from agent.guest_model.port_policy import without_exceptions
 from agent.guest_model.vm import Vm, get_seed_path
 from agent.guests.metadata import MetadataRequest
 from agent.importing.model import Drive, ForeignVm, Nic, PciSlot
@@ -70,13 +71,18 @@ def render_definition(vm: ForeignVm, sources: Sequence[DeviceSource], *, has_kvm
     devices.add_others()
     if vm.chipset == "q35":
         add_root_ports(element)
-    definition = Vm(serialize(root))
+    definition = without_exceptions(Vm(serialize(root)))
     for (target, _), source in zip(name_targets(vm), sources):
         definition = definition.with_source(target, source)
     for nic in vm.nics:
         link = None if nic.is_connected else False
         change = NicChange(
-            mac=nic.mac or None, vlan=nic.vlan, rate=nic.rate_mbit, mtu=nic.mtu, connected=link
+            mac=nic.mac or None,
+            vlan=nic.vlan,
+            rate=nic.rate_mbit,
+            mtu=nic.mtu,
+            connected=link,
+            trunks=nic.trunks,
         )
         definition = with_nic(definition, nic.name, change)
     definition = MetadataRequest(**vm.metadata).apply_metadata(definition)

@@ -84,6 +84,7 @@ class Nic:
     model: str = "virtio"
     mac: str = ""
     vlan: int = 0
+    trunks: str = ""
     mtu: int = 0
     queues: int = 0
     rate_mbit: int = 0

@@ -7,6 +7,7 @@ import re
 from urllib.parse import unquote
 
 from agent.core.sizes import DECIMAL, parse_proxmox_size
+from agent.guest_model.port_policy import normalize_trunks
 from agent.guests.metadata import MAX_DESCRIPTION_CHARACTERS, MAX_TAGS, TAG
 from agent.importing.model import ForeignGuest, Nic, SourceError, parse_mac
 from agent.importing.settings import (
@@ -76,8 +77,13 @@ def read_nic(name: str, options: Settings, mac: str) -> Nic:
     """Read the options that the NICs of both kinds of guest have. Raises SourceError."""
     mtu = options.take_number("mtu", 0, 1, 65520)
     megabytes = float(options.take_match("rate", DECIMAL) or 0)
+    try:
+        trunks = normalize_trunks(options.take("trunks").replace(";", ","))
+    except ValueError as error:
+        raise SourceError(str(error), where=f"{name} trunks") from None
     return Nic(
         name=name,
+        trunks=trunks,
         network=options.take("bridge"),
         mac=parse_mac(mac, name),
         vlan=options.take_number("tag", 0, 1, 4094),

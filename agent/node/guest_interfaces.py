@@ -8,6 +8,8 @@ from agent.core.process import run
 
 # The interfaces of guest networks are created in this device group, and no others are changed.
 GROUP = 21324
+# libvirt and LXC give these names to the node's ends of guests' NICs.
+PORT_PREFIXES = ("vnet", "veth")
 NAT_PREFIXES = ("lxcbr", "virbr")
 # The bridges behind the node's NAT, as nftables matches them after "iif" or "oif".
 NAT_INTERFACES = ('name "lxcbr0"', 'name "virbr*"', f"group {GROUP}")

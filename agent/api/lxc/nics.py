@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import Any
 
 from agent.api.errors import ApiError, invalid
-from agent.api.guest_config import blaming, parse_integer
+from agent.api.guest_config import blaming, format_trunks, parse_integer, parse_trunks
 from agent.api.properties import format_properties, parse_flag_property, parse_properties
 from agent.guest_model.lxc.model import parse_addresses, parse_gateways
 from agent.guests.container.model import NicDetails, NicSettings
@@ -16,7 +16,7 @@ from agent.guests.networking import DEFAULT_BRIDGE
 ADDRESS_KEYS = ("ip", "gw", "ip6", "gw6")
 # The keys that each have a field of NicSettings.
 FIELDS = {"name": "interface", "hwaddr": "mac", "tag": "vlan"} | {
-    key: key for key in ("bridge", "rate", "mtu")
+    key: key for key in ("bridge", "rate", "mtu", "trunks")
 }
 OFF_KEYS = ("link_down", "host-managed")
 KEYS = (*FIELDS, *ADDRESS_KEYS, *OFF_KEYS, "type", "firewall")
@@ -42,6 +42,7 @@ def parse_nic(key: str, text: str) -> NicSettings:
             vlan=parse_integer(values.get("tag", "0")),
             rate=_parse_rate(values.get("rate", "0")),
             mtu=parse_integer(values.get("mtu", "0")),
+            trunks=parse_trunks(values.get("trunks", "")) or None,
             **_parse_addresses(values),
         )
 
@@ -83,6 +84,8 @@ def list_changes(nic: NicDetails, wanted: NicSettings) -> dict[str, Any]:
     changes = {
         x: new for x, new in wanted.model_dump(exclude_none=True).items() if new != actual[x]
     }
+    if wanted.trunks is None and format_trunks(nic.trunks):
+        changes["trunks"] = ""
     if changes.keys() & {"addresses", "gateways"}:
         changes |= {"addresses": wanted.addresses, "gateways": wanted.gateways}
     return changes
@@ -93,7 +96,7 @@ def _to_settings(nic: NicDetails) -> NicSettings:
     return NicSettings.model_construct(
         interface=nic.name,
         addresses=nic.addresses or ("dhcp",),
-        **nic.model_dump(include={"bridge", "mac", "vlan", "rate", "mtu", "gateways"}),
+        **nic.model_dump(include={"bridge", "mac", "vlan", "rate", "mtu", "gateways", "trunks"}),
     )
 
 
@@ -109,6 +112,7 @@ def format_nic(nic: NicDetails, spelled: str | None) -> str:
         "mtu": nic.mtu or None,
         "rate": f"{nic.rate / BITS_PER_BYTE:.10g}" if nic.rate else None,
         "tag": nic.vlan or None,
+        "trunks": format_trunks(nic.trunks) or None,
         "type": "veth",
     }
     with suppress(ApiError):

@@ -8,7 +8,7 @@ from typing import Any
 
 from agent.api.errors import ApiError
 from agent.api.firewall.nics import correct_flag
-from agent.api.guest_config import parse_integer
+from agent.api.guest_config import format_trunks, parse_integer, parse_trunks
 from agent.api.parameters import parse_flag
 from agent.api.properties import format_properties, parse_properties
 from agent.api.qemu.keys import choose
@@ -18,7 +18,7 @@ from agent.guests.vm.configuration import VmConfiguration
 from agent.guests.vm.model import NicSettings
 
 MODELS = {name: name for name in ("virtio", "e1000", "e1000e", "rtl8139", "vmxnet3")}
-OPTIONS = ("bridge", "firewall", "link_down", "mtu", "queues", "rate", "tag")
+OPTIONS = ("bridge", "firewall", "link_down", "mtu", "queues", "rate", "tag", "trunks")
 
 
 def _split(key: str, text: str) -> tuple[str, str, dict[str, str]]:
@@ -42,6 +42,7 @@ def _parse_options(values: dict[str, str]) -> dict[str, Any]:
     return {
         "bridge": values["bridge"],
         "vlan": parse_integer(values.get("tag", "0")),
+        "trunks": parse_trunks(values.get("trunks", "")),
         "rate": round(float(rate) * 1000) / KILOBYTES_PER_MEGABIT,
         # This value asks for the MTU of the bridge.
         "mtu": 0 if mtu == 1 else mtu,
@@ -50,11 +51,15 @@ def _parse_options(values: dict[str, str]) -> dict[str, Any]:
     }
 
 
+def _list_values(nic: Nic) -> dict[str, Any]:
+    return dict(nic) | {"trunks": parse_trunks(format_trunks(nic.trunks))}
+
+
 def parse_nic(key: str, text: str, before: Nic | None) -> NicSettings:
     """Return what a text changes. A NIC keeps its MAC address. Raises ValueError or ApiError."""
     model, mac, values = _split(key, text)
     wanted = {"model": model, **_parse_options(values), **({"mac": mac.lower()} if mac else {})}
-    now = dict(before) if before else {"connected": True}
+    now = _list_values(before) if before else {"connected": True, "trunks": ""}
     return NicSettings(**{name: x for name, x in wanted.items() if now.get(name, 0) != x})
 
 
@@ -69,11 +74,12 @@ def format_nic(nic: Nic, vm: VmConfiguration) -> str:
         "queues": nic.queues or None,
         "rate": f"{nic.rate / 8:g}" if nic.rate else None,
         "tag": nic.vlan or None,
+        "trunks": format_trunks(nic.trunks) or None,
     }
     with suppress(ApiError, ValueError):
         _, spelled_mac, values = _split(nic.name, vm.spellings.get(nic.name, ""))
         mac = spelled_mac if spelled_mac.lower() == nic.mac else mac
-        if _parse_options(values).items() <= dict(nic).items():
+        if _parse_options(values).items() <= _list_values(nic).items():
             options = values
     text = format_properties({nic.model or "rtl8139": mac, **options})
     return correct_flag(nic.name, text, is_filtered=vm.filtered, unfiltered=vm.unfiltered_nics)

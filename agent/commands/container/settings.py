@@ -129,7 +129,8 @@ def _format_disk(disk: model.DiskDetails) -> str:
 
 def _format_nic(nic: model.NicDetails) -> str:
     limits = (f"VLAN {nic.vlan}" if nic.vlan else "", f"{nic.rate} Mbit/s" if nic.rate else "")
-    words = (nic.name, nic.mac, nic.bridge, *limits, *(nic.addresses or ("DHCP",)))
+    exceptions = (nic.trunks and f"trunks {nic.trunks}", f"guard {nic.guard}" * (nic.guard != "on"))
+    words = (nic.name, nic.mac, nic.bridge, *limits, *exceptions, *(nic.addresses or ("DHCP",)))
     return ", ".join(filter(None, words))
 
 

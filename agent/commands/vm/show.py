@@ -120,6 +120,8 @@ def _describe_nic(nic: Nic) -> str:
     return _join(
         *(nic.mac, nic.bridge, nic.model),
         nic.vlan and f"VLAN {nic.vlan}",
+        nic.trunks and f"trunks {nic.trunks}",
+        nic.guard != "on" and f"guard {nic.guard}",
         nic.rate and f"{nic.rate:g} Mbit/s",
         nic.mtu and f"MTU {nic.mtu}",
         nic.queues and f"{nic.queues} queues",

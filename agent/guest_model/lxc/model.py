@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from ipaddress import IPv4Interface, IPv6Interface, ip_address, ip_interface
 from pathlib import Path
 from typing import Annotated, Any, Literal
@@ -21,6 +21,7 @@ from agent.core.errors import ContainerError
 from agent.core.field_types import NODE_NAME
 from agent.core.gateways import can_reach_gateway, is_on_subnet
 from agent.core.model import Model
+from agent.guest_model.port_policy import PortPolicy
 from agent.node.storage import Directory, LvmThin, Zfs
 from agent.storage.volumes.file_systems import CLONE_SNAPSHOT_PREFIX
 
@@ -54,6 +55,7 @@ class ContainerNetwork:
         name: Its name inside the container.
         vlan, rate: The VLAN tag, and the limit in Mbit/s for each direction. 0 means none.
         mtu: 0 means that of the bridge.
+        policy: Its exceptions from the baseline. LXC does not read them, so they are not compared.
     """
 
     bridge: str
@@ -67,6 +69,7 @@ class ContainerNetwork:
     rate: int = 0
     mtu: int = 0
     search_domains: tuple[str, ...] = ()
+    policy: PortPolicy = field(default_factory=PortPolicy, compare=False)
 
     @property
     def distant_gateways(self) -> tuple[str, ...]:

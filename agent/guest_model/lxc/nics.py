@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from contextlib import suppress
+from dataclasses import replace
 from ipaddress import ip_interface
 
 from agent.core.command_plan import Command, command
 from agent.core.errors import ContainerError, ErrorCode
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.lxc.model import ContainerNetwork
+from agent.guest_model.port_policy import NicTags, read_policies, with_policies
+from agent.guest_model.vlan_tags import split_tag
 
 # LXC appends its own arguments to the rate, of which the last is the node's end of the NIC.
 RATE_SCRIPT = "/usr/lib/slipway/lxc-limit-rate"
@@ -17,6 +21,26 @@ RATE_SCRIPT = "/usr/lib/slipway/lxc-limit-rate"
 
 def parse_nics(config: ContainerConfig) -> dict[int, ContainerNetwork]:
     """Return the NICs by index. One that is not a port of a bridge has no `bridge`."""
+    policies = read_policies(config, _list_tags(config))
+    return {n: replace(x, policy=policies[x.mac]) for n, x in _parse_lines(config).items()}
+
+
+def _list_tags(config: ContainerConfig) -> list[NicTags]:
+    return [
+        NicTags(
+            nic.mac,
+            has_vlan=bool(split_tag(nic.bridge, nic.vlan)[1]),
+            is_trunk=bool(config.get_value(f"lxc.net.{index}.veth.vlan.tagged.id")),
+        )
+        for index, nic in _parse_lines(config).items()
+    ]
+
+
+def _with_policies_of(config: ContainerConfig, nics: Iterable[ContainerNetwork]) -> ContainerConfig:
+    return with_policies(config, _list_tags(config), {nic.mac: nic.policy for nic in nics})
+
+
+def _parse_lines(config: ContainerConfig) -> dict[int, ContainerNetwork]:
     matches = (re.fullmatch(r"lxc\.net\.(\d+)\.type", key) for key in config.values)
     return {n: _parse_nic(config, n) for n in sorted(int(match[1]) for match in matches if match)}
 
@@ -59,14 +83,15 @@ def with_nic(config: ContainerConfig, nic: ContainerNetwork) -> ContainerConfig:
             hint=f"Remove {prefix}script.up from the container's configuration first.",
             code=ErrorCode.CONFLICT,
         )
-    return config.with_values(changed)
+    return _with_policies_of(config.with_values(changed), (*parse_nics(config).values(), nic))
 
 
 def without_nic(config: ContainerConfig, index: int) -> ContainerConfig:
     """Remove all lines of a NIC."""
-    return config.without_lines(
+    left = config.without_lines(
         line.number for line in config.lines if line.key.startswith(f"lxc.net.{index}.")
     )
+    return _with_policies_of(left, parse_nics(config).values())
 
 
 def _list_values(nic: ContainerNetwork) -> dict[str, tuple[str, ...]]:

@@ -104,7 +104,9 @@ def plan_live_change(
             current = current.with_values({key: (value,)})
     wanted = nics.parse_nics(new)
     for index, nic in nics.parse_nics(current).items():
-        if not nic.bridge or (goal := wanted.get(index)) is None or goal.mac != nic.mac:
+        if (goal := wanted.get(index)) and goal.policy != nic.policy:
+            current = nics.with_nic(current, nic := replace(nic, policy=goal.policy))
+        if not nic.bridge or goal is None or goal.mac != nic.mac:
             continue
         changed = replace(nic, bridge=goal.bridge, vlan=goal.vlan, rate=goal.rate)
         if changed != nic and goal.bridge and (port := _find_port(name, index)):

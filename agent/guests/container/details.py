@@ -92,4 +92,6 @@ def _describe_nic(nic: ContainerNetwork) -> NicDetails:
         addresses=tuple(map(str, nic.addresses)),
         gateways=nic.gateways,
         mtu=nic.mtu,
+        trunks=nic.policy.trunks,
+        guard=nic.policy.guard,
     )

@@ -17,6 +17,7 @@ from agent.guest_model.lxc import config as lxc
 from agent.guest_model.lxc.model import MAX_NICS, MAX_VOLUMES, MountPath, check_mount_path
 from agent.guest_model.metadata import GuestMetadata
 from agent.guest_model.nics import MAC_OPTION, MTU_OPTION, RATE_OPTION, VLAN_OPTION
+from agent.guest_model.port_policy import Guard, GuardChange, TrunksChange
 from agent.guests.container.dns import DnsSettings, NameServers, SearchDomains
 from agent.guests.container.interfaces import Interface
 from agent.guests.metadata import Description, MetadataRequest
@@ -153,6 +154,8 @@ class NicSettings(Model):
     mtu: Annotated[
         Literal[0] | Annotated[int, Field(ge=576, le=65535)] | None, OPEN, MTU_OPTION
     ] = None
+    trunks: TrunksChange = None
+    guard: GuardChange = None
 
 
 class NewNic(NicSettings):
@@ -343,6 +346,8 @@ class NicDetails(LenientModel):
     addresses: tuple[str, ...]
     gateways: tuple[str, ...]
     mtu: int
+    trunks: str = ""
+    guard: Guard = "on"
 
 
 class DiskDetails(LenientModel):

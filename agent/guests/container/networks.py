@@ -11,6 +11,7 @@ from agent.core.errors import ContainerError
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.lxc import model, nics, query
 from agent.guest_model.lxc.model import MAX_NICS, ContainerNetwork
+from agent.guest_model.port_policy import PortPolicy
 from agent.guest_model.spellings import has_network_files
 from agent.guest_model.vlan_tags import split_tag
 from agent.guests import networking
@@ -42,8 +43,8 @@ def make_nic(
 
 
 def renew_nic(nic: ContainerNetwork) -> ContainerNetwork:
-    """Return a clone's NIC: it has a new MAC address, and uses DHCP."""
-    return replace(nic, mac=query.generate_mac(), addresses=(), gateways=())
+    """Return a clone's NIC: it has a new MAC address and no exceptions, and uses DHCP."""
+    return replace(nic, mac=query.generate_mac(), addresses=(), gateways=(), policy=PortPolicy())
 
 
 def change_nic(nic: ContainerNetwork, settings: NicSettings) -> ContainerNetwork:
@@ -54,7 +55,9 @@ def change_nic(nic: ContainerNetwork, settings: NicSettings) -> ContainerNetwork
         values["bridge"], values["vlan"] = networking.provide_vlan(
             given.get("bridge", bridge), given.get("vlan", vlan)
         )
-    nic = replace(nic, name=settings.interface or nic.name, **values)
+    policy = nic.policy.with_change(settings.trunks, settings.guard, settings.vlan)
+    nic = replace(nic, name=settings.interface or nic.name, policy=policy, **values)
+    networking.check_trunks(nic.bridge, policy.trunks)
     if settings.mac is not None:
         nic = replace(nic, mac=settings.mac.lower())
         if not MAC_PATTERN.fullmatch(nic.mac) or not nic.mac.strip("0:"):

@@ -22,6 +22,8 @@ from agent.guests.container.definition import (
     plan_change,
 )
 from agent.guests.container.model import ContainerRequest, NewNic, NicSettings
+from agent.network.baseline.enforcement import update_ports
+from agent.network.baseline.query import list_running_container_ports
 from agent.network.firewall.bridges import check_filterable
 
 
@@ -63,7 +65,7 @@ def add_nic(request: AddNicRequest) -> Plan:
     scope=CONTAINER,
 )
 def change_nic(request: SetNicRequest) -> Plan:
-    """Change a NIC. Bridge, VLAN and rate apply at once, and addresses at the next start."""
+    """Change a NIC. Its addresses apply at the next start, and most other settings at once."""
     with lock_container(request.name, "nic set", skip=request.dry_run) as container:
         nic = _find_nic(container, request.nic)
         can_connect = container.config.get_value(f"lxc.net.{nic.index}.type") == "veth"
@@ -117,4 +119,7 @@ def _apply(
         plan = networks.plan_change_with_network_files(container, config, dry_run=request.dry_run)
     else:
         plan = plan_change(container, config)
-    return apply_plan(plan, dry_run=request.dry_run, undo=True)
+    applied = apply_plan(plan, dry_run=request.dry_run, undo=True)
+    if container.seen.is_active and not request.dry_run:
+        update_ports(list_running_container_ports(container.name))
+    return applied

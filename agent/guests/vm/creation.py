@@ -26,6 +26,7 @@ from agent.guest_model.new_vm import (
     recommends_uefi,
 )
 from agent.guest_model.nics import with_ovs_ports
+from agent.guest_model.port_policy import without_exceptions
 from agent.guest_model.vm import Vm
 from agent.guests.driver import load_driver
 from agent.guests.images import store
@@ -104,7 +105,7 @@ def _choose_kind(request: CreateRequest) -> str:
 def _plan_exact_vm(request: CreateRequest, kind: str) -> list[Command]:
     os = request.os or osinfo.DEFAULT_OS
     base = make_bare_vm(request.name, str(uuid4()), kind, windows=os.startswith("win"))
-    vm = with_devices(base, request.devices)
+    vm = without_exceptions(with_devices(base, request.devices))
     edit = prepare_edit(_with_defaults(request, os), vm)
     storages, volumes, commands = read_storages(), list[Volume](), list[Command]()
     for slot, disk in sorted((request.slot_disks or {}).items(), key=lambda x: split_slot(x[0])):
@@ -123,7 +124,7 @@ def _plan_recommended_vm(request: CreateRequest, kind: str) -> list[Command]:
     os = request.os or (osinfo.detect_os(find_iso(request.isos[0])) if request.isos else "")
     os = os or osinfo.DEFAULT_OS
     base = osinfo.generate_definition(request.name, os, kind, bridge)
-    base = with_ovs_ports(base, ovs.list_bridges())
+    base = without_exceptions(with_ovs_ports(base, ovs.list_bridges()))
     request = _with_defaults(request, os)
     edit = prepare_edit(request, base)
     # This reports contradictory settings before a download.

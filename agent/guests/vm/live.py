@@ -34,7 +34,8 @@ from agent.guest_model.metadata import (
     read_metadata,
     with_record,
 )
-from agent.guest_model.nics import list_interfaces, list_nics
+from agent.guest_model.nics import list_interfaces, list_nics, with_nic_policies
+from agent.guest_model.port_policy import PORTS_RECORD
 from agent.guest_model.vm import Vm
 from agent.guests.vm import usb
 from agent.node import hypervisor
@@ -50,6 +51,7 @@ def plan_live_changes(running: Vm, old: Vm, new: Vm, *, resize: bool) -> tuple[C
     steps = (
         *_change_size(running, old, new, resize),
         *_change_metadata(old, new),
+        *_change_policies(running, old, new),
         *_change_nics(running, old, new),
         *_change_limits(running, old, new),
         *_change_devices(running.copy_root(), old.copy_root(), new.copy_root()),
@@ -147,6 +149,22 @@ def _change_limits(running: Vm, old: Vm, new: Vm) -> Iterator[_Step]:
             limits = dict.fromkeys(now[target], 0) | after[target]
             options = (f"--{name.replace('_', '-')}={value}" for name, value in limits.items())
             yield from [(("blkdeviotune", "--device", target, *options), None)] if limits else []
+
+
+def _change_policies(running: Vm, old: Vm, new: Vm) -> Iterator[_Step]:
+    """The running VM keeps a NIC's old MAC address, and a removed NIC until it releases that."""
+    if list_nics(old) == list_nics(new):
+        return
+    wanted = {nic.name: nic.policy for nic in list_nics(new)}
+    policies = {nic.mac: nic.policy for nic in (*list_nics(running), *list_nics(new))}
+    policies |= {nic.mac: wanted[nic.name] for nic in list_nics(old) if nic.name in wanted}
+    root, plugged = running.copy_root(), _list_plugged(running)
+    ensure_child(root, "devices").extend(
+        x for mac, x in _list_plugged(new).items() if mac not in plugged
+    )
+    before = Vm(serialize(root))
+    if (after := with_nic_policies(before, policies)) != before:
+        yield _copy_record(after, PORTS_RECORD)
 
 
 def _change_nics(running: Vm, old: Vm, new: Vm) -> Iterator[_Step]:

@@ -13,6 +13,7 @@ from agent.guest_model.cd_drives import with_isos
 from agent.guest_model.cloud_init import read_cloud_init
 from agent.guest_model.device_change import DeviceChange, with_devices
 from agent.guest_model.devices import read_devices
+from agent.guest_model.document import get_attribute
 from agent.guest_model.drives import with_boot_order
 from agent.guest_model.hardware_change import HardwareChange, with_hardware
 from agent.guest_model.lxc.query import list_bridges
@@ -28,7 +29,7 @@ from agent.guest_model.nics import (
 )
 from agent.guest_model.vm import Vm
 from agent.guests.images.lookup import find_iso
-from agent.guests.networking import DEFAULT_BRIDGE, provide_vlan
+from agent.guests.networking import DEFAULT_BRIDGE, check_trunks, provide_vlan
 from agent.guests.vm import capabilities, cloud_init
 from agent.guests.vm.definition import Edit, VmState, plan_definition_change, read_vm
 from agent.guests.vm.drives import prepare_drives_edit
@@ -37,6 +38,8 @@ from agent.guests.vm.live import plan_live_changes
 from agent.guests.vm.model import NicSettings, SetRequest
 from agent.guests.vm.pending import list_pending_changes
 from agent.ha.query import check_still_fails_over
+from agent.network.baseline.enforcement import update_ports
+from agent.network.baseline.query import list_running_vm_ports
 from agent.network.firewall.bridges import check_filterable
 from agent.node.hypervisor import make_vm_argv
 from agent.node.ovs import query as ovs
@@ -137,6 +140,9 @@ def prepare_nic_edit(vm: Vm, name: str, settings: NicSettings) -> Edit:
         # Further tags that another tool has given the NIC stay, unless its VLAN is set.
         is_kept = settings.vlan is None and tag == read_tag(list_interfaces(vm.root)[name])
         settings = settings.model_copy(update={"bridge": bridge, "vlan": None if is_kept else tag})
+    trunks = before.trunks if settings.trunks is None else settings.trunks
+    source = get_attribute(list_interfaces(vm.root)[name], "source", "bridge")
+    check_trunks(settings.bridge or source, trunks)
     ovs_bridges = ovs.list_bridges()
 
     def edit(definition: Vm) -> Vm:
@@ -204,6 +210,8 @@ def _change(vm: VmState, edit: Edit, *last: Command, resize: bool = False, dry_r
     live = plan_live_changes(vm.running, vm.stored, new, resize=resize) if vm.running else ()
     commands = (*plan_definition_change(vm, edit), *live, *last)
     plan = apply_plan(commands, dry_run=dry_run, undo=True)
+    if live and not dry_run:
+        update_ports(list_running_vm_ports(vm.name))
     if vm.running and not dry_run and (pending := list_pending_changes(read_vm(vm.name))):
         report_note(
             f"These changes wait for a restart: {', '.join(each.setting for each in pending)}. "

@@ -145,6 +145,11 @@ def filter_changed_vms() -> None:
         os.utime(LAST_LOOK, (begin - 1, begin - 1))
 
 
+def is_filtered(guest: str) -> bool:
+    """Return whether this node's copy of the settings gives a guest a firewall."""
+    return GUEST_NAMES.exists() and guest in GUEST_NAMES.read_text().splitlines()
+
+
 def filter_starting_guest(found: query.Found, *, arriving: bool = False) -> None:
     """Filter a guest's ports before it runs. Raises SlipwayError if it must not start."""
     if found.problems:

@@ -30,6 +30,8 @@ from agent.core.operation import ChangeRequest, Request, Secret, operation
 from agent.core.progress import report_note, warn
 from agent.core.request_fields import Option
 from agent.guest_model.vm import Vm
+from agent.network.baseline.enforcement import update_ports
+from agent.network.baseline.query import list_starting_container_ports, list_vm_ports
 from agent.network.firewall import enforcement, plan, query
 from agent.network.firewall.incoming_policy import list_closed_by_rule, list_newly_dropping
 from agent.network.firewall.model import (
@@ -351,14 +353,18 @@ def sync_firewall(_request: Request) -> None:
 @operation("firewall.filter-vm", role=Role.ROOT, changes=True)
 def filter_vm(request: FilterVmRequest) -> None:
     """Put a starting VM's rules in force. Raises SlipwayError if the VM must not start."""
-    found = query.Found()
-    found.add_vm(Vm(request.xml.get_secret_value()))
-    enforcement.filter_starting_guest(found, arriving=request.arriving)
+    vm, found = Vm(request.xml.get_secret_value()), query.Found()
+    update_ports(list_vm_ports(vm))
+    if enforcement.is_filtered(vm.name):
+        found.add_vm(vm)
+        enforcement.filter_starting_guest(found, arriving=request.arriving)
 
 
 @operation("firewall.filter-container", role=Role.ROOT, changes=True)
 def filter_container(request: FilterContainerRequest) -> None:
     """Put a starting container's rules in force. Raises SlipwayError if it must not start."""
-    found = query.Found()
-    found.add_container(request.name, request.pid, has_run=False)
-    enforcement.filter_starting_guest(found)
+    update_ports(list_starting_container_ports(request.name, request.pid))
+    if enforcement.is_filtered(request.name):
+        found = query.Found()
+        found.add_container(request.name, request.pid, has_run=False)
+        enforcement.filter_starting_guest(found)

@@ -48,7 +48,7 @@ class Found:
         names = list_host_interfaces(vm)
         for nic in list_nics(vm):
             name = names[nic.name]
-            self.add(vm.name, nic.name, nic.mac, (links or {}).get(name) or _read_link(name))
+            self.add(vm.name, nic.name, nic.mac, (links or {}).get(name) or read_link(name))
 
     def add_container(self, name: str, pid: int, *, has_run: bool) -> None:
         """Add the NICs of a container, given one of its processes.
@@ -66,7 +66,7 @@ class Found:
         ends = (
             socket.if_indextoname(x["link_index"]) for x in inside.values() if "link_index" in x
         )
-        for link in _list_peers(pid, list_links() if has_run else [*map(_read_link, ends)]):
+        for link in _list_peers(pid, list_links() if has_run else [*map(read_link, ends)]):
             peer = inside.get(link["link_index"], {})
             mac = peer.get("address", "")
             candidates = [x for x in nics.values() if x.mac == mac]
@@ -93,7 +93,7 @@ def list_links(*prefix: str) -> list[dict[str, Any]]:
     return links
 
 
-def _read_link(name: str) -> dict[str, Any]:
+def read_link(name: str) -> dict[str, Any]:
     """Return one interface, or nothing if it does not exist."""
     output = run(["ip", "-json", "-details", "link", "show", "dev", name], check=False).stdout
     return dict(next(iter(json.loads(output or "[]")), {}))

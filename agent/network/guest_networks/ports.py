@@ -76,15 +76,26 @@ def _list_vm_ports() -> Iterator[tuple[str, BridgePort]]:
 
 
 def _list_container_ports(loose: Container[str]) -> Iterator[tuple[str, BridgePort]]:
+    for name in list_active_containers():
+        interfaces = list_container_interfaces(name)
+        if any(each in loose for each in interfaces):
+            yield from ((name, x) for x in _pair(interfaces, read_config_in_effect(name)))
+
+
+def list_active_containers() -> list[str]:
+    """Return the containers that run here, also if LXC is not installed."""
     with suppress(ToolMissing):
-        for name in run(["lxc-ls", "--active", "-1"], timeout=TIMEOUT_SECONDS).stdout.split():
-            shown = run(["lxc-info", "--name", name], check=False, timeout=TIMEOUT_SECONDS).stdout
-            interfaces = re.findall(r"(?m)^Link: +(\S+)$", shown)
-            if any(each in loose for each in interfaces):
-                yield from ((name, x) for x in _pair(interfaces, _read_config(name)))
+        return run(["lxc-ls", "--active", "-1"], timeout=TIMEOUT_SECONDS).stdout.split()
+    return []
 
 
-def _read_config(name: str) -> ContainerConfig:
+def list_container_interfaces(name: str) -> list[str]:
+    """Return the node's ends of a running container's NICs, in their order."""
+    shown = run(["lxc-info", "--name", name], check=False, timeout=TIMEOUT_SECONDS).stdout
+    return re.findall(r"(?m)^Link: +(\S+)$", shown)
+
+
+def read_config_in_effect(name: str) -> ContainerConfig:
     """A pending change of a NIC must not move the running one to another bridge or VLAN."""
     try:
         return read_running_config(read_owned_container(name))

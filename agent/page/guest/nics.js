@@ -1,6 +1,7 @@
 /* The network interfaces of a VM or container. */
 
 import { formItem } from "../cluster/controls.js";
+import { may } from "../core/rights.js";
 import { buttons, card, label } from "../widgets/basic.js";
 import { table } from "../widgets/table.js";
 import { formButton, guestStep, menuColumn } from "./controls.js";
@@ -8,11 +9,12 @@ import { addressFields, bridgeField, offerOf, vlanField } from "./fields.js";
 import { pendingRows, readCurrentNic } from "./pending.js";
 
 const MODELS = ["virtio", "e1000e", "e1000", "rtl8139", "vmxnet3"];
+const GUARDS = [{ value: "on", label: "On" }, { value: "router", label: "Router: may forward the nodes' packets" }, { value: "off", label: "Off" }];
 
 /* An emptied number is 0. A container's addresses replace its gateways, so they are sent together. */
 function toSettings(kind, values, changed) {
     const settings = Object.fromEntries(Object.entries(changed).map(
-        ([name, value]) => [name, value !== "" ? value : ["mac", "model"].includes(name) ? undefined : 0]));
+        ([name, value]) => [name, value !== "" || name === "trunks" ? value : ["mac", "model", "guard"].includes(name) ? undefined : 0]));
     if (!changed.addresses && !changed.gateways)
         return settings;
     const gateways = kind === "vm" || values.gateways.length ? values.gateways : undefined;
@@ -32,6 +34,8 @@ export function nicForm(guest, nic, offer, hasAddresses) {
             { name: "mac", label: "MAC address", value: nic?.mac, required: Boolean(nic), placeholder: "Automatic", half: true, advanced: true },
             isVm && { name: "model", label: "Model", type: "select", options: [...new Set([...MODELS, nic?.model].filter(Boolean))], value: nic?.model, placeholder: "Default", half: true, advanced: true },
             number("rate", "Rate limit in Mbit/s", "None"), number("mtu", "MTU", "Like the network"),
+            may("administrator") && { name: "trunks", label: "Trunk VLANs", value: nic?.trunks || undefined, placeholder: "None, or such as 10,20-29", half: true, advanced: true },
+            may("administrator") && { name: "guard", label: "Guard of the nodes", type: "select", options: GUARDS, value: nic?.guard, placeholder: "On", half: true, advanced: true },
         ],
         steps(values, changed) {
             const settings = toSettings(guest.kind, values, nic?.bridge ? changed : { ...changed, bridge: values.bridge });
@@ -57,8 +61,8 @@ export function nicsCard(guest, settings) {
     return card({ id: "nics-card", title: "Network interfaces", actions: formButton(guest, "nics-add", "Add interface", form) }, table({
         id: "nics", label: "Network interfaces", rows, key, empty: "There are no network interfaces.", below: nic => pendingRows(guest, settings, nic.id),
         columns: [
-            { title: "Interface", cell: nic => buttons(nic.id, current(nic).connected === false && label("orange", "disconnected")) },
-            { title: "Network", cell: nic => [current(nic).bridge, current(nic).vlan > 0 && `, VLAN ${current(nic).vlan}`] },
+            { title: "Interface", cell: nic => buttons(nic.id, current(nic).connected === false && label("orange", "disconnected"), nic.guard === "off" && label("orange", "guard off")) },
+            { title: "Network", cell: nic => [current(nic).bridge, current(nic).vlan > 0 && `, VLAN ${current(nic).vlan}`, nic.trunks && `, trunks ${nic.trunks}`] },
             { title: "MAC address", cell: nic => nic.mac },
             hasAddresses && { title: "IP addresses", cell: nic => nic.addresses?.join(", ") || "automatic" },
             menuColumn(guest, key, nic => nic.id, nic => [

@@ -15,6 +15,7 @@ from agent.guest_model.disks import list_disks, with_cache_mode
 from agent.guest_model.live import copy_disks_from_running_vm
 from agent.guest_model.metadata import read_metadata, with_metadata
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
+from agent.guest_model.port_policy import without_exceptions
 from agent.guest_model.restore import replace_drive_sources
 from agent.guest_model.volume_record import (
     Link,
@@ -121,7 +122,7 @@ def plan_definition(
     new = replace_drive_sources(without_volume_record(old.without(omitted)), sources)
     for target in (target for target, each in copies.items() if not each.new.is_direct):
         new = with_cache_mode(new, target, direct=False)
-    new = as_new_instance(new.as_clone(name, str(uuid4())))
+    new = without_exceptions(as_new_instance(new.as_clone(name, str(uuid4()))))
     new = new.with_variables_at(firmware.get_default_nvram_path(new.uuid))
     ordinary = read_metadata(new).for_clone()
     if description is not None:

@@ -18,6 +18,7 @@ XML_READERS = {
         "service/reconcile/records.py",
     },
     "pools and volumes": {"node/hypervisor.py"},
+    "a libvirt network": {"network/baseline/site.py"},
     "a backup job": {"backup/transfer/running.py"},
     "a CPU baseline": {"guests/vm/migration/cpu_model.py"},
     "an OVF descriptor": {"importing/ovf.py"},

@@ -19,7 +19,7 @@ scsi0 local:1,format=vmdk | scsi0 local:1,cache=x | scsi0 local:1,serial=<x> | s
 scsi0 local:9999999999 | scsi0 local:1,mbps=nan | virtio0 local:1,ssd=1 | scsi0 local:1,size=big
 ide2 /etc/shadow,media=cdrom | ide2 cdrom,media=cdrom | ide2 none,media=cdrom,cache=none
 net0 virtio | net0 pcnet,bridge=vmbr0 | net0 virtio=01:00:00:00:00:01,bridge=vmbr0
-net0 virtio,bridge=vmbr0,trunks=2;3 | net0 virtio,bridge=vmbr0,tag=5000 | net0 virtio,bridge=a'b
+net0 virtio,bridge=vmbr0,trunks=2;x | net0 virtio,bridge=vmbr0,tag=5000 | net0 virtio,bridge=a'b
 serial0 /dev/ttyS0 | rng0 source=/dev/sda | vga type=std,clipboard=vnc | watchdog model=x
 memory 1 | memory lots | cores 0 | vcpus 2 | cpu host,hidden=1 | cpu host,flags=aes | cpu a/b
 cpulimit inf | cpuunits -1 | affinity all | machine virt | bios uefi | keyboard <x> | hotplug 0

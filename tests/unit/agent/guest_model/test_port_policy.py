@@ -1,0 +1,95 @@
+"""Which exceptions from the baseline a NIC has, through the changes in its guest's life."""
+
+from dataclasses import replace
+
+import pytest
+from pydantic import ValidationError
+
+from agent.api.qemu.nics import parse_nic
+from agent.backup.definition import make_restored_definition
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.lxc import nics as lxc
+from agent.guest_model.lxc.model import ContainerNetwork
+from agent.guest_model.nics import NicChange, list_nics, with_nic
+from agent.guest_model.port_policy import PortPolicy, without_exceptions
+from agent.guest_model.vm import Vm
+from agent.guests.container.networks import renew_nic
+from agent.guests.vm.live import plan_live_changes
+
+UUID = "00000000-0000-4000-8000-000000000001"
+NIC = "<interface type='bridge'><mac address='52:54:00:00:00:0{}'/><source bridge='vmbr0'/>{}"
+TAG, TRUNK = "<vlan><tag id='20'/></vlan>", "<vlan trunk='yes'><tag id='20'/></vlan>"
+CLOSED = ("", "on")
+
+
+def older_vm(*vlans):
+    nics = "".join(f"{NIC.format(*each)}</interface>" for each in enumerate(vlans))
+    return Vm(f"<domain><name>web</name><uuid>{UUID}</uuid><os/><devices>{nics}</devices></domain>")
+
+
+def show(vm):
+    return [(nic.trunks, nic.guard) for nic in list_nics(vm)]
+
+
+def restore(vm):
+    return make_restored_definition(vm, "web", UUID, {}, {})
+
+
+def test_an_older_guest_keeps_what_it_may_depend_on():
+    assert show(older_vm("")) == [("any", "on")]
+    router = older_vm("", TAG, TRUNK)
+    assert show(router) == [("any", "router"), ("", "router"), ("any", "router")]
+    assert show(restore(router)[0]) == show(router)
+
+
+def test_a_new_nic_gives_its_guest_nothing():
+    added = with_nic(older_vm(""), "net1", NicChange(mac="52:54:00:00:00:09", bridge="vmbr0"))
+    assert show(added) == [("any", "on"), CLOSED]
+    assert show(without_exceptions(older_vm("", ""))) == [CLOSED, CLOSED]
+
+
+@pytest.mark.parametrize("change", [{"vlan": 20}, {"bridge": "t20--vmbr0", "vlan": 0}])
+def test_a_vlan_ends_an_older_trunk_for_good(change):
+    tagged = with_nic(older_vm(""), "net0", NicChange(**change))
+    assert show(tagged) == [CLOSED]
+    assert show(with_nic(tagged, "net0", NicChange(bridge="vmbr0", vlan=0))) == [CLOSED]
+
+
+def test_exceptions_follow_their_nic_and_end_with_it():
+    vm = with_nic(older_vm(""), "net0", NicChange(trunks="30,10-12,11,13", guard="off"))
+    moved = with_nic(vm, "net0", change := NicChange(mac="52:54:00:00:00:07"))
+    assert show(moved) == [("10-13,30", "off")]
+    (live,) = (x for x in plan_live_changes(vm, vm, moved, resize=False) if "metadata" in x.argv)
+    assert list_nics(vm)[0].mac in live.argv[-1]
+    assert show(with_nic(with_nic(moved, "net0", None), "net0", change)) == [CLOSED]
+    restored, omitted = restore(vm)
+    assert show(restored) == [("10-13,30", "on")] and "guard off" in str(omitted[0])
+
+
+@pytest.mark.parametrize("trunks", ["0", "4095", "9-2", "1,,2", "2;3", "2 }", "all"])
+def test_invalid_trunks_are_rejected(trunks):
+    with pytest.raises(ValidationError, match="from 1 to 4094"):
+        NicChange(trunks=trunks)
+
+
+def test_a_client_of_the_api_changes_only_the_trunks_that_it_sees():
+    (older,) = list_nics(older_vm(""))
+    assert parse_nic("net0", "virtio,bridge=vmbr0", older).trunks is None
+    assert parse_nic("net0", "virtio,bridge=vmbr0,trunks=2;5-7", older).trunks == "2,5-7"
+    listed = older.model_copy(update={"trunks": "2"})
+    assert parse_nic("net0", "virtio,bridge=vmbr0", listed).trunks == ""
+
+
+def test_containers_have_the_same_policies():
+    def policies(config):
+        return [(x.policy.trunks, x.policy.guard) for x in lxc.parse_nics(config).values()]
+
+    older = ContainerConfig("lxc.net.0.type = veth\nlxc.net.0.hwaddr = 02:00:00:00:00:01\n")
+    first = lxc.parse_nics(older)[0]
+    assert lxc.with_nic(older, first) == older and policies(older) == [("any", "on")]
+    second = ContainerNetwork("vmbr0", "02:00:00:00:00:02", index=1, name="eth1")
+    assert policies(lxc.with_nic(older, second)) == [("any", "on"), CLOSED]
+    exempt = lxc.with_nic(older, replace(first, policy=PortPolicy(guard="off")))
+    assert policies(exempt) == [("", "off")]
+    clone = lxc.with_nic(exempt, renew_nic(lxc.parse_nics(exempt)[0]))
+    assert policies(clone) == [CLOSED] and '# slipway-ports: {"closed": true}\n' in clone.text
