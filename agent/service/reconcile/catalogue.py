@@ -21,6 +21,7 @@ from agent.core.operation import Request
 from agent.core.process import run
 from agent.guest_model import mappings
 from agent.guest_model.lxc.model import LXC_DIR
+from agent.guests.container.privacy import SUBGID
 from agent.guests.settings.reconcile import reconcile_identities
 from agent.guests.vm import usb
 from agent.guests.vm.host_devices import reconcile_addresses
@@ -38,7 +39,7 @@ from agent.ownership import unfinished
 from agent.service.reconcile.guests import reconcile_guests
 from agent.service.reconcile.mirrors import reconcile_mirrors
 from agent.service.reconcile.model import Reconciler, Repair
-from agent.service.reconcile.private_files import SUBGID, reconcile_private_files
+from agent.service.reconcile.private_files import reconcile_private_files
 from agent.service.reconcile.records import reconcile_records
 from agent.service.reconcile.storages import reconcile_discard, reconcile_guest_devices
 from agent.service.reconcile.unfinished import reconcile_unfinished

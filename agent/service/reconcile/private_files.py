@@ -5,7 +5,6 @@ Other programs create some of them, and earlier releases left the files in them 
 
 from __future__ import annotations
 
-import os
 import stat
 from contextlib import suppress
 from pathlib import Path
@@ -16,9 +15,10 @@ from agent.cluster.store import digests
 from agent.configuration import paths as configuration
 from agent.core import event_log
 from agent.guest_model.lxc import config as lxc
-from agent.guest_model.lxc.model import FIRST_ID, ID_COUNT, LXC_DIR, RUNTIME_DIR
+from agent.guest_model.lxc.model import RUNTIME_DIR
 from agent.guests import shutdown
 from agent.guests.container import grants
+from agent.guests.container.privacy import close_container_files
 from agent.guests.numbers import local as numbers
 from agent.guests.settings import kept, known
 from agent.ha.replication import jobs
@@ -31,7 +31,6 @@ from agent.network.firewall import enforcement as firewall
 from agent.node import guest_lock
 from agent.ownership import archive, query, running, start_guard, unfinished
 
-SUBGID = Path("/etc/subgid")
 PRIVATE = (
     *(event_log.FOLDER, configuration.STATE, configuration.RUNTIME, digests.FOLDER),
     *(alerts.STATE_DIR, health.HEALTH_PATH, inventory.FOLDER, usage.FOLDER),
@@ -53,8 +52,7 @@ def reconcile_private_files() -> None:
         _remove_permissions(path, 0o077)
     # QEMU's user may have to reach a log in it.
     _remove_permissions(stopped.LOG_DIR, 0o066)
-    if LXC_DIR.exists():
-        _close_containers()
+    close_container_files()
 
 
 def _remove_permissions(path: Path, bits: int) -> None:
@@ -62,18 +60,3 @@ def _remove_permissions(path: Path, bits: int) -> None:
         mode = stat.S_IMODE(path.stat().st_mode)
         if mode & bits:
             path.chmod(mode & ~bits)
-
-
-def _close_containers() -> None:
-    """The containers' file systems are mounted here, and their root must be able to reach them."""
-    mode, found = 0o711 if _has_other_id_range() else 0o710, LXC_DIR.stat()
-    if (found.st_gid, stat.S_IMODE(found.st_mode)) != (FIRST_ID, mode):
-        os.chown(LXC_DIR, -1, FIRST_ID)
-        LXC_DIR.chmod(mode)
-
-
-def _has_other_id_range() -> bool:
-    """Whether a container's root may have another group. LXC needs its range in this file."""
-    lines = SUBGID.read_text().split() if SUBGID.exists() else ()
-    ranges = (line.split(":") for line in lines if line.startswith(("root:", "0:")))
-    return any(int(first) != FIRST_ID and int(count) >= ID_COUNT for _, first, count in ranges)
