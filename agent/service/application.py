@@ -63,7 +63,7 @@ def make_application(
 
     async def call(request: Request) -> Response:
         peer, name = request.scope["state"][PEER], request.path_params.get("name")
-        # Every local user can reach the loopback port, also that of other members.
+        # The loopback port does not identify its clients.
         if peer is None:
             return _refuse(HTTPStatus.FORBIDDEN, "this port serves only status reports")
         if name is not None and name not in operations:

@@ -1,6 +1,6 @@
 """Mutual TLS between the members' services.
 
-The tunnel cannot carry identities, because it lends the node's certificate to every local user.
+The tunnel cannot carry identities, because it lends the node's certificate to its local clients.
 These contexts need the node's key, which only root can read.
 """
 
