@@ -127,7 +127,7 @@ def move_behind_nat(station):
     run(["sysctl", "--ignore", *(f"net.bridge.bridge-nf-call-{x}tables=0" for x in ("ip", "ip6"))])
     forwards = [{"protocol": x, "port": FORWARDED, "to": f"{INSIDE}:80"} for x in ("tcp", "udp")]
     network = GuestNetwork(nat="10.10.0.1/24", forwards=forwards)
-    run(["nft", "--file", "-"], input=render_rules({"lab": network}, only_guests=True))
+    run(["nft", "--file", "-"], input=render_rules({"lab": network}))
 
 
 def listen(station):

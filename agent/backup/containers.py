@@ -225,14 +225,14 @@ def restore_config(text: str, name: str, record: ContainerMetadata) -> tuple[str
     """Return the safe part of a backup's configuration with these disks, and the lines left out."""
     saved = ContainerConfig(text)
     safe, left = lxc.make_restored_config(text, name, "")
-    config = with_metadata(ContainerConfig(safe), read_metadata(saved))
-    config = with_dns(config, read_dns(saved))
+    config = ContainerConfig(safe)
     restored = nics.parse_nics(config)
     for index, nic in nics.parse_nics(saved).items():
         if index in restored:
             kept = replace(restored[index], rate=nic.rate, policy=nic.policy.for_restore())
             config = nics.with_nic(config, kept)
             left += (f"guard off of net{index}",) if nic.policy.guard == "off" else ()
+    config = with_dns(with_metadata(config, read_metadata(saved)), read_dns(saved))
     config = ContainerConfig(with_disks(config.text, name, record))
     known = {
         *map(str, config.lines),

@@ -82,7 +82,7 @@ def _update(found: list[Port], *, reload: bool) -> None:
         except CommandFailed:
             # Another program may have deleted the tables.
             reload = True
-        for port in _load_tables() if reload else new:
+        for port in _load_tables() if reload else found:
             _join_vlans(port)
 
 

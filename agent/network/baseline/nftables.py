@@ -17,7 +17,7 @@ from agent.node.guest_interfaces import NAT_INTERFACES, PORT_PREFIXES
 
 TABLE = "slipway_baseline"
 # Docker and Podman enable forwarding too, and have their own rules.
-_CONTAINER_BRIDGES = ("docker0", "br-*", "podman*")
+_CONTAINER_BRIDGES = ("docker*", "br-*", "podman*")
 
 
 class Port(LenientModel):

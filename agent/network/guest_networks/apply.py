@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 
@@ -15,7 +14,6 @@ from agent.guest_model.vlan_tags import split_tag
 from agent.network.guest_networks import plan
 from agent.network.guest_networks.links import Link, read_links
 from agent.network.guest_networks.model import GuestNetwork
-from agent.node.guest_interfaces import NAT_PREFIXES
 from agent.storage.ceph.node_files import RULES as CEPH_RULES
 
 LOCK = Path("/run/slipway/networks.lock")
@@ -23,9 +21,6 @@ BOOT_UNIT = "slipway-networks.service"
 # The unit delays the start of guests, so it is enabled only on a node that has guest networks.
 BOOT_LINK = Path("/etc/systemd/system/multi-user.target.wants", BOOT_UNIT)
 DHCP_UNIT = "slipway-dhcp@{}.service"
-FORWARDING = Path("/proc/sys/net/ipv4/ip_forward")
-# Exists if only NAT networks, or the bridges of LXC and libvirt, have enabled forwarding.
-OWN_FORWARDING = Path("/run/slipway/networks.forwarding")
 
 
 def apply_networks(read: Callable[[], Mapping[str, GuestNetwork]], node: str) -> list[str]:
@@ -42,9 +37,7 @@ def apply_networks(read: Callable[[], Mapping[str, GuestNetwork]], node: str) ->
             run(["systemctl", "enable", BOOT_UNIT])
         problems = [f"network {name}: {text}" for name, text in _converge(wanted)]
         if not wanted and not problems:
-            # Forwarding stays enabled until the next boot, and so does the rule that limits it.
-            if not OWN_FORWARDING.exists():
-                run(["nft", "delete", "table", "inet", "slipway_networks"])
+            run(["nft", "delete", "table", "inet", "slipway_networks"])
             run(["systemctl", "disable", BOOT_UNIT])
         return problems
 
@@ -63,14 +56,8 @@ def _converge(wanted: Mapping[str, GuestNetwork]) -> Iterator[tuple[str, str]]:
         yield from ((name, f"Ceph needs port {each.source}") for each in hiding)
         forwards = tuple(each for each in network.forwards if not each.purpose)
         possible[name] = network.model_copy(update={"forwards": forwards})
-    is_for_guests = FORWARDING.read_text() == "0\n" or any(
-        x.startswith(NAT_PREFIXES) for x in links
-    )
-    if is_for_guests and any(each.nat for each in possible.values()):
-        OWN_FORWARDING.touch()
-    rules = plan.render_rules(possible, only_guests=OWN_FORWARDING.exists() and not _is_router())
     # The rules come first, so that no network is ever without them.
-    run_plan([Command(("nft", "--file", "-"), input=rules)])
+    run_plan([Command(("nft", "--file", "-"), input=plan.render_rules(possible))])
     for path in plan.DHCP_DIR.glob("*.conf"):
         if path.stem not in possible or not possible[path.stem].nat:
             run(["systemctl", "stop", DHCP_UNIT.format(path.stem)])
@@ -91,13 +78,6 @@ def hides_ceph_port(networks: Mapping[str, GuestNetwork]) -> bool:
         any(x.purpose == "Ceph" for each in networks.values() for x in each.forwards)
         and CEPH_RULES.exists()
     )
-
-
-def _is_router() -> bool:
-    """Return whether the administrator has enabled forwarding too."""
-    pattern = rb"(?m)^\s*net[./]ipv4[./](ip_forward|conf[./]all[./]forwarding)\s*=\s*1"
-    files = (path for path in Path("/etc/sysctl.d").glob("*.conf") if path.is_file())
-    return any(re.search(pattern, path.read_bytes()) for path in files)
 
 
 def _start_network(name: str, network: GuestNetwork, links: Mapping[str, Link]) -> None:

@@ -20,7 +20,7 @@ from agent.core.command_plan import Command, command
 from agent.core.template import render
 from agent.network.guest_networks.links import Link
 from agent.network.guest_networks.model import GuestNetwork
-from agent.node.guest_interfaces import GROUP, NAT_INTERFACES
+from agent.node.guest_interfaces import GROUP
 
 OVS_KIND, OVS_MASTER = "openvswitch", "ovs-system"
 DHCP_DIR = Path("/run/slipway/networks")
@@ -158,18 +158,10 @@ def _digest(text: str) -> bytes:
     return hashlib.sha256(text.encode()).digest()
 
 
-def render_rules(networks: Mapping[str, GuestNetwork], *, only_guests: bool = False) -> str:
-    """Return the script that replaces the networks' table. `only_guests` limits all routing."""
+def render_rules(networks: Mapping[str, GuestNetwork]) -> str:
+    """Return the script that replaces the networks' table."""
     nats = {name: network for name, network in networks.items() if network.nat}
-    # Docker enables forwarding too, possibly later, and has its own rules.
-    routed = (*NAT_INTERFACES, 'name "docker0"', 'name "br-*"')
-    return render(
-        "agent/networks/rules.nft",
-        names=list(networks),
-        nats=nats,
-        group=GROUP,
-        routed=routed if only_guests else (),
-    )
+    return render("agent/networks/rules.nft", names=list(networks), nats=nats, group=GROUP)
 
 
 def render_dhcp_configuration(name: str, network: GuestNetwork) -> str:

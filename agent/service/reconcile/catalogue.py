@@ -28,6 +28,8 @@ from agent.guests.vm.host_devices import reconcile_addresses
 from agent.ha.placement.section import BALANCING
 from agent.lifecycle.balancing import automatic as balancing
 from agent.lifecycle.upgrade import rollback
+from agent.network.baseline import enforcement as baseline
+from agent.network.baseline.site import LIBVIRT_NETWORKS, SYSCTL_FOLDER
 from agent.network.firewall import enforcement
 from agent.network.firewall.section import reconcile_firewall
 from agent.network.guest_networks.section import reconcile_ports
@@ -145,6 +147,23 @@ RECONCILERS = (
         after=(configuration.RUNTIME / "status.json", get_digests_path(Watcher.CONFIGURATION)),
         unit="slipway-configuration.service",
         retry=30,
+    ),
+    Reconciler(
+        "baseline",
+        baseline.reconcile_baseline,
+        inputs=(firewall.PATH, node_files.RULES, LIBVIRT_NETWORKS, SYSCTL_FOLDER),
+        needs=(config.PATH,),
+        unit="slipway-baseline.service",
+        period=60,
+        timeout=300,
+    ),
+    Reconciler(
+        "baseline-nics",
+        baseline.reconcile_vm_ports,
+        inputs=(RUNNING_VMS,),
+        needs=(baseline.LAST_LOOK,),
+        period=3600,
+        timeout=300,
     ),
     Reconciler(
         "firewall",

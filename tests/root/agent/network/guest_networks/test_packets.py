@@ -114,7 +114,6 @@ def stack(tmp_path):
     with own_folders(tmp_path), own_network(), ExitStack() as made:
         stand_in("systemctl", SYSTEMCTL)
         ip("link set lo up")
-        apply.FORWARDING.write_text("0")
         try:
             yield made
         finally:
@@ -220,20 +219,6 @@ def test_a_node_without_networks_is_left_alone(stack):
     assert converge(lab=LAB.model_copy(update={"nodes": ("node2",)})) == []
     assert forwarding.read_text() == "0\n" and not apply.BOOT_LINK.is_symlink()
     assert run(["nft", "list", "tables"]).stdout == ""
-
-
-@pytest.mark.parametrize("is_router", [False, True])
-def test_the_node_routes_between_its_networks_only_if_it_did_before(stack, outside, is_router):
-    storage = Peer(stack, "san", "198.51.100.2", gateway="198.51.100.1")
-    ip("address add 198.51.100.1/24 dev san")
-    server = storage.listen(3260)
-    apply.FORWARDING.write_text(str(int(is_router)))
-    for networks in ({"lab": LAB}, {}):
-        assert converge(**networks) == []
-        if is_router:
-            assert find_source(outside.open(), ("198.51.100.2", 3260), server)
-        else:
-            assert outside.is_blocked(("198.51.100.2", 3260))
 
 
 @pytest.mark.parametrize("port", [22, 8006, 9090])
