@@ -107,14 +107,14 @@ def set_backup_encryption_cert(certificate: str, shared: RecordStore = Cib()) ->
     run(["openssl", "x509", "-noout"], input=certificate)
     if local_daemons.is_cluster_configured():
         BACKUP_CERTIFICATE.write(shared, certificate)
-    write_atomically(CERTIFICATE, certificate)
+    write_atomically(CERTIFICATE, certificate, mode=0o644)
 
 
 def sync_encryption_certificate(texts: Mapping[str, str]) -> None:
     """Install the certificate from the CIB records `texts`, which another member may have set."""
     certificate = BACKUP_CERTIFICATE.read(texts)
     if certificate:
-        write_if_changed(CERTIFICATE, certificate)
+        write_if_changed(CERTIFICATE, certificate, mode=0o644)
 
 
 def _require_certificate() -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from pydantic import ValidationError
 
+from agent.core.files import open_private
 from agent.core.model import LenientModel
 
 FOLDER = Path("/var/lib/slipway/history")
@@ -34,8 +35,8 @@ class Event(LenientModel):
 
 def append_event(event: Event, folder: Path = FOLDER) -> None:
     """Append an event, and delete files older than the retention period. Raises OSError."""
-    folder.mkdir(mode=0o755, parents=True, exist_ok=True)
-    with open(folder / _month(event.time), "a") as stream:
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    with open(folder / _month(event.time), "a", opener=open_private) as stream:
         stream.write(event.model_dump_json() + "\n")
     for path in folder.iterdir():
         if path.name < _month(event.time - DAYS * 86400):

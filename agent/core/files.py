@@ -24,16 +24,17 @@ def list_written_files(folder: Path) -> list[Path]:
     return list(folder.glob("[!.]*"))
 
 
-def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o644) -> None:
+def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o600) -> None:
     """Replace a file's content atomically and durably, creating its directory if needed.
 
     The text is written to a hidden file, synced, and renamed; then the directory is synced. If two
-    writers race, the later rename wins. Raises OSError.
+    writers race, the later rename wins. The file is private unless `mode` says otherwise, as it
+    must if another account reads it, including a daemon's. Raises OSError.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
     new = temporary_path(path)
     try:
-        with open(new, "xb", opener=_private) as stream:
+        with open(new, "xb", opener=open_private) as stream:
             stream.write(text.encode() if isinstance(text, str) else text)
             stream.flush()
             os.fchmod(stream.fileno(), mode)
@@ -51,7 +52,7 @@ def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o644) -> Non
         os.close(folder)
 
 
-def write_if_changed(path: Path, text: str | bytes, *, mode: int = 0o644) -> bool:
+def write_if_changed(path: Path, text: str | bytes, *, mode: int = 0o600) -> bool:
     """Write a file atomically unless it has this content, and return whether it was written.
 
     Permissions beyond `mode` are removed in any case.
@@ -82,8 +83,8 @@ def tolerate_full_disk(consequence: str) -> Iterator[None]:
         warn(f"{consequence}: {error.strerror}")
 
 
-def _private(path: str, flags: int) -> int:
-    # Other users must not read the file before its final mode is set.
+def open_private(path: str, flags: int) -> int:
+    """An `opener` for `open`: other accounts cannot open the file that it creates."""
     return os.open(path, flags, 0o600)
 
 

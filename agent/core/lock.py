@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from agent.core import recent_queries
+from agent.core.files import open_private
 
 
 @contextmanager
@@ -17,7 +18,8 @@ def file_lock(path: Path, busy: Callable[[], object] | None = None) -> Iterator[
     `busy` is called before waiting, and may raise to fail instead. Raises OSError.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
-    with path.open("w") as stream:
+    # Any account that can read the file could hold the lock.
+    with open(path, "w", opener=open_private) as stream:
         try:
             fcntl.flock(stream, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:

@@ -36,6 +36,7 @@ def add_parsers(actions: Subcommands) -> None:
         "exec web",
     )
     parser.add_argument("command", nargs="*", metavar="COMMAND", help="default: root's shell")
+    parser.set_defaults(takes_secret=True)
     set_handler(parser, run_command)
 
 

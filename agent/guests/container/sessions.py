@@ -5,12 +5,12 @@ from __future__ import annotations
 import secrets
 from typing import Annotated
 
-from pydantic import Field
+from pydantic import AfterValidator, SecretStr
 
 from agent.access.scopes import CONTAINER
 from agent.core.caller import Role, current_caller
 from agent.core.model import LenientModel
-from agent.core.operation import operation
+from agent.core.operation import Secret, operation
 from agent.core.request_fields import Open
 from agent.guest_model.lxc.state import RUNNING
 from agent.guests.container import power
@@ -23,6 +23,12 @@ CONNECT_SECONDS = 120
 ATTACH_OPTIONS = ("--clear-env", "--keep-var", "TERM", "--set-var", "HOME=/root")
 
 
+def _check_argument(word: SecretStr) -> SecretStr:
+    if "\0" in word.get_secret_value():
+        raise ValueError("an argument cannot contain a null character")
+    return word
+
+
 class ConsoleRequest(ContainerRequest):
     """Names a container, and holds the client's key for this session."""
 
@@ -32,7 +38,7 @@ class ConsoleRequest(ContainerRequest):
 class ExecRequest(ConsoleRequest):
     """Also holds the command. Without one, root's shell runs."""
 
-    command: Open[tuple[Annotated[str, Field(pattern=r"^[^\x00]*$")], ...]] = ()
+    command: Open[tuple[Annotated[Secret, AfterValidator(_check_argument)], ...]] = ()
 
 
 class Session(LenientModel):
@@ -63,7 +69,8 @@ def open_console(request: ConsoleRequest) -> Session:
 )
 def open_command(request: ExecRequest) -> Session:
     """Offer to run a command as root of a running container."""
-    return _offer(request, make_attach_argv(request.name, request.command))
+    command = tuple(word.get_secret_value() for word in request.command)
+    return _offer(request, make_attach_argv(request.name, command))
 
 
 def make_attach_argv(name: str, command: tuple[str, ...], *options: str) -> tuple[str, ...]:

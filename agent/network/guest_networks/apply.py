@@ -89,5 +89,5 @@ def _start_network(name: str, network: GuestNetwork, links: Mapping[str, Link]) 
     if name not in links or not path.exists() or path.read_text() != text:
         if path.exists():
             run(["systemctl", "stop", DHCP_UNIT.format(name)])
-        write_atomically(path, text)
+        write_atomically(path, text, mode=0o644)
     run(["systemctl", "start", DHCP_UNIT.format(name)])

@@ -93,7 +93,14 @@ def test_no_password_or_control_character_is_recorded(log, command, error):
     assert len(what) < audit.MAX_CALL_CHARACTERS + 100
 
 
-@pytest.mark.parametrize("command", ["join hunter2", "alerts set smarthost-password hunter2"])
+@pytest.mark.parametrize(
+    "command",
+    [
+        "join hunter2",
+        "alerts set smarthost-password hunter2",
+        "container exec web -- login hunter2",
+    ],
+)
 def test_a_secret_argument_is_not_recorded(log, command):
     assert main(command.split()) == 1
     assert "hunter2" not in str(log())

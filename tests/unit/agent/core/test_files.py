@@ -11,7 +11,9 @@ from typing import Any
 
 import pytest
 
-from agent.core.files import write_atomically
+from agent.core.event_log import Event, append_event
+from agent.core.files import write_atomically, write_if_changed
+from agent.core.lock import file_lock
 
 
 class PowerCut(BaseException):
@@ -68,6 +70,15 @@ def test_mode_and_folder(tmp_path: Path) -> None:
     path = tmp_path / "a" / "b"
     write_atomically(path, "text", mode=0o640)
     assert path.stat().st_mode & 0o777 == 0o640
+
+
+def test_files_are_private_by_default(tmp_path: Path) -> None:
+    write_atomically(tmp_path / "new", "text")
+    write_atomically(tmp_path / "old", "text", mode=0o644)
+    write_if_changed(tmp_path / "old", "text")
+    append_event(Event(time=0, kind="done", what="a command"), tmp_path / "history")
+    with file_lock(tmp_path / "lock"):
+        assert {path.stat().st_mode & 0o077 for path in tmp_path.rglob("*")} == {0}
 
 
 def test_two_writers_at_once_both_succeed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

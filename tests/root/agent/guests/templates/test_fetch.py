@@ -263,7 +263,7 @@ def test_a_removal_that_is_cut_off_leaves_no_file(
 
     debian, alpine = keep("debian/13/amd64"), keep("alpine/3/amd64")
     with monkeypatch.context() as patched:
-        patched.setattr(templates, "write_atomically", lambda *_: 1 / 0)
+        patched.setattr(templates, "write_atomically", lambda *_, **__: 1 / 0)
         with pytest.raises(ZeroDivisionError):
             store.remove("debian/13/amd64")
     assert not debian.exists() and alpine.exists()
