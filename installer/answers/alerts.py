@@ -43,7 +43,7 @@ class Alerts(AnswerTable):
     smarthost_fingerprint: Fingerprint | None = Field(
         None,
         description="SHA-256 fingerprint of the relay's TLS certificate. Without it, the "
-        "certificate is not verified",
+        "certificate's CA and name are verified",
     )
     webhook: SecretUrl | None = Field(
         None, description="URL that receives each notification as an HTTP POST"

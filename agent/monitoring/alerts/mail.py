@@ -20,6 +20,8 @@ from agent.monitoring.alerts.validators import SMTP_PORT, split_smarthost
 DMA_CONFIG_DIR = Path("/etc/dma")
 SENDMAIL_TIMEOUT = 60
 SMTPS_PORT = 465
+# No certificate has this fingerprint, so dma keeps its mail and its password.
+NO_CERTIFICATE = "0" * 64
 
 
 def send(letter: Notification, settings: AlertSettings) -> None:
@@ -50,15 +52,21 @@ def make_message_id(letter: Notification) -> str:
     return hashlib.sha256(letter.model_dump_json().encode()).hexdigest()[:24]
 
 
-def render_dma_config(settings: AlertSettings, name: str) -> dict[str, str]:
-    """Render dma's configuration files. `name` is the FQDN that the node sends in EHLO."""
+def render_dma_config(settings: AlertSettings, name: str, verified: str = "") -> dict[str, str]:
+    """Render dma's configuration files. `name` is the FQDN that the node sends in EHLO.
+
+    dma cannot verify a CA. Unless the settings have a fingerprint, it accepts only the certificate
+    with the fingerprint `verified`.
+    """
+    pinned = settings.smarthost_fingerprint.replace(":", "").lower()
     host, port = split_smarthost(settings.smarthost) if settings.smarthost else ("", SMTP_PORT)
     values = {
         "name": name,
         "host": host,
         "port": port,
         "sender": settings.sender,
-        "fingerprint": settings.smarthost_fingerprint.replace(":", "").lower(),
+        "fingerprint": pinned or verified or NO_CERTIFICATE,
+        "needs_tls": bool(pinned or settings.smarthost_user or port == SMTPS_PORT),
         "user": settings.smarthost_user,
         "password": settings.smarthost_password,
         "smtps": port == SMTPS_PORT,
@@ -69,10 +77,12 @@ def render_dma_config(settings: AlertSettings, name: str) -> dict[str, str]:
     }
 
 
-def write_dma_config(settings: AlertSettings, name: str, folder: Path = DMA_CONFIG_DIR) -> bool:
+def write_dma_config(
+    settings: AlertSettings, name: str, verified: str, folder: Path = DMA_CONFIG_DIR
+) -> bool:
     """Write dma's files where they differ, and return whether any did. Raises OSError."""
     changed = False
-    for file_name, text in render_dma_config(settings, name).items():
+    for file_name, text in render_dma_config(settings, name, verified).items():
         path = folder / file_name
         if folder.exists() and write_if_changed(path, text, mode=0o640):
             # dma drops its root privileges before it reads these files.

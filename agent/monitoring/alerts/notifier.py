@@ -24,7 +24,7 @@ from agent.core.errors import SlipwayError
 from agent.core.event_log import Event
 from agent.core.obstacle import describe_error_with_remedy
 from agent.monitoring.alerts import formatting, mail, prometheus, settings, smtp, state, webhook
-from agent.monitoring.alerts.delivery import configure_mailer
+from agent.monitoring.alerts.delivery import configure_mailer, follow_smarthost_certificate
 from agent.monitoring.alerts.election import NotifierRole, choose_notifier_role
 from agent.monitoring.alerts.model import ActiveAlert, AlertChanges, Notification
 from agent.monitoring.alerts.outbox import Outbox, SendFunction, send_with_shortening_fallback
@@ -87,6 +87,8 @@ class Notifier:
             self._notify(now)
         finally:
             self.outbox.flush(build_channels(settings.load()))
+            with _logging_failure("the smarthost cannot be verified for dma"):
+                follow_smarthost_certificate(now)
 
     def _notify(self, now: float) -> None:
         current_role = self.role()

@@ -10,8 +10,8 @@ import hashlib
 import smtplib
 import socket
 import ssl
-from collections.abc import Sequence
-from contextlib import closing, suppress
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
 from email import policy
 
 from agent.core.errors import SlipwayError, TransientError
@@ -32,6 +32,20 @@ from agent.node import config
 SMTP_TIMEOUT = 20
 CHALLENGE, LOGGED_IN, ACCEPTED, PERMANENT = 334, 235, range(250, 260), 500
 SmtpReply = tuple[int, bytes]
+TRUST_HINT = "If it is your server's, run: slipway alerts set smarthost-fingerprint FINGERPRINT"
+
+
+class UntrustedServerError(TransientError):
+    """No CA that the node trusts has issued the smarthost's certificate for its name."""
+
+
+def verify_smarthost(settings: AlertSettings) -> str:
+    """Return the fingerprint of the smarthost's verified certificate, or "" if it has no TLS.
+
+    Raises UntrustedServerError, TransientError.
+    """
+    with _explaining_failure(settings):
+        return _Session(settings, _own_fqdn()).read_fingerprint()
 
 
 def submit(letter: Notification, settings: AlertSettings) -> str:
@@ -44,13 +58,8 @@ def submit(letter: Notification, settings: AlertSettings) -> str:
     if not remote:
         mail.send(letter, settings)
         return "to a mailbox on this node"
-    try:
+    with _explaining_failure(settings):
         reply, refusals = _Session(settings, fqdn).send(letter, remote)
-    except (OSError, ValueError) as error:
-        # The exceptions of smtplib and ssl are OSErrors too.
-        raise TransientError(
-            f"{settings.smarthost} failed: {format_one_line(str(error), MAX_REPLY_LENGTH)}"
-        ) from None
     try:
         if local:
             mail.send(letter, settings.model_copy(update={"mail": tuple(local)}))
@@ -59,6 +68,24 @@ def submit(letter: Notification, settings: AlertSettings) -> str:
     if refusals:
         raise PartialDeliveryError(f"not all recipients got the message: {'; '.join(refusals)}")
     return reply
+
+
+@contextmanager
+def _explaining_failure(settings: AlertSettings) -> Iterator[None]:
+    try:
+        yield
+    except ssl.SSLCertVerificationError as error:
+        what = f"the certificate of {settings.smarthost} is not trusted ({error.verify_message})"
+        # A failed handshake does not return the certificate.
+        with suppress(OSError, ValueError):
+            if found := _Session(settings, _own_fqdn(), unverified=True).read_fingerprint():
+                what += f"; its fingerprint is {found}"
+        raise UntrustedServerError(what, hint=TRUST_HINT) from None
+    except (OSError, ValueError) as error:
+        # The exceptions of smtplib and ssl are OSErrors too.
+        raise TransientError(
+            f"{settings.smarthost} failed: {format_one_line(str(error), MAX_REPLY_LENGTH)}"
+        ) from None
 
 
 def _own_fqdn() -> str:
@@ -70,11 +97,13 @@ def _own_fqdn() -> str:
 class _Session:
     """One connection to the smarthost, for one message."""
 
-    def __init__(self, settings: AlertSettings, fqdn: str) -> None:
+    def __init__(self, settings: AlertSettings, fqdn: str, *, unverified: bool = False) -> None:
         self.settings = settings
         self.sender = settings.sender or f"root@{fqdn}"
-        # The certificate is identified by its fingerprint, if one is set, and not by a CA.
-        self.tls = create_client_context(unverified=True)
+        # A fingerprint replaces the CA and the name, and `_secure` compares it.
+        self.tls = create_client_context(
+            unverified=unverified or bool(settings.smarthost_fingerprint)
+        )
         host, port = split_smarthost(settings.smarthost)
         self.client = (
             smtplib.SMTP_SSL(host, port, fqdn, timeout=SMTP_TIMEOUT, context=self.tls)
@@ -95,22 +124,34 @@ class _Session:
                 self.client.quit()
         return reply, refusals
 
-    def _secure(self) -> None:
-        """Use TLS if the server offers it, and insist on it with a password or a fingerprint."""
-        client, server = self.client, self.settings.smarthost
-        expected = self.settings.smarthost_fingerprint.replace(":", "").lower()
+    def read_fingerprint(self) -> str:
+        """Return that of the server's certificate, or "", without logging in or sending mail."""
+        with closing(self.client):
+            fingerprint = self._start_tls()
+            with suppress(OSError):
+                self.client.quit()
+        return fingerprint
+
+    def _start_tls(self) -> str:
+        """Use TLS if the server offers it. Return the certificate's fingerprint, or else ""."""
+        client = self.client
         client.ehlo_or_helo_if_needed()
         if not isinstance(client.sock, ssl.SSLSocket) and client.has_extn("starttls"):
             client.starttls(context=self.tls)
             client.ehlo_or_helo_if_needed()
-        if isinstance(client.sock, ssl.SSLSocket):
-            fingerprint = hashlib.sha256(
-                client.sock.getpeercert(binary_form=True) or b""
-            ).hexdigest()
+        if not isinstance(client.sock, ssl.SSLSocket):
+            return ""
+        return hashlib.sha256(client.sock.getpeercert(binary_form=True) or b"").hexdigest()
+
+    def _secure(self) -> None:
+        """Start TLS, and insist on it with a password or a fingerprint."""
+        server = self.settings.smarthost
+        expected = self.settings.smarthost_fingerprint.replace(":", "").lower()
+        if fingerprint := self._start_tls():
             if expected not in ("", fingerprint):
                 raise TransientError(
                     f"{server} has a certificate with a different fingerprint: {fingerprint}",
-                    hint="If you trust it, run: slipway alerts set smarthost-fingerprint",
+                    hint=TRUST_HINT,
                 )
         elif expected or self.settings.smarthost_user:
             raise TransientError(

@@ -257,12 +257,14 @@ class NotificationDeliveryHealth(LenientModel):
     Attributes:
         spooled: The time of the oldest mail in dma's queue.
         alerts_in_spool: That queue carries alerts, and not only system mail.
+        untrusted_smarthost: Why the smarthost's certificate is not trusted.
     """
 
     backlogs: tuple[NotificationBacklog, ...] = ()
     spooled: float | None = None
     alerts_in_spool: bool = False
     invalid_settings: tuple[str, ...] = ()
+    untrusted_smarthost: str = ""
 
 
 class HealthReport(LenientModel):
@@ -276,6 +278,7 @@ class HealthReport(LenientModel):
         restarts: Failures by Pacemaker resource.
         unlocking: What could keep an encrypted node from unlocking its disks.
         bmcs: Why this node cannot use the BMC of another, by that node's name.
+        host_keys: The digests of each running container's public SSH host keys.
         failed: The error of each check that failed.
     """
 
@@ -298,5 +301,6 @@ class HealthReport(LenientModel):
     restarts: dict[str, DailyCounter] = {}
     unlocking: tuple[UnlockProblem, ...] = ()
     bmcs: dict[str, str] = {}
+    host_keys: dict[str, tuple[str, ...]] = {}
     delivery: NotificationDeliveryHealth = NotificationDeliveryHealth()
     failed: dict[str, str] = {}

@@ -11,7 +11,7 @@ OUTBOX_OVERDUE, SPOOL_OVERDUE = 300.0, 3600.0
 
 
 def find_notification_problems(seen: HealthReport) -> Findings:
-    """Yield problems for stuck queues, rejected messages and ignored settings."""
+    """Yield problems for stuck queues, rejected messages, the relay and ignored settings."""
     delivery = seen.delivery
     for backlog in delivery.backlogs:
         yield from _evaluate_backlog(backlog, seen.time)
@@ -19,6 +19,9 @@ def find_notification_problems(seen: HealthReport) -> Findings:
         level: AlertLevel = "danger" if delivery.alerts_in_spool else "warning"
         what = "mail has been waiting in dma's queue for more than an hour"
         yield "alerts/spool", level, what, "mailq; journalctl --facility=mail"
+    if delivery.untrusted_smarthost:
+        what = f"no mail can be sent: {delivery.untrusted_smarthost}"
+        yield "alerts/smarthost", "danger", what, "slipway alerts set smarthost-fingerprint SHA256"
     if delivery.invalid_settings:
         what = f"invalid alert settings are ignored: {'; '.join(delivery.invalid_settings)}"
         yield "alerts/settings", "warning", what, "slipway alerts set KEY VALUE"

@@ -11,8 +11,10 @@ import pytest
 from agent.core.errors import TransientError
 from agent.core.process import run
 from agent.core.wait import wait_until
-from agent.monitoring.alerts import mail, spool
+from agent.monitoring.alerts import delivery, mail, settings, smarthost_trust, spool
 from agent.monitoring.alerts.delivery import configure_mailer
+from agent.monitoring.health.model import HealthReport
+from agent.monitoring.overview.problems.delivery import find_notification_problems
 from tests.places import TOP
 from tests.serve.process import free_ports
 from tests.unit.agent.monitoring.alerts.servers import ACCOUNT, letter, submission
@@ -82,6 +84,32 @@ def test_waiting_mail_is_reported_and_follows_a_corrected_smarthost(dma, tmp_pat
         dma(["dma", "-q"])
         wait_until(lambda: spool.find_oldest_queue_time() is None, 60, "an empty queue", 0.02)
     assert server.subjects() == ["waiting"]
+
+
+def test_dma_logs_in_only_after_the_certificate_was_verified(dma, tmp_path, monkeypatch):
+    def follow(now):
+        """Return the problems after a round of the watch."""
+        delivery.follow_smarthost_certificate(now)
+        report = HealthReport(delivery=delivery.read_delivery_health(HealthReport(), now))
+        return [what for _, _, what, _ in find_notification_problems(report)]
+
+    monkeypatch.setattr(spool, "DELIVERY_TIMEOUT", 1)
+    with submission(tmp_path, method="LOGIN") as server:
+        chosen = server.settings(smarthost_fingerprint="")
+        monkeypatch.setattr(settings, "load_settings_and_errors", lambda *_: (chosen, ()))
+        (problem,) = follow(0)
+        assert "no mail can be sent" in problem and server.fingerprint in problem
+        with pytest.raises(TransientError, match="still queued"):
+            spool.send_and_wait(letter("waiting"), chosen)
+        assert not server.logins
+        (queued,) = spool.SPOOL_DIR.glob("Q*")
+        monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "mail.pem"))
+        assert follow(1) and not follow(smarthost_trust.RETRY_INTERVAL)
+        wait_until(lambda: is_unlocked(queued), 60, "the end of dma's retries", 0.02)
+        dma(["dma", "-q"])
+        wait_until(lambda: bool(server.got), 60, "the mail", 0.02)
+    assert not follow(2 * smarthost_trust.INTERVAL)
+    assert server.fingerprint in (tmp_path / "dma/dma.conf").read_text()
 
 
 def test_a_bounce_fails_the_test_with_the_reply_before_it(monkeypatch):

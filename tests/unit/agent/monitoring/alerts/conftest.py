@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from agent.monitoring.alerts import aliases, mail, spool
+from agent.monitoring.alerts import aliases, mail, smarthost_trust, spool
 from agent.node import config
 
 
@@ -16,4 +16,5 @@ def node(tmp_path, monkeypatch):
     monkeypatch.setattr(aliases, "ALIASES_PATH", tmp_path / "aliases")
     monkeypatch.setattr(spool, "SPOOL_DIR", tmp_path / "spool")
     monkeypatch.setattr(mail.write_dma_config, "__defaults__", (tmp_path / "dma",))
+    monkeypatch.setattr(smarthost_trust, "PATH", tmp_path / "smarthost.json")
     return own

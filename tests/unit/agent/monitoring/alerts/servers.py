@@ -43,6 +43,7 @@ class Submission:
             "smarthost": f"127.0.0.1:{self.port}",
             "smarthost_user": ACCOUNT,
             "smarthost_password": PASSWORD,
+            "smarthost_fingerprint": self.fingerprint,
         }
         return AlertSettings(**values | changes)
 
@@ -78,7 +79,7 @@ class Submission:
 def submission(folder, tls="starttls", method="PLAIN", login=True):
     """tls: "starttls", "implicit" or "none"; method: the only one that it offers for AUTH."""
     (port,) = free_ports(1)
-    server = Submission(port, make_certificate(folder / "mail.pem"))
+    server = Submission(port, make_certificate(folder / "mail.pem").replace(":", "").lower())
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(folder / "mail.pem")
     controller = Controller(

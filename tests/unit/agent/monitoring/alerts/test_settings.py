@@ -94,6 +94,7 @@ def test_what_dma_is_told() -> None:
         "SMARTHOST mail.example.org",
         "PORT 465",
         "AUTHPATH /etc/dma/auth.conf",
+        f"FINGERPRINT {mail.NO_CERTIFICATE}",
     ]
     assert said["auth.conf"].splitlines()[1:] == ["node|mail.example.org:pass:word"]
     plain = mail.render_dma_config(AlertSettings(smarthost="relay"), "node1")[
@@ -105,6 +106,7 @@ def test_what_dma_is_told() -> None:
         "SMARTHOST relay",
         "PORT 25",
         "OPPORTUNISTIC_TLS",
+        f"FINGERPRINT {mail.NO_CERTIFICATE}",
     ]
     assert not any(
         "SMARTHOST" in x for x in mail.render_dma_config(AlertSettings(), "node1").values()

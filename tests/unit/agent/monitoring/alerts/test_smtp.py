@@ -19,7 +19,9 @@ def test_common_submission_servers(tls, method, tmp_path, monkeypatch):
     with submission(tmp_path, tls, method) as server:
         if tls == "implicit":
             monkeypatch.setattr(mail, "SMTPS_PORT", server.port)
-        chosen = server.settings(smarthost_fingerprint=server.fingerprint)
+        chosen = server.settings(
+            smarthost_fingerprint=bytes.fromhex(server.fingerprint).hex(":").upper()
+        )
         reply = build_channels(chosen)["mail"](letter("61 °C", text=".\nzu heiß\n"))
     ((recipients, message),) = server.got
     assert "250 2.0.0 Queued as 42" in reply and server.logins == [method]
@@ -50,13 +52,30 @@ def test_wrong_settings_show_the_reply_and_lose_nothing(changes, words, tmp_path
     assert server.subjects() == ["first"] and outbox.backlogs() == ()
 
 
-@pytest.mark.parametrize("changes", [{}, {"smarthost_user": "", "smarthost_fingerprint": "a" * 64}])
+@pytest.mark.parametrize("changes", [{"smarthost_fingerprint": ""}, {"smarthost_user": ""}])
 def test_a_password_or_a_fingerprint_requires_tls(changes, tmp_path):
     with submission(tmp_path, "none", login=False) as server:
         with pytest.raises(TransientError, match="does not offer STARTTLS"):
             smtp.submit(letter("secret"), server.settings(**changes))
-        smtp.submit(letter("plain"), server.settings(smarthost_user=""))
+        smtp.submit(letter("plain"), server.settings(smarthost_user="", smarthost_fingerprint=""))
     assert (server.subjects(), server.logins) == (["plain"], [])
+
+
+@pytest.mark.parametrize("tls", ["starttls", "implicit"])
+def test_the_password_goes_only_to_a_trusted_certificate_for_the_name(tls, tmp_path, monkeypatch):
+    with submission(tmp_path, tls) as server:
+        if tls == "implicit":
+            monkeypatch.setattr(mail, "SMTPS_PORT", server.port)
+        chosen = server.settings(smarthost_fingerprint="")
+        with pytest.raises(TransientError, match=f"not trusted.*{server.fingerprint}"):
+            smtp.submit(letter("unknown CA"), chosen)
+        monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "mail.pem"))
+        misnamed = chosen.model_copy(update={"smarthost": f"127.1:{server.port}"})
+        with pytest.raises(TransientError, match="not trusted.*mismatch"):
+            smtp.submit(letter("another name"), misnamed)
+        assert not server.logins
+        smtp.submit(letter("trusted"), chosen)
+    assert server.subjects() == ["trusted"]
 
 
 def test_alerts_arrive_after_messages_that_the_server_rejects(tmp_path):
