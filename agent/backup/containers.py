@@ -48,7 +48,11 @@ from agent.guests.container.plan import (
     plan_finish_disk,
     plan_undo_interrupted_rollback,
 )
-from agent.guests.container.rootfs import plan_extract_backup, plan_write_files
+from agent.guests.container.rootfs import (
+    plan_extract_backup,
+    plan_renew_host_keys,
+    plan_write_files,
+)
 from agent.node import config as node_config
 from agent.ownership.ha_containers import read_owned_container
 from agent.storage.volumes.ext4_images import Ext4Image
@@ -266,12 +270,12 @@ def plan_container_restore(
         configuration, _ = restore_config((backup.path / CONFIG_FILE).read_text(), name, record)
     commands = list(plan_container_dir(name, record, volumes))
     for disk in list_new_disks(name, record, volumes):
-        commands += plan_restore_disk(backup, name, disk.disk, disk)
+        commands += plan_restore_disk(backup, name, disk.disk, disk, is_copy=backup.is_copy(name))
     return *commands, plan_write_file(container_dir(name) / CONFIG_FILE, configuration)
 
 
 def plan_restore_disk(
-    backup: Backup, name: str, saved: ContainerDisk, new: DiskState
+    backup: Backup, name: str, saved: ContainerDisk, new: DiskState, *, is_copy: bool = False
 ) -> Iterator[Command]:
     """Plan to create a disk of the container `name` with the files of a saved disk."""
     archive = find_archive(backup.path, saved)
@@ -282,4 +286,6 @@ def plan_restore_disk(
     yield from (own, *guard_transfers([extract], new.volumes, archive), *adopt)
     if name != backup.guest and saved.path == ROOT_PATH:
         yield plan_write_files({"etc/hostname": f"{name}\n"}, new.path)
+    if is_copy and saved.path == ROOT_PATH:
+        yield plan_renew_host_keys(new.path)
     yield from plan_finish_disk(new)

@@ -133,6 +133,7 @@ def plan_clone(
         *plan_copies(source.name, copies, running=source.state == RUNNING),
         *root.volume.plan_open(),
         rootfs.plan_write_host_settings(container, root.volume.path, network_files=writes),
+        rootfs.plan_renew_host_keys(root.volume.path),
         *root.volume.plan_close(),
         *_configure(name, _make_clone_config(source, container, record)),
     )

@@ -125,6 +125,37 @@ try:
             file.write(("\\n" * bool(file.tell()) + "\\n".join(keys) + "\\n").encode())
 except (OSError, StopIteration) as error:
     sys.exit(f"cannot set root's login in the container: {str(error) or 'it has no root'}")"""
+# Replaces the SSH host keys, and deletes their certificates and the keys of obsolete types. The
+# node's ssh-keygen runs between two visits to the container. See above.
+RENEW_HOST_KEYS_SCRIPT = """import os, pathlib, subprocess, sys, tempfile
+def enter():
+    os.chroot(sys.argv[1])
+    os.chdir("/")
+try:
+    node = os.open("/", os.O_RDONLY)
+    enter()
+    names = os.listdir("/etc/ssh") if os.path.isdir("/etc/ssh") else []
+    old = [x for x in names if x.startswith("ssh_host_") and "_key" in x]
+    if not old:
+        sys.exit()
+    os.fchdir(node)
+    os.chroot(".")
+    os.close(node)
+    with tempfile.TemporaryDirectory() as folder:
+        for kind in ("ecdsa", "ed25519", "rsa"):
+            if (name := f"ssh_host_{kind}_key") in old:
+                options = ["-q", "-t", kind, "-N", "", "-C", "", "-f", f"{folder}/{name}"]
+                subprocess.run(["ssh-keygen", *options], check=True)
+        new = {path.name: path.read_bytes() for path in pathlib.Path(folder).iterdir()}
+    enter()
+    for name in old:
+        os.unlink(f"/etc/ssh/{name}")
+    for name, content in new.items():
+        os.umask(0o022 if name.endswith(".pub") else 0o077)
+        with open(f"/etc/ssh/{name}", "xb") as file:
+            file.write(content)
+except (OSError, subprocess.CalledProcessError) as error:
+    sys.exit(f"cannot give the container its own SSH host keys: {error}")"""
 NETWORK_FILE, RESOLVER_FILE = "etc/systemd/network/05-slipway.network", "etc/resolv.conf"
 
 
@@ -149,16 +180,23 @@ def plan_set_login(root: Path, password_hash: str, keys: Sequence[str]) -> Comma
     return Command((*AS_CONTAINER_ROOT, *inside), input=values, about_input="root's login")
 
 
+def plan_renew_host_keys(root: Path) -> Command:
+    """Plan to replace the SSH host keys that were copied with a root file system, if any."""
+    return command(*AS_CONTAINER_ROOT, "python3", "-I", "-S", "-c", RENEW_HOST_KEYS_SCRIPT, root)
+
+
 def plan_extract_template(template: Path, root: Path) -> tuple[Command, ...]:
-    """Plan to extract a template into the root file system."""
-    inside = (*EXTRACT_COMMAND, *EXCLUDE_DEV_OPTIONS, "--directory", root, "--file", template)
+    """Plan to extract a template into the root file system, with new SSH host keys."""
+    # The container's root cannot enter the store. tar detects no compression with `--file -`.
+    inside = (*AS_CONTAINER_ROOT, *EXTRACT_COMMAND, *EXCLUDE_DEV_OPTIONS, "--file", "/dev/stdin")
     return (
         command("chown", f"{FIRST_ID}:{FIRST_ID}", root),
         replace(
-            command(*AS_CONTAINER_ROOT, *inside),
+            command("sh", "-c", OPEN_ARCHIVE_SCRIPT, "sh", template, root, *inside),
             warnings=EVERY_LINE,
             meter=make_archive_meter(template),
         ),
+        plan_renew_host_keys(root),
     )
 
 

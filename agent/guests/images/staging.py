@@ -18,7 +18,7 @@ from agent.guests.images.formats import ImageError
 from agent.guests.images.model import Checksum, Destination
 from agent.guests.templates.catalogue import check_name, find_archive_suffix
 from agent.guests.templates.free_space import reserve_space
-from agent.guests.templates.store import PARTIAL_DIR_NAME, TemplateStore
+from agent.guests.templates.store import TemplateStore
 from agent.ownership.disk_dependencies import check_unused_by_guests
 
 # What the size of an upload may include besides the file.
@@ -84,8 +84,8 @@ def _split_template_name(name: str) -> tuple[str, str]:
 def create_partial_file(destination: Destination, path: Path, size: int | None) -> Path:
     """Create the hidden file for `path`, with space for `size` bytes. Raises SlipwayError."""
     is_template = destination.kind == "template"
-    folder = TemplateStore().folder / PARTIAL_DIR_NAME if is_template else path.parent
-    folder.mkdir(mode=0o755, parents=is_template, exist_ok=True)
+    folder = TemplateStore().prepare_partial_folder() if is_template else path.parent
+    folder.mkdir(mode=0o755, exist_ok=True)
     store.delete_abandoned_files(folder)
     partial = temporary_path(folder / "image")
     partial.touch(mode=0o600, exist_ok=False)
@@ -144,11 +144,10 @@ def keep_file(
     """Verify a complete file, and give it its name. Raises SlipwayError or OSError."""
     verify_checksum(destination, partial, checksum)
     verify_format(destination, partial)
+    # A template's directory is private instead. The container's root must read the open file.
+    modes = {"snippet": 0o600, "template": 0o644, "image": store.choose_mode(destination.name)}
     with partial.open("rb") as file:
-        os.fchmod(
-            file.fileno(),
-            0o600 if destination.kind == "snippet" else store.choose_mode(destination.name),
-        )
+        os.fchmod(file.fileno(), modes[destination.kind])
         os.fsync(file.fileno())
     path = check_destination(destination, replace=replace, like=partial)
     if destination.kind == "template":

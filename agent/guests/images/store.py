@@ -151,8 +151,8 @@ def add_image(path: Path, write: Callable[[Path], None], origin: str) -> None:
 
 
 def choose_mode(name: str) -> int:
-    """Return the permissions of a stored file. An archive has a guest's data."""
-    return 0o600 if classify_name(name) == "archive" else 0o644
+    """Return the permissions of a stored file. QEMU reads an ISO; other images may hold keys."""
+    return 0o644 if classify_name(name) == "iso" else 0o600
 
 
 def verify_new_image(file: Path, name: str, origin: str) -> None:

@@ -80,6 +80,16 @@ class TemplateStore:
             )
         return entry
 
+    def prepare_partial_folder(self) -> Path:
+        """Return the directory for new files, after closing the store to other accounts.
+
+        Templates may hold keys. The store's group is that of the server for other members.
+        """
+        folder = self.folder / PARTIAL_DIR_NAME
+        folder.mkdir(parents=True, exist_ok=True)
+        self.folder.chmod(0o750)
+        return folder
+
     @contextmanager
     def partial(self, key: str) -> Iterator[Path]:
         """Lock and yield the path for the partial download with the digest `key`.
@@ -88,8 +98,7 @@ class TemplateStore:
         """
         if not re.fullmatch("[0-9A-Za-z]{1,128}", key):
             raise TemplateError(f"invalid template digest: {key[:200]!r}")
-        folder = self.folder / PARTIAL_DIR_NAME
-        folder.mkdir(parents=True, exist_ok=True)
+        folder = self.prepare_partial_folder()
         with file_lock(folder / f"{key}.lock"):
             yield folder / key
 
@@ -142,7 +151,9 @@ class TemplateStore:
         with file_lock(self.folder / ".lock"):
             digests = self._digests()
             yield digests
-            write_atomically(self.folder / sha256sums.FILE_NAME, sha256sums.format_digests(digests))
+            write_atomically(
+                self.folder / sha256sums.FILE_NAME, sha256sums.format_digests(digests), mode=0o644
+            )
 
 
 def _status(path: Path) -> os.stat_result | None:

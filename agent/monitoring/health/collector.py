@@ -19,6 +19,7 @@ from agent.monitoring.health import (
     clock,
     encryption,
     fail_counts,
+    host_keys,
     io_stats,
     memory,
     mirrors,
@@ -68,6 +69,7 @@ HEALTH_CHECKS: Mapping[str, HealthCheck] = {
     "restarts": HealthCheck(fail_counts.read_fail_counts),
     "unlocking": HealthCheck(encryption.read_unlock_problems),
     "bmcs": HealthCheck(bmc.read_bmc_problems, FIVE_MINUTES),
+    "host_keys": HealthCheck(host_keys.read_host_keys, TEN_MINUTES),
 }
 
 

@@ -15,12 +15,13 @@ from agent.monitoring.health.model import HealthReport
 STALE_AFTER_SECONDS = 600.0
 
 
-def _keep_own_restarts(health: HealthReport, visible: Visibility) -> HealthReport:
+def _keep_own_guests(health: HealthReport, visible: Visibility) -> HealthReport:
     restarts = {key: count for key, count in health.restarts.items() if visible.has_key(key)}
-    return health.model_copy(update={"restarts": restarts})
+    keys = {name: x for name, x in health.host_keys.items() if visible.has_guest(name, "container")}
+    return health.model_copy(update={"restarts": restarts, "host_keys": keys})
 
 
-@operation("watch.show", role=Role.VIEWER, changes=False, scope=ListScope(_keep_own_restarts))
+@operation("watch.show", role=Role.VIEWER, changes=False, scope=ListScope(_keep_own_guests))
 def read_health(_request: Request) -> HealthReport:
     """Read the latest health check results. Raises SlipwayError if they are outdated."""
     results = collector.load()

@@ -65,15 +65,16 @@ def make_archive_meter(archive: Path) -> Meter:
     """Return a meter of the position at which tar, or its decompressor, reads an archive."""
 
     def read() -> tuple[int, int]:
+        positions = []
         for descriptor in (x for process in _list_programs() for x in process.glob("fd/*")):
-            # A program may close a file at any time.
+            # A program may close a file at any time, or hold it open without reading it.
             with suppress(OSError):
                 if descriptor.samefile(archive):
-                    position = _read_number(
-                        descriptor.parents[1] / "fdinfo" / descriptor.name, "pos"
-                    )
-                    return position, archive.stat().st_size
-        raise FileNotFoundError(f"no program reads {archive}")
+                    info = descriptor.parents[1] / "fdinfo" / descriptor.name
+                    positions.append(_read_number(info, "pos"))
+        if not positions:
+            raise FileNotFoundError(f"no program reads {archive}")
+        return max(positions), archive.stat().st_size
 
     return Meter("Extracting the template", read)
 

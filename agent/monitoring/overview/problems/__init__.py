@@ -17,6 +17,7 @@ from agent.monitoring.overview.problems.common import (
     parse_structured_error,
     problem_from_obstacle,
 )
+from agent.monitoring.overview.problems.host_keys import evaluate_host_keys
 from agent.monitoring.overview.problems.names import evaluate_names
 from agent.monitoring.overview.problems.node import evaluate_node
 from agent.monitoring.overview.problems.placement import evaluate_placement
@@ -33,6 +34,7 @@ def find_problems(found: Overview) -> tuple[Problem, ...]:
         *_isolate(evaluate_cluster(found), "cluster"),
         *_isolate(evaluate_upgrade(found), "upgrade"),
         *_isolate(evaluate_names(found), "names"),
+        *_isolate(evaluate_host_keys(found), "host-keys"),
         *_isolate(evaluate_placement(found), "placement"),
         *_isolate(evaluate_saved_settings(found), "settings"),
         *evaluate_ceph(found),

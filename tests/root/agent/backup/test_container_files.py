@@ -21,6 +21,8 @@ from agent.guest_model.lxc import query
 from agent.guest_model.lxc.model import FIRST_ID, LXC_DIR, ContainerMetadata
 from agent.guests.container import rootfs
 from agent.guests.container.plan import plan_create
+from agent.guests.templates.store import TemplateStore
+from agent.monitoring.health.host_keys import read_key_digests
 from agent.node import config, hypervisor
 from agent.node.storage import Directory
 from tests.root.agent.backup.containers import CONTAINER, SETTINGS
@@ -223,3 +225,57 @@ def test_a_clone_uses_the_given_bridge_or_that_of_its_source(root, options, brid
     assert lxc.parse_config_values((LXC_DIR / "post/config").read_text())["lxc.net.0.link"] == (
         bridge,
     )
+
+
+def add_host_key(root):
+    (root / "etc/ssh").mkdir(parents=True)
+    key = root / "etc/ssh/ssh_host_ed25519_key"
+    run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key])
+    key.with_name(f"{key.name}-cert.pub").touch()
+    run(rootfs.plan_give_to_container(root).argv)
+
+
+def read_host_key(root):
+    """Return the public key, which must belong to a private key that sshd accepts."""
+    key = root / "etc/ssh/ssh_host_ed25519_key"
+    assert (key.stat().st_uid, stat.S_IMODE(key.stat().st_mode)) == (FIRST_ID, 0o600)
+    public = run(["ssh-keygen", "-y", "-f", key]).stdout.split()[1]
+    assert public in key.with_suffix(".pub").read_text()
+    return public
+
+
+def test_containers_from_a_private_template_and_clones_get_own_host_keys(root, tmp_path):
+    add_host_key(root)
+    store = TemplateStore(root.parent / "templates")
+    with store.partial("new") as partial:
+        run(["tar", "--create", "--gzip", "--owner=0", "--group=0", "-f", partial, "-C", root, "."])
+        template = store.keep("base", ".tar.gz", partial).path
+    assert run(["runuser", "-u", "nobody", "cat", template], check=False).status
+    record = query.read_container("mail").record
+    volumes = query.read_container_volumes(record.storage)
+    run_plan(plan_create(replace(CONTAINER, name="post"), record, volumes, template))
+    assert main(["container", "clone", "mail", "twin"]) == 0
+    roots = [volumes[name].path for name in ("mail", "post", "twin")]
+    assert len(set(map(read_host_key, roots))) == len(set(map(read_key_digests, roots))) == 3
+    assert [len(list(each.glob("etc/ssh/*"))) for each in roots] == [3, 2, 2]
+
+
+def test_only_a_restored_copy_gets_new_host_keys(root, tmp_path):
+    add_host_key(root)
+    saved = read_host_key(root)
+    assert executor.back_up_guests(["mail"], tmp_path, KEEP_ONE) == ()
+    remove_containers(root.parent)
+    for name in ("mail", "post"):
+        restore_folder("mail", tmp_path, None, name)
+    assert read_host_key(root) == saved != read_host_key(root.with_name("container-post"))
+
+
+def test_a_link_leads_to_no_host_key_outside_the_container(root):
+    add_host_key(root)
+    other = root.parent / "container-post"
+    run(["btrfs", "subvolume", "create", other])
+    (LXC_DIR / "post").mkdir()
+    (other / "etc").symlink_to(root / "etc")
+    before = describe_tree(root)
+    run_plan([rootfs.plan_renew_host_keys(other)])
+    assert describe_tree(root) == before and read_key_digests(other) == ()

@@ -16,6 +16,8 @@ from agent.guest_model.lxc import query
 from agent.guest_model.lxc.model import FIRST_ID, container_dir
 from agent.guests.container import attachment
 from agent.guests.container.copying import plan_file_copy
+from agent.monitoring.health.host_keys import read_host_keys
+from agent.monitoring.health.model import HealthReport
 from agent.monitoring.inventory.contents.query import list_items
 from agent.node import hypervisor
 from agent.node.storage import MOUNTS
@@ -340,3 +342,13 @@ def test_a_snapshot_of_a_mounted_image_on_local_storage():
     assert inside(WEB, "cat /srv/data") == "saved"
     container(f"stop {WEB} --force")
     container(f"delete {WEB}")
+
+
+def test_the_host_keys_of_running_containers_are_read():
+    container(CREATE)
+    assert read_host_keys(HealthReport(), 0) == {}
+    container(f"start {WEB}")
+    init = run(["lxc-info", "--name", WEB, "--pid", "--no-humanize"]).stdout.strip()
+    run(["install", "--directory", f"--owner={FIRST_ID}", f"/proc/{init}/root/etc/ssh"])
+    inside(WEB, "echo ssh-rsa AAAA >/etc/ssh/ssh_host_rsa_key.pub")
+    assert len(read_host_keys(HealthReport(), 0)[WEB]) == 1

@@ -141,3 +141,10 @@ def test_an_archive_that_was_stored_as_a_cloud_image_is_still_listed(node):
     (node.local / "cloud-images").mkdir()
     (node.local / "cloud-images/old.ova").touch()
     assert [(x.name, x.kind) for x in store.list_images()] == [("old.ova", "cloud")]
+
+
+def test_an_uploaded_disk_image_is_private(node, tmp_path):
+    make_image(tmp_path / "base.qcow2")
+    operations.upload_image(operations.UploadRequest(file=tmp_path / "base.qcow2"))
+    (stored,) = node.local.rglob("base.qcow2")
+    assert stored.stat().st_mode & 0o777 == 0o600
