@@ -136,7 +136,7 @@ class Answer(AnswerTable):
     def _check_remote_login(self) -> Answer:
         directory = self.sign_in.directory
         if not (
-            self.system.root_password_login
+            self.system.root_password_login is not False
             or self.global_.root_ssh_keys
             or any("sudo" in user.groups for user in self.users)
             or (directory and directory.administrators)

@@ -288,11 +288,12 @@ class System(AnswerTable):
         description="URL of a mirror of Debian's security archive, which provides the automatic "
         "updates; requires `debian-mirror`",
     )
-    root_password_login: bool = Field(
-        True,
+    root_password_login: bool | None = Field(
+        None,
         description="Allow root to log in with a password over SSH and in the web UI. With "
         "`false`, the password works only on the console, and `root-ssh-keys` or "
-        "another administrator is required",
+        "another administrator is required. Default: in the web UI, and over SSH only without "
+        "`root-ssh-keys`",
     )
     kernel_parameters: tuple[KernelParameter, ...] = Field(
         (),

@@ -130,8 +130,9 @@ def _system_files(answer: Answer) -> Iterator[PlannedFile]:
         )
     yield _file("/etc/aliases", mailto=settings.mailto)
     password_login = answer.system.root_password_login
-    yield _file("/etc/ssh/sshd_config.d/slipway.conf", root_password_login=password_login)
-    if not password_login:
+    over_ssh = not settings.root_ssh_keys if password_login is None else password_login
+    yield _file("/etc/ssh/sshd_config.d/slipway.conf", root_password_login=over_ssh)
+    if password_login is False:
         yield _file("/etc/cockpit/disallowed-users")
     if settings.root_ssh_keys:
         yield _authorized_keys("/root", "root", settings.root_ssh_keys)

@@ -245,6 +245,17 @@ def test_mirrors_replace_the_sources_of_debian():
     assert "without a user name" in error and "hunter2" not in error
 
 
+@pytest.mark.parametrize(
+    "system, value", [({}, "prohibit-password"), ({"root-password-login": True}, "yes")]
+)
+def test_root_with_a_key_has_no_password_login_over_ssh_unless_asked(system, value):
+    data = data_of(system=system)
+    data["global"]["root-ssh-keys"] = [KEY]
+    files = files_of(load(data).answer)
+    assert f"\nPermitRootLogin {value}\n" in files["/etc/ssh/sshd_config.d/slipway.conf"]
+    assert "/etc/cockpit/disallowed-users" not in files
+
+
 def test_root_login_by_password_can_be_disabled():
     sshd, cockpit = "/etc/ssh/sshd_config.d/slipway.conf", "/etc/cockpit/disallowed-users"
     default = files_of(answer_of())
