@@ -7,7 +7,7 @@ that field. The entry's source is a place that LXC's hook fills before each star
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
 from agent.guest_model import device_names
@@ -18,6 +18,10 @@ from agent.storage.sources import DeviceSource
 GrantKind = Literal["bind", "device"]
 # Devices that every node has, and that hold no state.
 COMMON_DEVICES = ("/dev/net/tun", "/dev/net", "/dev/fuse", "/dev/kvm", "/dev/kmsg", "/dev/null")
+# A device's permissions unless others are given, and those of a grant that names none. Every Linux
+# system opens OPEN_DEVICES to all users, and 0.4.0 did that with all grants.
+DEFAULT_MODE, OPEN_MODE = 0o660, 0o666
+OPEN_DEVICES = ("/dev/net/tun", "/dev/net", "/dev/fuse", "/dev/null")
 _ID_OPTIONS = r":user=(?P<user>[0-9]{1,5})|:group=(?P<group>[0-9]{1,5})"
 _DEVICE = r"/dev(?:/[A-Za-z0-9_][A-Za-z0-9_.:+@#=-]*?)+/?"
 _FORMS = {
@@ -63,6 +67,18 @@ class Grant:
     def is_usb(self) -> bool:
         """Whether it is a raw USB device, which programs find in /dev/bus/usb."""
         return self.kind == "device" and not self.source.startswith("/")
+
+    @property
+    def permissions(self) -> int:
+        """The mode of a device in the container."""
+        return OPEN_MODE if self.mode is None else self.mode
+
+    def with_default_mode(self) -> Grant:
+        """Return a new grant as it is stored."""
+        has_owner = self.user is not None or self.group is not None
+        is_open = self.source.rstrip("/") in OPEN_DEVICES and not has_owner
+        is_complete = self.kind == "bind" or self.mode is not None or is_open
+        return self if is_complete else replace(self, mode=DEFAULT_MODE)
 
     @property
     def target(self) -> str:

@@ -14,6 +14,7 @@ from agent.guest_model.lxc.model import (
 from agent.guest_model.port_policy import PortPolicy
 from agent.guests.container import plan, rootfs
 from agent.guests.container.creation import recheck_name
+from agent.guests.container.model import NestingRequest
 from agent.guests.images.compression import find_decompressor
 from agent.guests.metadata import MetadataRequest
 from agent.guests.networking import disconnect_container_copy
@@ -93,4 +94,5 @@ def _configure(text: ContainerConfig, foreign: ForeignContainer) -> ContainerCon
         text = disconnect_container_copy(foreign.name, text)
     if not foreign.cpu_limit:
         text = text.with_values({"lxc.cgroup2.cpu.max": ()})
+    text = NestingRequest(nesting=foreign.nesting).apply_nesting(text)
     return MetadataRequest(**foreign.metadata).apply_metadata(text)

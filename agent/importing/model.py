@@ -181,6 +181,7 @@ class ForeignContainer(ForeignGuest):
     cpu_limit: float = 0
     disk_bytes: int = 0
     swap_mib: int = 0
+    nesting: bool = True
     volumes: dict[str, int] = field(default_factory=dict)
 
 

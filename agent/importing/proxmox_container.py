@@ -54,7 +54,10 @@ def describe_container(
     container.nics = [
         _read_nic(settings, key) for _, key in settings.list_numbered("net", MAX_NICS)
     ]
-    if not settings.take_flag("unprivileged"):
+    is_privileged = not settings.take_flag("unprivileged")
+    # Services that worked in a privileged container may need nesting in an unprivileged one.
+    container.nesting = settings.take_options("features").take_flag("nesting", is_privileged)
+    if is_privileged:
         container.warnings.append(
             "The container was privileged, and becomes unprivileged: it cannot create device "
             "nodes or mount network file systems."

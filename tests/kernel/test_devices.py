@@ -73,7 +73,7 @@ def test_a_vm_gets_a_usb_device_by_port_and_then_both_with_the_same_ids(vm, tabl
 def test_a_confined_container_opens_its_devices_and_writes_to_a_directory(tablets):
     sh("modprobe tun; install -d -o 1234 -g 1234 /var/lib/libvirt/images/media")
     sh("apparmor_parser --replace /etc/apparmor.d/usr.bin.lxc-start /etc/apparmor.d/lxc-containers")
-    grants = f"--device /dev/net/tun --device {tablets[0].port}"
+    grants = f"--device /dev/net/tun --device {tablets[0].port}:group=1000"
     grants += " --bind /var/lib/libvirt/images/media:/srv:user=1000:group=1000"
     slipway(f"container create granted --template tiny --disk 64M {grants} --start")
     script = f"exec 3<>/dev/net/tun 4<>{tablets[0].node}; test ! -e {tablets[1].node}; : >/srv/a"

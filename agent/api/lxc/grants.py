@@ -58,7 +58,7 @@ def _parse_device(text: str) -> str:
 
 def _show_device(text: str) -> str:
     grant = parse_grant("device", text)
-    mode = f"{0o666 if grant.mode is None else grant.mode:04o}"
+    mode = f"{grant.permissions:04o}"
     values = {"path": grant.source, "uid": grant.user, "gid": grant.group, "mode": mode}
     return format_properties(values, implied="path")
 

@@ -21,7 +21,12 @@ from agent.api.guest_config import (
 )
 from agent.api.notices import NoEffect
 from agent.api.parameters import Flag, Numbered, split_words
-from agent.api.properties import OptionTexts, parse_flag_property, parse_properties
+from agent.api.properties import (
+    OptionTexts,
+    format_properties,
+    parse_flag_property,
+    parse_properties,
+)
 from agent.core.errors import ContainerError
 from agent.core.sizes import parse_size
 from agent.guest_model.lxc.config import DEFAULT_WEIGHT
@@ -49,7 +54,7 @@ NUMERIC_KEYS = ("console", "tty")
 # The normal weight of cgroup v1, which the bpg provider sends by default.
 OLD_DEFAULT_WEIGHT = "1024"
 # Whether each feature is on; None accepts both. The keyring always exists, and fuse is a grant.
-FEATURES = {"nesting": True, "keyctl": None, "fuse": None, "mknod": False, "force_rw_sys": False}
+FEATURES = {"nesting": None, "keyctl": None, "fuse": None, "mknod": False, "force_rw_sys": False}
 ONLY_CONSOLE = "the console is always /dev/console"
 CPU_KEYS = ("cores", "cpulimit")
 DNS_FIELDS = {"nameserver": "nameservers", "searchdomain": "search_domains"}
@@ -79,7 +84,7 @@ class ContainerOptions(MetadataOptions):
     )
     features: Annotated[
         str | None, NoEffect("keyctl is always available", ("1",), key="keyctl")
-    ] = Field(None, description="fuse; nesting and keyctl are always on.")
+    ] = Field(None, description="fuse, and nesting, which is on by default; keyctl is always on.")
     ostype: str | None = Field(None, description="With unmanaged, no network files are written.")
     unprivileged: Flag | None = Field(None, description="Only 1.")
     arch: str | None = Field(None, description="Only amd64.")
@@ -113,6 +118,7 @@ def parse_settings(texts: OptionTexts, before: Config) -> dict[str, Any]:
         fields["swap"] = _parse_limit("swap", texts["swap"] or "0")
     if "cpuunits" in texts:
         fields["cpu_weight"] = _parse_weight(texts["cpuunits"])
+    fields |= _parse_nesting(texts.get("features", ""), before)
     if "onboot" in texts:
         fields["start_at_boot"] = texts["onboot"] == "1"
     if texts.keys() & CPU_KEYS:
@@ -139,6 +145,14 @@ def _check_neutral(texts: OptionTexts) -> None:
         is_on = parse_flag_property("features", features, key, False)
         if FEATURES[key] not in (None, is_on):
             raise invalid("features", f"Slipway supports only {key}={int(not is_on)}")
+
+
+def _parse_nesting(text: str, before: Config) -> dict[str, bool]:
+    """Clients repeat nesting=1, and a member with the previous release rejects the field."""
+    features = parse_properties("features", text)
+    old = parse_properties("features", str(before.get("features", "")))
+    new, now = (parse_flag_property("features", each, "nesting", True) for each in (features, old))
+    return {"nesting": new} if "nesting" in features and (new != now or not before) else {}
 
 
 def _parse_limit(key: str, mebibytes: str) -> str:
@@ -174,6 +188,8 @@ def format_settings(details: ContainerDetails, settings: RunningSettings) -> Con
     for key in spellings.keys() & {*NEUTRAL_VALUES, "features"} - {"unprivileged"}:
         with suppress(ValueError):
             config[key] = parse_integer(spellings[key]) if key in NUMERIC_KEYS else spellings[key]
+    if features := _format_features(str(config.get("features", "")), settings.nesting):
+        config["features"] = features
     weight = "" if settings.cpu_weight == DEFAULT_WEIGHT else str(settings.cpu_weight)
     if weight := choose_spelling(spellings.get("cpuunits"), weight, _parse_weight):
         config["cpuunits"] = int(weight)
@@ -185,6 +201,15 @@ def format_settings(details: ContainerDetails, settings: RunningSettings) -> Con
         if words := getattr(details.dns, field):
             config[key] = " ".join(words)
     return config | _format_cpu(settings.cores, spellings)
+
+
+def _format_features(spelled: str, nesting: bool) -> str:
+    """Keep a client's spelling, unless nesting has been changed in another way."""
+    with suppress(ApiError):
+        features = dict(parse_properties("features", spelled))
+        if parse_flag_property("features", features, "nesting", True) != nesting:
+            return format_properties(features | {"nesting": str(int(nesting))})
+    return spelled
 
 
 def _format_cpu(quota: float, spellings: Mapping[str, str]) -> Config:

@@ -150,7 +150,7 @@ def _plan_restore(params: CreateParameters, texts: OptionTexts) -> tuple[str, li
 def _plan_creation(params: CreateParameters, name: str, texts: OptionTexts) -> Step:
     with blaming("ostemplate"):
         template = to_template_name(params.ostemplate)
-    fields = {"cores": "all"} | parse_settings(texts, {})
+    fields = {"cores": "all"} | parse_settings(texts, {"features": "nesting=1"})
     networks = select_keys(texts, r"net\d+")
     disk_fields, disk_spellings = _parse_new_disks(params, texts)
     spellings = (

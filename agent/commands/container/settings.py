@@ -106,6 +106,7 @@ def show_container(options: argparse.Namespace) -> int:
         "Swap": f"{found.swap_bytes >> 20} MiB" if found.swap_bytes else "",
         "Cores": f"{found.cores:g}" if found.cores else "all",
         "Start at boot": "yes" if found.start_at_boot else "no",
+        "Nesting": "" if found.nesting else "no",
         **describe_metadata(found.metadata),
         **{f"Disk {disk.id}": _format_disk(disk) for disk in found.disks},
         **{f"NIC {nic.id}": _format_nic(nic) for nic in found.nics},

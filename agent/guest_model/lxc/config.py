@@ -15,9 +15,9 @@ from agent.guest_model.lxc.model import FIRST_ID, ID_COUNT, ContainerNetwork, Co
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
 
 LOG_DIR = Path("/var/log/lxc")
-# The keys that are accepted from a backup: limits, autostart and NICs.
+# The keys that are accepted from a backup: limits, autostart, nesting and NICs.
 RESTORABLE_KEYS = re.compile(
-    r"lxc\.(cgroup2\.(memory|cpu|cpuset|io|pids)\.[a-z.]+|start\.[a-z]+"
+    r"lxc\.(cgroup2\.(memory|cpu|cpuset|io|pids)\.[a-z.]+|start\.[a-z]+|apparmor\.allow_nesting"
     r"|net\.\d+\.(type|name|flags|link|hwaddr|mtu|veth\.vlan\.[a-z.]+|ipv[46]\.(address|gateway)))"
 )
 SAFE_VALUE_PATTERN = re.compile(r"[A-Za-z0-9_.:/ -]*")
@@ -26,6 +26,7 @@ STOP_TIMEOUT_SECONDS = 60
 # The kernel's default period for a CPU limit, in microseconds.
 CPU_PERIOD = 100_000
 AUTOSTART_KEY = "lxc.start.auto"
+NESTING_KEY = "lxc.apparmor.allow_nesting"
 WEIGHT_KEY, DEFAULT_WEIGHT = "lxc.cgroup2.cpu.weight", 100
 # LXC freezes only a container whose configuration it has loaded, but uses none of its values. An
 # HA-managed container has none in LXC's directory, except on the node that created it.
@@ -50,7 +51,7 @@ def parse_config_values(text: str) -> dict[str, tuple[str, ...]]:
 
 @dataclass(frozen=True)
 class LxcSettings:
-    """A container's limits and autostart setting. A limit of 0 means unlimited."""
+    """A container's limits, autostart and nesting. A limit of 0 means unlimited."""
 
     cores: float
     memory_bytes: int
@@ -58,6 +59,7 @@ class LxcSettings:
     # 0 means no swap, and None unlimited.
     swap_bytes: int | None = 0
     cpu_weight: int = DEFAULT_WEIGHT
+    nesting: bool = True
 
 
 def parse_settings(found: Mapping[str, tuple[str, ...]]) -> LxcSettings:
@@ -82,6 +84,7 @@ def parse_settings(found: Mapping[str, tuple[str, ...]]) -> LxcSettings:
         swap_bytes=parse_bytes("lxc.cgroup2.memory.swap.max"),
         start_at_boot=last(AUTOSTART_KEY, "0") == "1",
         cpu_weight=int(weight) if (weight := last(WEIGHT_KEY, "")).isdecimal() else DEFAULT_WEIGHT,
+        nesting=last(NESTING_KEY, "0") == "1",
     )
 
 

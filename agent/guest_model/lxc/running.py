@@ -82,6 +82,7 @@ def _summarize(config: ContainerConfig) -> dict[str, object]:
         "swap": settings.swap_bytes,
         "cores": settings.cores,
         "CPU weight": settings.cpu_weight,
+        "nesting": settings.nesting,
         **{f"net{index}": nic for index, nic in nics.parse_nics(config).items()},
         **{f"disk {x}": x.id for x in (record.volumes if record else ()) if x.path},
         **{f"{x.kind} {x.source}": x for x in list_grants(config)},

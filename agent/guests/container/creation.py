@@ -100,7 +100,7 @@ def create_container(request: CreateRequest) -> Plan:
 
     def edit(new: ContainerConfig) -> ContainerConfig:
         new = with_dns(request.apply_weight(request.apply_metadata(new)), dns)
-        new = with_network_files(new, request.network_files)
+        new = with_network_files(request.apply_nesting(new), request.network_files)
         return apply_grants(request, new, container.name, record)
 
     with (

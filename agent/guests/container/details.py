@@ -59,6 +59,7 @@ def _describe_settings(config: ContainerConfig) -> RunningSettings:
         swap_bytes=settings.swap_bytes,
         cores=settings.cores,
         cpu_weight=settings.cpu_weight,
+        nesting=settings.nesting,
         nics=tuple(map(_describe_nic, nics.parse_nics(config).values())),
         binds=tuple(str(each) for each in list_grants(config) if each.kind == "bind"),
         devices=tuple(str(each) for each in list_grants(config) if each.kind == "device"),

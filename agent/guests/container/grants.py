@@ -27,8 +27,6 @@ from agent.guests.devices import directories, usb
 GRANTED = Path("/var/lib/slipway/granted")
 # With these, a container would control the node's RAM, its fencing or its users' terminals.
 NODE_DEVICES = re.compile(r"/dev/(k?mem|port|watchdog.*|ipmi.*|console|tty[0-9]*|vcs.*|pts/.*)")
-# Only the container sees the device node, so all of its users may open it.
-DEFAULT_MODE = 0o666
 
 
 def apply_grants(
@@ -41,6 +39,7 @@ def apply_grants(
     grants = [each for each in before if given[each.kind] is None]
     grants += (parse_grant("bind", text) for text in request.binds or ())
     grants += (_mark_directory(parse_grant("device", text)) for text in request.devices or ())
+    grants = [each if each in before else each.with_default_mode() for each in grants]
     targets = [x.target for x in dict.fromkeys(grants) if not x.is_usb]
     targets += (disk.path for disk in record.attached)
     for target in (each for each in targets if targets.count(each) > 1):
@@ -122,7 +121,7 @@ def _create_device_nodes(grant: Grant, place: Path) -> None:
         if not path.exists():
             os.mknod(path, stat.S_IFCHR, number)
         os.chown(path, FIRST_ID + (grant.user or 0), FIRST_ID + (grant.group or 0))
-        path.chmod(DEFAULT_MODE if grant.mode is None else grant.mode)
+        path.chmod(grant.permissions)
 
 
 def select_restorable_grants(saved: ContainerConfig, name: str) -> Sequence[Grant]:

@@ -198,6 +198,22 @@ class WeightRequest(Model):
         return config.with_values({lxc.WEIGHT_KEY: (str(self.cpu_weight),)})
 
 
+class NestingRequest(Model):
+    """Whether the container may mount /proc and /sys anew. None leaves that unchanged."""
+
+    nesting: Annotated[
+        bool | None,
+        OPEN,
+        Option("let it run containers and systemd's sandboxes; this is the default"),
+    ] = None
+
+    def apply_nesting(self, config: ContainerConfig) -> ContainerConfig:
+        """Return the configuration with the requested setting."""
+        if self.nesting is None:
+            return config
+        return config.with_values({lxc.NESTING_KEY: (str(int(self.nesting)),)})
+
+
 def _parse_bind(text: str) -> str:
     grant = parse_grant("bind", text)
     check_mount_path(grant.path)
@@ -231,7 +247,7 @@ class GrantsRequest(Model):
         Restriction("granting a device of the node"),
         Option(
             "device or directory in /dev, USB IDs, USB port or mapping; append :PATH to rename it, "
-            "or :mode=0660, :user=ID and :group=ID",
+            "and :user=ID, :group=ID or :mode=0666 to let others than root open it",
             "DEVICE",
             name="device",
             empty=NONE,
@@ -247,7 +263,9 @@ class VolumeSettings(Model):
     storage: Annotated[str | None, OPEN, Option("default: that of the root disk", "STORAGE")] = None
 
 
-class CreateRequest(MetadataRequest, DnsRequest, WeightRequest, NicSettings, GrantsRequest):
+class CreateRequest(
+    MetadataRequest, DnsRequest, WeightRequest, NestingRequest, NicSettings, GrantsRequest
+):
     """A new container. Sizes are written as 512M or 4G.
 
     Attributes:
@@ -308,7 +326,9 @@ class CloneRequest(ChangeRequest, NicSettings):
     pool: Annotated[PoolName | None, OPEN, NEW_POOL] = None
 
 
-class SetRequest(ContainerRequest, MetadataRequest, DnsRequest, WeightRequest, GrantsRequest):
+class SetRequest(
+    ContainerRequest, MetadataRequest, DnsRequest, WeightRequest, NestingRequest, GrantsRequest
+):
     """New settings. None leaves a setting unchanged.
 
     With `revision`, from ContainerDetails, the change is refused if another has been made since.
@@ -376,6 +396,7 @@ class RunningSettings(LenientModel):
     swap_bytes: int | None
     cores: int | float
     cpu_weight: int = lxc.DEFAULT_WEIGHT
+    nesting: bool = True
     nics: tuple[NicDetails, ...]
     binds: tuple[str, ...] = ()
     devices: tuple[str, ...] = ()

@@ -148,7 +148,7 @@ def change_settings(request: SetRequest) -> Plan:
                 code=ErrorCode.CONFLICT,
             )
         config = container.config.with_values({key: (value,) for key, value in values.items()})
-        config = request.apply_weight(config)
+        config = request.apply_nesting(request.apply_weight(config))
         config = apply_grants(request, config, container.name, container.seen.record)
         if container.resource:
             check_still_fails_over(container.name, container.config.parts, config.parts)

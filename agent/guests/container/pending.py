@@ -18,7 +18,7 @@ def list_changes(now: RunningSettings, later: RunningSettings) -> Iterator[Pendi
         "memory_bytes": {"memory": str(now.memory_bytes)} if now.memory_bytes else {},
         "swap_bytes": {} if now.swap_bytes is None else {"swap": str(now.swap_bytes)},
         "cores": {"cores": str(now.cores or "all")},
-        **{key: {key: getattr(now, key)} for key in ("cpu_weight", "binds", "devices")},
+        **{key: {key: getattr(now, key)} for key in ("cpu_weight", "nesting", "binds", "devices")},
     }
     for key, fields in restoring.items():
         yield from _compare(key, getattr(now, key), getattr(later, key), "set", fields)

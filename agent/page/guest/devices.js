@@ -46,8 +46,9 @@ export const addContainerDeviceForm = (guest, lists, mappings, devices) => ({
             options: [...COMMON_DEVICES, ...mappings("usb"), ...devices().filter(one => one.kind === "usb").map(describeDevice)],
         },
         source?.startsWith("/") && { name: "path", label: "Path in the container", placeholder: "The same" },
+        { name: "group", label: "Group ID in the container", type: "number", max: 65534, placeholder: "0", help: "Besides root, only this group may open the device." },
     ],
-    steps: ({ source, path }) => [change(guest, "devices", [...lists.devices, [source, path].filter(Boolean).join(":")])],
+    steps: ({ source, path, group }) => [change(guest, "devices", [...lists.devices, [source, path, group >= 0 && `group=${group}`].filter(Boolean).join(":")])],
 });
 
 /* A device that the node cannot give away as a whole may still offer mediated devices. */

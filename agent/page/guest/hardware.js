@@ -47,7 +47,7 @@ export const containerSizeForm = (guest, settings, offer = offerOf(guest)) => ({
 });
 
 /* The start order delays other guests, so it needs `hasClusterRole`. */
-export const optionsForm = (guest, { metadata, start_at_boot: atBoot, hardware, devices }, hasClusterRole) => ({
+export const optionsForm = (guest, { metadata, start_at_boot: atBoot, hardware, devices, nesting }, hasClusterRole) => ({
     ...editForm(guest, "options"),
     fields: [
         !guest.ha && { name: "start_at_boot", label: "Start when the node boots", type: "checkbox", value: atBoot },
@@ -60,6 +60,7 @@ export const optionsForm = (guest, { metadata, start_at_boot: atBoot, hardware, 
         },
         hardware && { name: "display", label: "Display", type: "select", options: [...new Set(["vnc", "spice", "none", hardware.display])], value: hardware.display, required: true, half: true },
         hardware && { name: "agent", label: "Channel for the QEMU guest agent", type: "checkbox", value: devices.agent },
+        !hardware && { name: "nesting", label: "Nesting", type: "checkbox", value: nesting, help: "Docker and many services of systemd need it. A change applies at the next start." },
         { name: "protected", label: "Protect the guest and its disks against deletion", type: "checkbox", value: metadata.protected },
         { name: "backup_optional", label: "Needs no backup", type: "checkbox", value: metadata.backup_optional, help: "No alert is raised if the guest is in no backup job." },
     ],
@@ -117,7 +118,8 @@ function optionsCard(guest, settings) {
         ["Start at boot", guest.ha ? "HA decides" : yesNo(settings.start_at_boot)],
         metadata.start_order > 0 && ["Start order", `${metadata.start_order}, then ${metadata.start_delay} s delay`],
         hardware && ["Boot order", hardware.boot.join(", ") || "set for each device"], hardware && ["Display", hardware.display],
-        hardware && ["Guest agent", yesNo(devices.agent)], ["Protected", yesNo(metadata.protected)], metadata.backup_optional && ["Needs a backup", yesNo(false)],
+        hardware ? ["Guest agent", yesNo(devices.agent)] : ["Nesting", yesNo(settings.nesting)],
+        ["Protected", yesNo(metadata.protected)], metadata.backup_optional && ["Needs a backup", yesNo(false)],
     ]));
 }
 

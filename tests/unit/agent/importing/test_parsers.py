@@ -144,7 +144,6 @@ def test_container_keeps_its_vmid_its_swap_and_its_saved_mount_points():
     assert container.volumes == {"/srv": 1 << 30}
     assert container.left_out == [
         "mp1 (its files are not in the backup)",
-        "features",
         "lxc.mount.entry",
     ]
     assert (
@@ -237,3 +236,12 @@ def test_windows_gets_hardware_that_its_version_can_use(system, bus, has_hyperv)
 def test_a_vm_that_loses_its_gpu_gets_a_display():
     vm = describe("vga: none\nhostpci0: 0000:01:00,x-vga=1\n")
     assert render(vm).root.find("devices/video/model").get("type") == "vga"
+
+
+@pytest.mark.parametrize(
+    ("lines", "nesting"),
+    [("unprivileged: 1\nfeatures: nesting=1", True), ("unprivileged: 1", False), ("", True)],
+)
+def test_a_container_keeps_its_nesting(lines, nesting):
+    config = f"hostname: mail\n{lines}\n".encode()
+    assert proxmox_container.describe_container(config, 0).nesting is nesting

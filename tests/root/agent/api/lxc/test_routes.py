@@ -177,6 +177,16 @@ def test_an_operator_controls_the_power_of_a_container_without_nics(api, monkeyp
     assert query.read_state(name) == "STOPPED"
 
 
+def test_nesting_is_turned_off_and_on(api):
+    path, name = create(api, features="nesting=0")
+    stored = container_dir(name) / "config"
+    api.put(f"{path}/config", features="keyctl=1").data
+    assert "allow_nesting = 0" in stored.read_text()
+    assert api.get(f"{path}/config").data["features"] == "keyctl=1,nesting=0"
+    api.put(f"{path}/config", features="nesting=1").data
+    assert "allow_nesting = 1" in stored.read_text()
+
+
 def test_terraform_reads_back_what_it_has_set(api):
     numbers = {"console": 1, "cores": 2, "memory": 512, "swap": 512, "protection": 0, "tty": 2}
     numbers |= {"onboot": 0, "unprivileged": 1, "cpuunits": 1024}
@@ -390,7 +400,7 @@ def test_a_node_with_ext4_keeps_disks_in_files(api, tmp_path, monkeypatch):
         ("hookscript", "local:snippets/hook.sh"),
         ("dev0", "/etc/shadow"),
         ("timezone", "host"),
-        ("features", "nesting=0"),
+        ("features", "mknod=1"),
         ("features", "mount=nfs"),
         ("hostname", "web.example.org"),
         ("ostemplate", "/srv/template.tar"),
@@ -400,7 +410,7 @@ def test_a_node_with_ext4_keeps_disks_in_files(api, tmp_path, monkeypatch):
         ("mp0", "local:1,mp=/a/../etc"),
         ("mp0", "local:1,mp=/a,ro=1"),
         ("net0", "name=eth0,firewall=x"),
-        ("net0", "name=eth0,trunks=2"),
+        ("net0", "name=eth0,trunks=5000"),
         ("net0", "name=a b"),
         ("net0", "ip=dhcp,ip6=2001:db8::2/64"),
         ("net0", "ip=2001:db8::2/64"),

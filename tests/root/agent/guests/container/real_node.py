@@ -116,7 +116,7 @@ def omit_host_features(monkeypatch):
     render = lxc.render_config
 
     def without(*arguments):
-        return re.sub(r"(?m)^lxc\.(cgroup2|apparmor)\..*\n", "", render(*arguments))
+        return re.sub(r"(?m)^lxc\.(cgroup2\.|apparmor\.profile).*\n", "", render(*arguments))
 
     monkeypatch.setattr(lxc, "render_config", without)
 

@@ -86,6 +86,24 @@ def test_an_ordinary_user_writes_and_opens_a_device_after_a_restart_and_a_restor
     assert not list((DISKS / f"container-{WEB}/media").glob("*"))
 
 
+def test_only_a_device_from_an_earlier_release_is_open_to_all():
+    container(f"{CREATE} --device /dev/zero:/dev/old")
+    stored = container_dir(WEB) / "config"
+    stored.write_text(stored.read_text().replace(":mode=0660", ""))
+    container(f"set {WEB} --device /dev/zero:/dev/old --device /dev/zero:/dev/new")
+    container(f"start {WEB}")
+    assert as_user(1000, "exec 3<>/dev/old") and as_user(0, "exec 3<>/dev/new")
+    assert not as_user(1000, "exec 3</dev/new")
+
+
+def test_a_restored_container_has_no_nesting_if_it_had_none(tmp_path):
+    container(f"{CREATE} --no-nesting")
+    assert main(["backup", "run", WEB, "--to", str(tmp_path)]) == 0
+    container(f"delete {WEB}")
+    assert main(["backup", "restore", WEB, "--from", str(tmp_path)]) == 0
+    assert "allow_nesting = 0" in (container_dir(WEB) / "config").read_text()
+
+
 def test_the_root_of_a_container_never_writes_as_the_root_of_the_node(capsys):
     os.chown(MEDIA, 0, 0)
     (MEDIA / "own").write_text("of the node")

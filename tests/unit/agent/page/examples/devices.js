@@ -15,7 +15,7 @@ const devices = () => [{ kind: "pci", name: "0000:3b:00.0", ids: "8086:1520", de
 export default [
     [addDirectoryForm, [VM, LISTS, mappings], { source: "/srv/my films", tag: "films", ro: true }],
     [addDirectoryForm, [CONTAINER, LISTS, mappings], { source: "films", path: "/media", user: "0", group: "100" }],
-    [addContainerDeviceForm, [CONTAINER, LISTS, mappings, devices], { source: "/dev/ttyUSB0", path: "/dev/zigbee" }],
+    [addContainerDeviceForm, [CONTAINER, LISTS, mappings, devices], { source: "/dev/ttyUSB0", path: "/dev/zigbee", group: "20" }],
     [addVmDeviceForm, [VM, LISTS, mappings, devices], { kind: "pci", device: "0000:3b:00.0/small" }],
     [removeDeviceForm, [VM, LISTS, { list: "pci", index: 0 }], {}],
     [removeDeviceForm, [CONTAINER, LISTS, { list: "binds", index: 0 }], {}],

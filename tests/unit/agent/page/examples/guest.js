@@ -59,7 +59,7 @@ export default [
     [vmSizeForm, [VM, HARDWARE], { cores: "4", memory_bytes: "3G", cpu: "cluster", sockets: "2", max_cores: "8", nested: true }],
     [containerSizeForm, [CONTAINER, { cores: 1, memory_bytes: GIB, swap_bytes: 0 }], { cores: "", memory: "2G", swap: "512M" }],
     [optionsForm, [VM, { metadata: METADATA, hardware: HARDWARE, devices: { agent: true } }, true], { boot: "cdrom, disk", display: "none", agent: false }],
-    [optionsForm, [CONTAINER, { metadata: METADATA }, true], { start_at_boot: true, start_order: "2", start_delay: "30", protected: true, backup_optional: true }],
+    [optionsForm, [CONTAINER, { metadata: METADATA, nesting: true }, true], { nesting: false, start_at_boot: true, start_order: "2", start_delay: "30", protected: true, backup_optional: true }],
     [mediaForm, [VM, ["/srv/a.iso"], offer], { cd2: "nas:debian.iso" }],
     [mediaForm, [VM, ["/srv/a.iso"], offer], { cd1: "" }],
     [cloudInitForm, [VM, null], { enabled: true, user: "admin", password: "s3cret", ssh_keys: KEY }],
