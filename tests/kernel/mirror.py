@@ -3,6 +3,7 @@
 import socket
 from pathlib import Path
 
+from agent.cluster.network.csync2 import SHARED_SECRET
 from agent.core.wait import wait_until
 from agent.service.reconcile.storages import reconcile_guest_devices
 from agent.storage import connection, registry
@@ -24,6 +25,7 @@ def on(number, function, *arguments):
 
 def prepare_side():
     start_node()
+    SHARED_SECRET.write_text("the key of the cluster")
     host, checked = socket.gethostname(), disks.check_disk(take_disk(), wipe=False)
     sizes = {"capacity_mib": SIZE_MIB, "sector_bytes": checked.disk.sector_bytes}
     partition = disks.erase_disk(checked)

@@ -7,16 +7,18 @@ import subprocess
 
 import pytest
 
+from agent.cluster.network.csync2 import SHARED_SECRET
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
 from agent.core.wait import wait_until
+from agent.node.config import ROLLBACK_SNAPSHOT_MARKER
 from agent.node.encryption import keyring
 from agent.node.encryption.policy import UnlockPolicy
 from agent.storage import activation
-from agent.storage.drbd import device, operations
+from agent.storage.drbd import device, link, operations
 from agent.storage.drbd.health import assess_copy
-from agent.storage.drbd.state import UNCONFIGURED
+from agent.storage.drbd.state import STAND_ALONE, UNCONFIGURED, locate_marker
 from agent.storage.partitions import PARTITIONS
 from agent.storage.volumes.query import read_storages
 from tests.kernel import KERNEL
@@ -96,6 +98,54 @@ def test_no_write_is_acknowledged_while_the_link_is_cut():
         sh("ip link set peer0 up")
     settle()
     assert writer.wait(60) == 0 and on_node2(recall) == "during"
+
+
+def show(prefix=""):
+    return " ".join(sh(f"{prefix} drbdsetup show").split())
+
+
+def test_only_a_host_with_the_secret_connects():
+    for option in ("connect-int 5", "ping-int 5", "ping-timeout 30", "timeout 40", "ko-count 15"):
+        assert f" {option};" in show()
+    assert "max-buffers 8192;" in show() and "protocol" not in show()
+    secret = show().partition('shared-secret "')[2].partition('"')[0]
+    unprivileged = show("setpriv --reuid=65534 --inh-caps=-all")
+    assert len(secret) == link.MAX_SECRET_CHARACTERS
+    assert "cram-hmac-alg" in unprivileged and secret not in unprivileged
+    assert not sh(f"grep -rl {secret} /etc/drbd.d /run/slipway/drbd /var/lib/slipway/drbd || :")
+    key = SHARED_SECRET.read_text()
+    on_node2(shut_down)
+    on_node2(sh, f"echo another >{SHARED_SECRET}")
+    try:
+        advance()
+        on_node2(advance, read(1).model_dump())
+        states = lambda: (read(1).connection, read(2).connection)  # noqa: E731
+        wait_until(lambda: STAND_ALONE in states(), 60, "the rejection", pause=1)
+        assert not read(2).is_connected and read(1).is_serving
+    finally:
+        on_node2(sh, f"printf '{key}' >{SHARED_SECRET}")
+
+
+def forget_secret():
+    locate_marker(load(), "secret").unlink()
+
+
+def test_a_mirror_in_use_gets_its_secret_once_no_rollback_is_possible():
+    ROLLBACK_SNAPSHOT_MARKER.parent.mkdir(parents=True, exist_ok=True)
+    ROLLBACK_SNAPSHOT_MARKER.touch()
+    try:
+        forget_secret()
+        on_node2(shut_down)
+        settle()
+        assert "cram-hmac-alg" not in show() + on_node2(show)
+    finally:
+        ROLLBACK_SNAPSHOT_MARKER.unlink()
+    assert advance_both() and all("cram-hmac-alg" in on(number, show) for number in (1, 2))
+    write("converted")
+    assert on_node2(recall) == "converted"
+    on_node2(shut_down)
+    advance()
+    assert read(1).uses_secret
 
 
 def test_an_old_copy_waits_for_the_current_one():

@@ -17,7 +17,7 @@ from agent.node.drbd import read_offers
 from agent.ownership import query as definitions
 from agent.ownership.keys import definition_copy_path
 from agent.storage import connection
-from agent.storage.drbd import creation, device, peers
+from agent.storage.drbd import creation, device, link, peers
 from agent.storage.drbd.plan import Peer
 from agent.storage.drbd.state import is_usable, list_mirrors, read_state
 from agent.storage.management.local import lock_files
@@ -50,6 +50,7 @@ def _reconcile_mirror(name: str) -> str:
         mirror = peers.find_own_mirror(name)
         was_connected = name in list_connected_without_pool()
         is_settled = (state := read_state(mirror)).is_redundant and state.is_primary
+        is_settled &= link.uses_secret(mirror) == link.offers_secret(mirror)
         peer = Peer("online") if is_settled else peers.read_peer(name, mirror)
         state = device.advance(name, mirror, peer)
     if not was_connected and is_usable(mirror):

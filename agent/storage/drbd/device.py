@@ -12,12 +12,13 @@ from pathlib import Path
 from agent.cluster.names import local_node_name
 from agent.core import ports
 from agent.core.command_plan import Command, plan_described_call
-from agent.core.errors import CommandFailed
+from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically, write_if_changed
 from agent.core.hints import get_hint_path
 from agent.core.process import run
 from agent.core.template import render
 from agent.storage import activation
+from agent.storage.drbd import link
 from agent.storage.drbd.plan import Peer, Step, list_steps
 from agent.storage.drbd.state import (
     DISKLESS,
@@ -41,8 +42,6 @@ VERIFY_SECONDS = 30 * 86400
 FENCING_SECONDS = 180
 _WORDS = {
     "detach": ("detach",),
-    "connect": ("connect",),
-    "discard": ("connect", "--discard-my-data"),
     "promote": ("primary",),
     "force": ("primary", "--force"),
 }
@@ -66,6 +65,8 @@ def inspect_copy(mirror: Drbd) -> CopyState:
         "sector_bytes": int(sector.read_text()) if sector.exists() else 0,
         "is_blank": may_be_blank and administer(mirror, "get-gi").startswith(BLANK_GENERATION),
         "overrules": locate_marker(mirror, "overrules").exists(),
+        "offers_secret": link.offers_secret(mirror),
+        "uses_secret": link.uses_secret(mirror),
     }
     return state.model_copy(update=more)
 
@@ -114,6 +115,7 @@ def advance(name: str, mirror: Drbd, peer: Peer) -> CopyState:
         # `drbdadm adjust` would also attach and connect.
         rates = (f"--{key}={value}" for key, value in _list_rates(mirror).items())
         run(["drbdsetup", "disk-options", str(mirror.minor), *rates])
+    link.agree_on_secret(mirror, peer.state)
     while True:
         state, is_first = inspect_copy(mirror), own == mirror.hosts[0]
         due = list_steps(state, peer, is_first=is_first, has_new_disk=_has_new_disk(mirror))
@@ -123,7 +125,7 @@ def advance(name: str, mirror: Drbd, peer: Peer) -> CopyState:
         log.info("mirror %s: %s", name, step)
         try:
             _run_step(name, mirror, step)
-        except CommandFailed as error:
+        except SlipwayError as error:
             # The node can do without its disk, or without its address.
             if step not in ("attach", "connect"):
                 raise
@@ -159,6 +161,8 @@ def _run_step(name: str, mirror: Drbd, step: Step) -> None:
             administer(mirror, "attach")
             uuid = mirror.find_partition(local_node_name())
             write_atomically(locate_marker(mirror, "disk", RUNTIME), uuid)
+        case "connect" | "discard":
+            link.connect(mirror, discard=step == "discard")
         case "initialize":
             write_atomically(locate_marker(mirror, "new"), "")
             administer(mirror, *_WORDS["force"])
@@ -235,5 +239,5 @@ def plan_removal(name: str, mirror: Drbd) -> Iterator[Command]:
     """Yield the commands that remove the device. Its disk keeps the data."""
     yield plan_described_call(partial(stop_device, name, mirror), f"stop the mirror {name}")
     yield Command(("nft", "delete", "table", "inet", _name_table(mirror)), may_fail=True)
-    markers = (locate_marker(mirror, each) for each in ("new", "overrules", "verified"))
+    markers = (locate_marker(mirror, each) for each in ("new", "overrules", "secret", "verified"))
     yield plan_delete_files(_locate_resource(name), *markers)

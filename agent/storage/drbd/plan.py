@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Literal
 
-from agent.storage.drbd.state import DISKLESS, STAND_ALONE, UNCONFIGURED, UP_TO_DATE, CopyState
+from agent.storage.drbd.state import DISKLESS, UNCONFIGURED, UP_TO_DATE, CopyState
 
 Step = Literal[
     "create",
@@ -64,16 +64,16 @@ def list_steps(own: CopyState, peer: Peer, *, is_first: bool, has_new_disk: bool
 
 
 def _list_steps_alone(own: CopyState, peer: Peer) -> Iterator[Step]:
-    other, is_idle = peer.state or CopyState(), own.connection in (STAND_ALONE, UNCONFIGURED)
+    other = peer.state or CopyState()
     if own.frozen_seconds > RESET_SECONDS and other.is_serving and not other.is_connected:
         yield "reset"
     elif other.overrules and not own.overrules:
         if own.is_primary and not own.is_frozen:
             yield "demote"
-        elif is_idle and other.is_serving:
+        elif own.is_idle and other.is_serving:
             yield "discard"
     else:
-        if is_idle and _may_connect(own, other):
+        if own.is_idle and _may_connect(own, other):
             yield "connect"
         is_free = (peer.membership == "gone" or peer.state) and not (
             own.is_primary or other.is_primary

@@ -28,6 +28,7 @@ class CopyState(LenientModel):
         percent, seconds_left: The progress of a resynchronisation or a verification.
         is_blank: The disk has never held the mirror's data.
         overrules: The administrator has accepted the loss of what only the other host has.
+        offers_secret, uses_secret: This host can authenticate the other one, and does so.
     """
 
     connection: str = UNCONFIGURED
@@ -42,6 +43,13 @@ class CopyState(LenientModel):
     frozen_seconds: int = 0
     is_blank: bool = False
     overrules: bool = False
+    offers_secret: bool = False
+    uses_secret: bool = False
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether it neither has a connection nor tries to get one."""
+        return self.connection in (STAND_ALONE, UNCONFIGURED)
 
     @property
     def is_resyncing(self) -> bool:
