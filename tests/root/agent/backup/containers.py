@@ -64,7 +64,7 @@ def mail(disks: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     folder.mkdir()
     record = ContainerMetadata(storage=Directory(path=disks), disk_bytes=1 << 30, template="debian")
     (folder / "slipway.json").write_text(record.model_dump_json())
-    rootfs = query.read_container_volumes(record.storage).rootfs("mail")
+    rootfs = query.read_container_volumes(record.storage)["mail"].lxc_source
     (folder / "config").write_text(lxc.render_config(CONTAINER, rootfs))
     config.PATH.parent.mkdir(exist_ok=True)
     config.PATH.write_text(SETTINGS.format(disks))

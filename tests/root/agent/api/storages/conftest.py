@@ -54,7 +54,7 @@ def create_container(name):
     record = ContainerMetadata(storage=Directory(path=LOCAL), disk_bytes=1 << 30, template="debian")
     (folder / "slipway.json").write_text(record.model_dump_json())
     spec = ContainerSpec(name, ContainerNetwork("vmbr0", "00:16:3e:00:00:01"), 1 << 30, 1)
-    rootfs = query.read_container_volumes(record.storage).rootfs(name)
+    rootfs = query.read_container_volumes(record.storage)[name].lxc_source
     (folder / "config").write_text(lxc.render_config(spec, rootfs))
 
 
