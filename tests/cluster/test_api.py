@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from contextlib import suppress
 
 import pytest
 from proxmoxer import AuthenticationError, ResourceException
@@ -78,9 +79,24 @@ def test_a_ticket_works_on_every_member_and_can_be_renewed(members, token):
     renewed = connect(members[1], user="anna@pam", password=ticket)
     renewed.pools.post(poolid="by-ticket")
     renewed.pools("by-ticket").delete()
-    members[1].run(["usermod", "--lock", "anna"])
-    assert refusal(renewed.version.get).status_code == 401
-    members[1].run(["usermod", "--unlock", "anna"])
+
+
+def test_a_lock_on_one_member_ends_tickets_and_tokens_on_all(members):
+    def is_rejected(client):
+        with suppress(ResourceException):
+            return not client.version.get()
+        return True
+
+    for node in members:
+        add_account(node, "lena", "sudo")
+    members[1].run(["slipway", "reconcile", "run", "accounts"])
+    by_token = connect(members[0], **create_token(members[0], "locked", "lena"))
+    by_ticket = connect(members[0], user="lena@pam", password=PASSWORD)
+    members[1].run(["usermod", "--lock", "lena"])
+    wait_for(lambda: is_rejected(by_token) and is_rejected(by_ticket), "the withdrawal")
+    members[1].run(["usermod", "--unlock", "lena"])
+    slipway(members[2], "api token enable locked --user lena")
+    assert not is_rejected(by_token) and is_rejected(by_ticket)
 
 
 def test_root_logs_in_only_where_the_web_ui_allows_it(members):
@@ -107,6 +123,9 @@ def test_an_enrolled_account_needs_its_code(members):
     second = {"username": "otto@pam", "tfa-challenge": first["ticket"]}
     assert "NeedTFA" not in tickets.post(**second, password=f"recovery:{recovery_codes[0]}")
     assert refusal(tickets.post, **login, otp=recovery_codes[0]).status_code == 401
+    # Later tests log in with a password alone.
+    (node.root / "root/totp.toml").write_text("[sign-in]\n")
+    slipway(node, "config apply /root/totp.toml")
 
 
 def test_a_vm_lives_on_other_nodes(members, api):

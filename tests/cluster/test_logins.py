@@ -117,9 +117,12 @@ def test_wrong_settings_keep_root_and_manual_changes(nodes):
     edited = third.root / SSSD_CONF_PATH.lstrip("/")
     edited.write_text(text := edited.read_text() + "entry_cache_timeout = 60\n")
     good = slipway(first, "config export").stdout
+    _, codes = enrol(first, "root")
     apply(first, good.replace(f'base = "{BASE}"', 'base = "not a DN"'))
     wait_for(lambda: not knows(second, "anna"), "the wrong settings")
-    assert cockpit(first, "root", PASSWORD) and cockpit(second, "root", PASSWORD)
+    assert cockpit(first, "root", PASSWORD, codes[0]) and cockpit(
+        second, "root", PASSWORD, codes[1]
+    )
     wait_for(
         lambda: SSSD_CONF_PATH in slipway(first, "config status", check=False).stdout, "the report"
     )

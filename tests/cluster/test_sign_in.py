@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from agent.access.sign_in.model import SignIn
+from agent.access.sign_in.plan import ENROLLED_ONLY
 from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.node.second_factor import FOLDER
@@ -115,28 +116,33 @@ def test_who_is_in_none_of_the_groups_stays_out(node: Node, ssh: Any) -> None:
     assert not cockpit(node, "dora", password_of("dora"), codes[1])
 
 
-def test_accounts_of_the_node_need_a_code_once_they_are_enrolled(node: Node, ssh: Any) -> None:
-    assert ssh("local", PASSWORD)
-    assert cockpit(node, "local", PASSWORD)
+def test_accounts_of_the_node_need_a_code_too(node: Node, ssh: Any) -> None:
+    """The administrator carl is enrolled, so the passwords of others are no longer enough."""
+    pam = node.root / "etc/pam.d/common-auth"
+    node.run(["slipway", "reconcile", "run", "enrolled-only"])
+    assert ENROLLED_ONLY.pam_text in pam.read_text()
+    assert not ssh("local", PASSWORD)
+    assert not cockpit(node, "root", PASSWORD)
     secret, codes = enrol(node, "local")
     assert not ssh("local", PASSWORD)
     assert cockpit(node, "local", PASSWORD, code(secret))
     assert ssh("local", PASSWORD, codes[0])
     node.run(["slipway", "sign-in", "delete", "local"])
-    assert ssh("local", PASSWORD)
+    assert not ssh("local", PASSWORD)
 
 
 def test_without_its_directory_a_node_lets_its_own_accounts_in(
     node: Node, people: Directory, ssh: Any
 ) -> None:
+    (_, local), (_, root) = enrol(node, "local"), enrol(node, "root")
     people.stop()
     try:
-        assert ssh("local", PASSWORD)
-        assert cockpit(node, "root", PASSWORD)
+        assert ssh("local", PASSWORD, local[0])
+        assert cockpit(node, "root", PASSWORD, root[0])
         assert not cockpit(node, "bert", password_of("bert"), "123456")
         node.run(["systemctl", "stop", "sssd.service"])
-        assert ssh("local", PASSWORD)
-        assert cockpit(node, "root", PASSWORD)
+        assert ssh("local", PASSWORD, local[1])
+        assert cockpit(node, "root", PASSWORD, root[1])
     finally:
         people.start()
         node.run(["systemctl", "start", "sssd.service"])

@@ -8,14 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from agent.access.sign_in import owned_files, plan, query
+from agent.access.sign_in import enrolment, owned_files, plan, query
 from agent.access.sign_in.model import SignIn
-from agent.access.sign_in.plan import DIRECTORY, TOTP, Feature
-from agent.core.errors import SlipwayError
+from agent.access.sign_in.plan import DIRECTORY, ENROLLED_ONLY, TOTP, Feature
+from agent.core.errors import SlipwayError, TransientError
+from agent.core.lock import file_lock
 from agent.core.process import run
 from agent.node import stack
 
 SSSD_STATE_PATH = "/var/lib/sss"
+PAM_LOCK_PATH = "/run/slipway/pam.lock"
 SECONDS = 120
 
 
@@ -29,12 +31,33 @@ def apply_settings(settings: SignIn) -> list[str]:
     problems = []
     for step in (_apply_totp, _apply_directory)[:: 1 if is_totp_first else -1]:
         try:
-            step(settings)
+            with file_lock(query.locate(PAM_LOCK_PATH)):
+                step(settings)
         except SlipwayError as error:
             problems.append(" ".join(str(error).split()))
             if is_totp_first and settings.directory and not query.is_enabled_in_pam(TOTP):
                 break
     return problems
+
+
+def require_enrolment() -> None:
+    """With TOTP, make PAM reject the passwords of accounts without a secret.
+
+    That stays until TOTP is disabled. Raises TransientError while it would lock out all
+    administrators, and other SlipwayErrors or OSError.
+    """
+    with file_lock(query.locate(PAM_LOCK_PATH)):
+        is_slipways = query.locate(TOTP.paths[0]).exists() and query.is_enabled_in_pam(TOTP)
+        if not is_slipways or query.is_enabled_in_pam(ENROLLED_ONLY):
+            return
+        if enrolment.has_remote_administrator():
+            _switch_pam(ENROLLED_ONLY, enable=True)
+        elif users := enrolment.list_unenrolled():
+            raise TransientError(
+                f"{', '.join(users)} can log in without a TOTP code until an administrator is "
+                "enrolled or has an SSH key",
+                hint="Run: slipway sign-in enrol USER",
+            )
 
 
 def _apply_totp(settings: SignIn) -> None:
@@ -75,7 +98,8 @@ def _apply_feature(
         return
     with owned_files.claim_files(feature, wanted) as must_change:
         if not wanted:
-            _switch_pam(feature, enable=False)
+            for each in (ENROLLED_ONLY, TOTP) if feature is TOTP else (feature,):
+                _switch_pam(each, enable=False)
         if must_change:
             change_files(wanted)
         if wanted:

@@ -58,6 +58,8 @@ DIRECTORY = Feature(
 TOTP = Feature(
     "second-factor", (SSHD_CONF_PATH,), ("slipway-second-factor",), "/slipway/second-factor/"
 )
+# Rejects the local accounts that TOTP alone lets in with a password, because they have no secret.
+ENROLLED_ONLY = Feature("second-factor", (), ("slipway-enrolled-only",), "/second-factor/$PAM_USER")
 
 
 def render_directory_files(directory: Directory) -> dict[str, str]:

@@ -4,7 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from agent.access.sign_in.apply import require_enrolment
+from agent.access.sign_in.plan import SSHD_CONF_PATH
+from agent.access.sign_in.query import PAM_AUTH_PATH
 from agent.access.sign_in.second_factors.operations import synchronize_secrets
+from agent.access.withdrawal.local_accounts import SHADOW
+from agent.access.withdrawal.memory import DELETED_PATH
+from agent.access.withdrawal.reconcile import reconcile_accounts
 from agent.bmc import section as bmc
 from agent.cluster import operations as cluster
 from agent.cluster import peer_config
@@ -190,6 +196,21 @@ RECONCILERS = (
         after=(configuration.RUNTIME / "status.json",),
         period=60,
         retry=5,
+    ),
+    Reconciler(
+        "accounts",
+        reconcile_accounts,
+        inputs=(SHADOW, Path(DELETED_PATH)),
+        needs=(config.PATH,),
+        period=60,
+        timeout=300,
+    ),
+    Reconciler(
+        "enrolled-only",
+        require_enrolment,
+        inputs=(Path(PAM_AUTH_PATH), second_factor.FOLDER),
+        needs=(config.PATH, Path(SSHD_CONF_PATH)),
+        retry=60,
     ),
     Reconciler("unfinished", reconcile_unfinished, NOTES, after=NOTES, period=60, retry=5),
     Reconciler(

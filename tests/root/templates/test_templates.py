@@ -72,7 +72,7 @@ NETWORK_MANAGER = "NetworkManager --print-config"
 # It knows users by their numbers.
 NFT = "useradd --system slipway-enrolment\n" + each('nft --check --file "$file"')
 NGINX = 'nginx -t -c "$1"'
-PAM = silent("pam-auth-update --enable slipway-second-factor")
+PAM = silent("pam-auth-update --enable slipway-second-factor slipway-enrolled-only")
 PRESET = silent("systemctl --root=/ --quiet preset slipway-agent.service")
 # What it does not know is not in what it gives back.
 PROFILE = each(
@@ -199,6 +199,7 @@ READ = {
     "package/etc/initramfs/*": Read(trees.package, SHELL, "etc/initramfs/*/*"),
     "package/etc/kernel/*": Read(trees.package, SHELL, "etc/kernel/*/*"),
     "package/etc/libvirt/*": Read(trees.package, SHELL, "etc/libvirt/hooks/qemu.d/*"),
+    "package/etc/shadow-maint/*": Read(trees.package, SHELL, "etc/shadow-maint/*/*"),
     "package/etc/ssh/*": Read(trees.package, SSHD, "etc/ssh/sshd_config.d/*"),
     "package/etc/sudoers.d/*": Read(trees.package, SUDO),
     "package/usr/bin/slipway": Read(trees.package, PYTHON),

@@ -1,8 +1,6 @@
 """Logins through real PAM, and the tickets that they give."""
 
-import asyncio
 import os
-import time
 from urllib.parse import quote
 
 import jwt
@@ -10,32 +8,14 @@ import pytest
 from jwt.utils import base64url_decode
 
 from agent.api.authentication import challenges, keys, pam, rate_limit, tickets
-from agent.api.authentication.credentials import authenticate
-from agent.api.errors import ApiError
 from agent.cluster.removal_cleanup import revoke_node_credentials
 from agent.cluster.trust import authority
 from agent.core.caller import Role
+from tests.root.agent.api.authentication.callers import identify_ticket as identify
+from tests.root.agent.api.authentication.callers import log_in, sign
 from tests.unit.agent.api.authentication.conftest import CODE, HASH, PASSWORD
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
-
-
-def log_in(client, user="anna@pam", password=PASSWORD, **more):
-    return client.post("/access/ticket", username=user, password=password, **more)
-
-
-def identify(ticket, method="GET", **headers):
-    """Return the caller, or the message of the refusal."""
-    try:
-        headers = {"cookie": f"PVEAuthCookie={ticket}", **headers}
-        return asyncio.run(authenticate(method, headers, "192.0.2.9"))
-    except ApiError as error:
-        assert error.status == 401
-        return error.message
-
-
-def sign(user="anna"):
-    return tickets.sign_ticket(tickets.start_session(user, time.time()))
 
 
 @pytest.mark.parametrize(

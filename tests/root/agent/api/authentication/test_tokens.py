@@ -15,28 +15,11 @@ from agent.api.authentication.credentials import authenticate
 from agent.api.errors import ApiError
 from agent.core import event_log
 from agent.core.caller import Caller, Role
+from tests.root.agent.api.authentication.callers import identify_token as identify
 from tests.unit.agent.api.authentication.conftest import HASH
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 EXCHANGE = workers._exchange
-
-
-@pytest.fixture
-def create(capsys):
-    def create_token(user="anna", *options, name="ci"):
-        assert main(["api", "token", "create", name, "--user", user, *options]) == 0
-        return capsys.readouterr().out.strip()
-
-    return create_token
-
-
-def identify(token, scheme="PVEAPIToken="):
-    """Return the caller, or the message of the refusal."""
-    try:
-        return asyncio.run(authenticate("POST", {"authorization": scheme + token}, "192.0.2.9"))
-    except ApiError as error:
-        assert error.status == 401
-        return error.message
 
 
 @pytest.mark.parametrize(

@@ -19,11 +19,13 @@ from agent.core.errors import TransientError
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.template import TEMPLATES
-from tests.root.agent.api.authentication import test_tickets as by_ticket
-from tests.root.agent.api.authentication.test_tokens import create, identify
+from tests.root.agent.api.authentication.callers import (
+    identify_ticket,
+    identify_token,
+    log_in,
+    sign,
+)
 from tests.unit.agent.api.authentication.conftest import HASH
-
-__all__ = ["create"]
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 ENDED = "invalid or expired ticket"
@@ -44,19 +46,19 @@ def change(node, user="anna", **values):
 @pytest.mark.parametrize("event", CHANGES)
 def test_access_does_not_return_with_the_account(node, create, event, api, capsys):
     reconcile_accounts()
-    token, ticket, other = create(), by_ticket.sign(), by_ticket.sign("bert")
+    token, ticket, other = create(), sign(), sign("bert")
     change(node, **CHANGES[event])
-    assert f"disabled because the account {event} on " in identify(token)
+    assert f"disabled because the account {event} on " in identify_token(token)
     change(node)
-    assert "disabled" in identify(token) and by_ticket.identify(ticket) == ENDED
-    assert by_ticket.identify(other).name == "bert"
-    assert by_ticket.identify(by_ticket.sign()).name == identify(create(name="new")).name == "anna"
+    assert "disabled" in identify_token(token) and identify_ticket(ticket) == ENDED
+    assert identify_ticket(other).name == "bert"
+    assert identify_ticket(sign()).name == identify_token(create(name="new")).name == "anna"
     assert main(["api", "token", "list"]) == 0
     assert capsys.readouterr().out.count("(disabled: the account") == 1
     path = "/access/users/anna@pam/token"
     assert "disabled" in api.get(f"{path}/ci").data
     assert api.post(f"{path}/ci/enable").status == 200
-    assert identify(token).name == "anna"
+    assert identify_token(token).name == "anna"
     assert "does not exist" in api.post(f"{path}/none/enable").message
 
 
@@ -64,7 +66,7 @@ def test_a_first_password_withdraws_nothing(node, create):
     change(node, hashed="!")
     token = create()
     change(node)
-    assert identify(token).name == "anna"
+    assert identify_token(token).name == "anna"
 
 
 @pytest.mark.parametrize("is_seen_missing", [True, False])
@@ -81,7 +83,7 @@ def test_a_new_account_of_the_same_name_inherits_nothing(node, create, is_seen_m
         hook = hook.replace(memory.DELETED_PATH, str(locate(memory.DELETED_PATH)))
         run(["sh", "-c", hook], env={"SUBJECT": "carl"})
     change(node, "carl")
-    assert "the account was deleted" in identify(token)
+    assert "the account was deleted" in identify_token(token)
     assert [grant.user for grant in read_rights().config.grants] == ["bert"]
     assert main(["acl", "grant", "viewer", "--user", "carl", "--cluster"]) == 0
     reconcile_accounts()
@@ -93,31 +95,31 @@ def test_other_members_follow_once_there_is_quorum(node, cluster, create, monkey
         raise TransientError("no quorum")
 
     reconcile_accounts()
-    token, ticket = create(), by_ticket.sign()
+    token, ticket = create(), sign()
     snapshot = SimpleNamespace(cluster=True, store=cluster.store, read=lambda x: x.default)
     with monkeypatch.context() as patched:
         patched.setattr(store, "read_snapshot", lack_quorum)
         with pytest.raises(TransientError):
             change(node, hashed="$6$other$hash")
-        assert by_ticket.identify(ticket) == ENDED
+        assert identify_ticket(ticket) == ENDED
         patched.setattr(store, "read_snapshot", lambda **_: snapshot)
         reconcile_accounts()
     locate(memory.MEMORY_PATH).unlink()
     cluster.use("node2")
-    assert by_ticket.identify(ticket).name == "anna"
+    assert identify_ticket(ticket).name == "anna"
     time.sleep(0.02)
     cluster.save()
-    assert by_ticket.identify(ticket) == ENDED and "disabled" in identify(token)
+    assert identify_ticket(ticket) == ENDED and "disabled" in identify_token(token)
 
 
 def test_renewals_do_not_extend_a_login_beyond_its_maximum_age(stranger, pass_time):
-    ticket = by_ticket.log_in(stranger).data["ticket"]
+    ticket = log_in(stranger).data["ticket"]
     for _ in range(MAX_LOGIN_SECONDS // 7000):
         pass_time(7000)
-        ticket = by_ticket.log_in(stranger, password=ticket).data["ticket"]
+        ticket = log_in(stranger, password=ticket).data["ticket"]
     pass_time(MAX_LOGIN_SECONDS % 7000)
-    assert by_ticket.identify(ticket) == ENDED
-    assert by_ticket.log_in(stranger, password=ticket).status == 401
+    assert identify_ticket(ticket) == ENDED
+    assert log_in(stranger, password=ticket).status == 401
 
 
 def test_a_restored_token_is_disabled_until_it_is_enabled(create, monkeypatch, tmp_path):
@@ -126,10 +128,12 @@ def test_a_restored_token_is_disabled_until_it_is_enabled(create, monkeypatch, t
     monkeypatch.setattr(operations, "read_saved_records", lambda _: saved)
     assert main(["api", "token", "delete", "ci", "--user", "anna"]) == 0
     assert main(["api", "token", "restore", str(tmp_path)]) == 0
-    assert identify(token) == "the API token is disabled because it was restored from a backup"
-    assert identify(token[:-1]) == "invalid API token"
+    assert (
+        identify_token(token) == "the API token is disabled because it was restored from a backup"
+    )
+    assert identify_token(token[:-1]) == "invalid API token"
     assert main(["api", "token", "enable", "ci", "--user", "anna"]) == 0
-    assert identify(token).name == "anna"
+    assert identify_token(token).name == "anna"
 
 
 def test_only_withdrawn_and_old_sessions_of_the_web_ui_are_ended(node, monkeypatch):

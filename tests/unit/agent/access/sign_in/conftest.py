@@ -27,7 +27,8 @@ def run(members, argv, **_options):
     members.ran.append(" ".join(argv))
     if argv[0] == "pam-auth-update" and not members.pam_is_edited:
         pam = query.locate(query.PAM_AUTH_PATH)
-        line = f"auth {(plan.DIRECTORY if 'sss' in argv else plan.TOTP).pam_text}\n"
+        features = (plan.DIRECTORY, plan.TOTP, plan.ENROLLED_ONLY)
+        line = f"auth {next(x for x in features if x.profiles[0] in argv).pam_text}\n"
         pam.write_text(pam.read_text().replace(line, "") + line * ("--enable" in argv))
     if argv[0] == "google-authenticator":
         key = base64.b32encode(secrets.token_bytes(20)).decode()

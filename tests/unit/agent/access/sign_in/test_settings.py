@@ -6,12 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from agent.access.sign_in import apply, plan, query
+from agent.access.sign_in import apply, operations, plan, query, section
+from agent.access.sign_in.apply import require_enrolment
 from agent.access.sign_in.model import ClusterSignIn, SignIn
 from agent.access.sign_in.section import SECTION
+from agent.access.withdrawal import local_accounts
 from agent.configuration import change_section, read_section
 from agent.configuration.records import SECTIONS
-from agent.core.errors import CommandFailed
+from agent.core.errors import CommandFailed, TransientError
 from agent.core.files import write_atomically
 from agent.node import stack
 from installer.plan import sign_in as installer
@@ -189,3 +191,32 @@ def test_pam_is_not_changed_without_its_modules(nodes, monkeypatch):
     monkeypatch.setattr(stack, "load_installed", lambda: SimpleNamespace(has_role=lambda _: False))
     assert "lacks the role sign-in" in configure(settings())[0]
     assert nodes.ran == []
+
+
+WAYS_IN = {
+    "secret": lambda: operations.enrol_account(operations.AccountRequest(user="root")),
+    "key": lambda: write_atomically(query.locate("/root/.ssh/authorized_keys"), "ssh-ed25519 A\n"),
+}
+
+
+@pytest.mark.parametrize("way_in", WAYS_IN)
+def test_a_secret_is_required_once_an_administrator_can_log_in(
+    nodes, way_in, tmp_path, monkeypatch
+):
+    warnings, shadow = [], tmp_path / "shadow"
+    shadow.write_text("root:$6$a:1::::::\nnobody:$6$b:1::::::\ndaemon:*:1::::::\n")
+    monkeypatch.setattr(local_accounts, "SHADOW", shadow)
+    monkeypatch.setattr(section, "warn", warnings.append)
+    require_enrolment()
+    assert configure(SignIn(second_factor="totp")) == ()
+    assert ": nobody, root. Run" in warnings[0]
+    operations.enrol_account(operations.AccountRequest(user="nobody"))
+    with pytest.raises(TransientError, match="^root can log in without"):
+        require_enrolment()
+    assert not query.is_enabled_in_pam(plan.ENROLLED_ONLY)
+    WAYS_IN[way_in]()
+    require_enrolment()
+    assert query.is_enabled_in_pam(plan.ENROLLED_ONLY)
+    assert configure(SignIn()) == ()
+    require_enrolment()
+    assert query.locate(query.PAM_AUTH_PATH).read_text() == ""

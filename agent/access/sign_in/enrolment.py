@@ -1,0 +1,37 @@
+"""Which of this node's accounts two-factor authentication does not cover yet."""
+
+from __future__ import annotations
+
+import pwd
+from contextlib import suppress
+
+from agent.access.identity import identify_account
+from agent.access.sign_in import query
+from agent.access.sign_in.second_factors import files
+from agent.access.withdrawal.local_accounts import read_local_accounts
+from agent.core.caller import Role
+
+KEY_TYPES = ("ssh-", "ecdsa-", "sk-")
+
+
+def list_unenrolled() -> list[str]:
+    """Return the local accounts that have a password, but no TOTP secret. Raises OSError."""
+    usable = {name for name, x in read_local_accounts().items() if x.password and not x.is_locked}
+    return sorted(usable - files.read_secrets().keys())
+
+
+def has_remote_administrator() -> bool:
+    """Return whether an administrator has an SSH key or a TOTP secret. Raises OSError."""
+    names = (*filter(_has_ssh_key, read_local_accounts()), *files.read_secrets())
+    return any(identify_account(name).role >= Role.ADMINISTRATOR for name in names)
+
+
+def _has_ssh_key(user: str) -> bool:
+    """A key with options may be limited to one command, and does not count."""
+    with suppress(KeyError, OSError):
+        path = query.locate(pwd.getpwnam(user).pw_dir) / ".ssh/authorized_keys"
+        # Its owner can make it a pipe, or very large.
+        if path.is_file():
+            with path.open(errors="replace") as file:
+                return any(x.startswith(KEY_TYPES) for x in file.read(1 << 16).splitlines())
+    return False
