@@ -102,9 +102,10 @@ class LocalState(LenientModel):
     jobs: BackupJobs = {}
 
 
-def set_backup_encryption_cert(certificate: str, shared: RecordStore = Cib()) -> None:
+def set_backup_encryption_cert(text: str, shared: RecordStore = Cib()) -> None:
     """Set the encryption certificate on all members. Raises SlipwayError."""
-    run(["openssl", "x509", "-noout"], input=certificate)
+    # The text may include the private key, and every account can read what is stored.
+    certificate = run(["openssl", "x509"], input=text).stdout
     if local_daemons.is_cluster_configured():
         BACKUP_CERTIFICATE.write(shared, certificate)
     write_atomically(CERTIFICATE, certificate, mode=0o644)

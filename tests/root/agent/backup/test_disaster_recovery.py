@@ -175,6 +175,12 @@ def test_all_members_encrypt_for_the_same_key(key: Path) -> None:
         disaster_recovery.set_backup_encryption_cert("no certificate")
 
 
+def test_a_private_key_beside_the_certificate_is_not_stored(key: Path) -> None:
+    text = disaster_recovery.CERTIFICATE.read_text()
+    disaster_recovery.set_backup_encryption_cert(key.read_text() + text)
+    assert disaster_recovery.CERTIFICATE.read_text() == text
+
+
 @pytest.mark.parametrize(
     ("source", "pool"),
     [
