@@ -13,7 +13,7 @@ from typing import Any
 
 from pydantic import SecretStr, TypeAdapter, ValidationError
 
-from agent.core.urls import mask_credentials
+from agent.core.urls import mask_secrets
 from installer.answers.disks import DiskSetup
 from installer.answers.error_messages import explain_validation_error
 from installer.answers.load import answer_schema_index as allowed
@@ -97,7 +97,7 @@ def _masked(value: Any, path: tuple[str | int, ...]) -> Any:
         return [_masked(inner, (*path, number)) for number, inner in enumerate(value)]
     if value and allowed().is_secret(path):
         return SECRET_PLACEHOLDER
-    return mask_credentials(value) if isinstance(value, str) else value
+    return mask_secrets(value) if isinstance(value, str) else value
 
 
 def restore_secrets(value: Any, old: Any) -> Any:
