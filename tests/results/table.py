@@ -31,7 +31,7 @@ FEATURES = {
     "replication room transfers",
     "Backups": "*backup* disaster_recovery ha_replacement servers shared_repository",
     "Maintenance and upgrades": "upgrade* kernel_update maintenance planned_stop rollback shutdown",
-    "REST API and accounts": "api* logins roles sign_in",
+    "REST API and accounts": "api* logins markers roles sign_in",
     "Alerts": "alerts mail",
     "Tutorial": "tutorial",
     "Soak test": "soak",
