@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import email
+import json
 import re
 
 from agent.core.errors import ErrorCode, SlipwayError
@@ -21,6 +22,8 @@ _HIDDEN_SPACE = re.compile(r"(?m)^ *(?:- *)*(?:\w+:)?[\u00a0\u2007\u202f]")
 
 def check_user_data(text: str, subject: str = "the user-data") -> None:
     """Raise SlipwayError unless a guest would use the text. No error quotes it."""
+    if _is_ignition(text):
+        return
     start = text.lstrip().lower()
     if not start.startswith(HEADERS):
         cause = "; put it above ---" if start.startswith("---") else explain_syntax(start, 1)
@@ -35,6 +38,15 @@ def check_user_data(text: str, subject: str = "the user-data") -> None:
             content = part.get_payload(decode=True)
             if part.get_content_type() == "text/cloud-config" and isinstance(content, bytes):
                 check_yaml(content.decode(errors="replace"), f"part {number} of {subject}")
+
+
+def _is_ignition(text: str) -> bool:
+    """Flatcar and Fedora CoreOS read such a document instead."""
+    try:
+        values = json.loads(text)
+    except (ValueError, RecursionError):
+        return False
+    return isinstance(values, dict) and "ignition" in values
 
 
 def check_yaml(text: str, subject: str) -> None:
