@@ -76,7 +76,8 @@ def _build_node(version: str) -> Path:
 def publish_previous_release(folder: Path) -> None:
     """Add the previous release to a repository, as its own `publish_build` does."""
     with _source(PREVIOUS, folder) as source:
-        run(["python3", "-c", PUBLISH, folder], cwd=source)
+        places = {name: os.environ[name] for name in ("SLIPWAY_CACHE", "SLIPWAY_KEYS")}
+        run(["python3", "-c", PUBLISH, folder], cwd=source, env=places)
 
 
 def released_iso(version: str = PREVIOUS) -> Path:
