@@ -160,6 +160,9 @@ def check_policies(guest, member, *, is_on_ovs=False):
     for name, (policy, allowed) in POLICIES.items():
         port = Port(index=index, name="vnet0", is_on_ovs=is_on_ovs, policy=policy)
         load(SITE, *(() if port.is_ordinary else (port,)))
+        if is_on_ovs:
+            # These rules are on the port itself, so they work on a Linux bridge too.
+            run(["nft", "delete table bridge slipway_baseline"])
         wrong = list_arrivals(*ends, FRAMES) ^ {*ORDINARY, *allowed}
         assert not wrong, (name, wrong)
         tagged = LISTED | UNLISTED

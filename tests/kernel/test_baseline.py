@@ -63,6 +63,8 @@ def bridge(request):
 
 
 def open_port(stack, name):
+    # In Open vSwitch, the last frame would overtake those that have no cached flow.
+    sh("[ ! -e /sys/class/net/ovs-system ] || ovs-appctl revalidator/purge || :")
     made = stack.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_RAW))
     made.bind((name, frames.ALL_PROTOCOLS))
     made.settimeout(30)

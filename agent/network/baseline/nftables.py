@@ -87,7 +87,7 @@ def render_ports(new: Sequence[Port]) -> str:
     for port in new:
         family, policy = "netdev" if port.is_on_ovs else "bridge", port.policy
         vlans = map(format_vlan_range, list_vlan_ranges(policy.trunks))
-        elements = {
+        elements: dict[str, Sequence[object]] = {
             "guests": [port.index],
             "any_vlan": [port.index] * (policy.trunks == ANY),
             "vlans": [f"{port.index} . {each}" for each in vlans],

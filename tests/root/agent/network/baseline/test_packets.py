@@ -10,9 +10,10 @@ from tests import baseline_wire as frames
 from tests.firewall_wire import wire
 
 
-def test_each_policy_passes_only_its_frames():
+@pytest.mark.parametrize("is_on_ovs", [False, True])
+def test_each_policy_passes_only_its_frames(is_on_ovs):
     with frames.guest_and_member() as (_, guest, member):
-        frames.check_policies(guest, member)
+        frames.check_policies(guest, member, is_on_ovs=is_on_ovs)
 
 
 def test_a_guest_reaches_only_the_management_of_its_node():
