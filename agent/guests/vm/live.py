@@ -160,7 +160,7 @@ def _change_policies(running: Vm, old: Vm, new: Vm) -> Iterator[_Step]:
     policies |= {nic.mac: wanted[nic.name] for nic in list_nics(old) if nic.name in wanted}
     root, plugged = running.copy_root(), _list_plugged(running)
     ensure_child(root, "devices").extend(
-        x for mac, x in _list_plugged(new).items() if mac not in plugged
+        _without_placement(x) for mac, x in _list_plugged(new).items() if mac not in plugged
     )
     before = Vm(serialize(root))
     if (after := with_nic_policies(before, policies)) != before:
