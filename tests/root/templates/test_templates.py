@@ -105,7 +105,7 @@ SYSTEMD_ADDED = f"""set -- $(for file; do
     echo "$unit"
 done); {SYSTEMD}"""
 SYSUSERS = 'systemd-sysusers --dry-run "$@"'
-TMPFILES = 'systemd-tmpfiles --dry-run --create "$@"'
+TMPFILES = 'systemd-sysusers slipway.conf && systemd-tmpfiles --dry-run --create "$@"'
 TOML = """python3 -c 'import sys, tomllib
 for path in sys.argv[1:]:
     tomllib.load(open(path, "rb"))' "$@\""""

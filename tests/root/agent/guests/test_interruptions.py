@@ -36,7 +36,7 @@ GIVEN_UP = {
 MAKING = ("create", "clone", "link", "restore")
 # Whose disk says what then.
 DONE = {
-    "create": ("old", ""),
+    "create": ("old", "a system"),
     "clone": ("old", "web now"),
     "link": ("old", "web now"),
     "restore": ("old", "saved"),
