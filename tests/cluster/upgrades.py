@@ -104,10 +104,10 @@ def copy_packages(node: Node) -> None:
 
 def roll_back(node: Node) -> None:
     """Drain a node, and return it to its `copy_packages` with the program of a real rollback."""
-    node.run(["slipway", "maintenance", "on"], timeout=UPGRADE_SECONDS)
+    node.run(["slipway", "maintenance", "on", node.name], timeout=UPGRADE_SECONDS)
     node.shut_down()
     with mount_overlay([node.folder / "old", *node.lower], node.folder / "snapshot") as (old, _):
         restore(old, node.root, node.root / "root/replaced")
     node.boot()
     node.run(["slipway", "status", "--wait"])
-    node.run(["slipway", "maintenance", "off"], timeout=UPGRADE_SECONDS)
+    node.run(["slipway", "maintenance", "off", node.name], timeout=UPGRADE_SECONDS)
