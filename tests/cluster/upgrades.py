@@ -10,6 +10,7 @@ from pathlib import Path
 from agent.core.process import run
 from agent.lifecycle.upgrade.releases import REPOSITORY
 from agent.lifecycle.upgrade.restore import restore
+from agent.node.config import ROLLBACK_SNAPSHOT_MARKER
 from image.core.chroot import mount_overlay
 from image.core.site_keys import SiteKeys
 from image.core.version import compose_version, read_source_date
@@ -27,6 +28,7 @@ ExecStart=/usr/bin/python3 -I /root/start_agent.py
 """
 AGENT_SCRIPT = Path(__file__).with_name("start_agent.py")
 UPGRADE_SECONDS = 1500.0
+MARKER_RULE = "etc/tmpfiles.d/old-system.conf"
 # The folders in which packages have files or records.
 PACKAGE_FOLDERS = (
     "etc",
@@ -100,6 +102,8 @@ def copy_packages(node: Node) -> None:
     upper = node.folder / "upper"
     changed = [name for name in PACKAGE_FOLDERS if (upper / name).exists()]
     run(["cp", "--archive", "--parents", *changed, node.folder / "old"], cwd=upper)
+    # From its next boot on, the node tells the members that it can roll back.
+    (node.root / MARKER_RULE).write_text(f"f {ROLLBACK_SNAPSHOT_MARKER} 0600 - - - 0\n")
 
 
 def roll_back(node: Node) -> None:
@@ -108,6 +112,8 @@ def roll_back(node: Node) -> None:
     node.shut_down()
     with mount_overlay([node.folder / "old", *node.lower], node.folder / "snapshot") as (old, _):
         restore(old, node.root, node.root / "root/replaced")
+    for path in (MARKER_RULE, ROLLBACK_SNAPSHOT_MARKER.relative_to("/")):
+        (node.root / path).unlink()
     node.boot()
-    node.run(["slipway", "status", "--wait"])
+    node.run(["slipway", "status", "--json", "--wait"])
     node.run(["slipway", "maintenance", "off", node.name], timeout=UPGRADE_SECONDS)
