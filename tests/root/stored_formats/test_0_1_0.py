@@ -191,7 +191,7 @@ def test_secrets_of_the_first_boot(node1: config.NodeConfig) -> None:
     kit, tokens = ClusterStep(node1, Systemd())._kit()
     assert kit and authority.CertificateAuthority.load(kit)
     assert [each.node for each in tokens] == ["node2", "node3"]
-    hook = webhook._load(config.WEBHOOK)
+    hook = webhook.read_webhook_target(config.WEBHOOK)
     assert hook and hook.url == "https://install.example.org/hooks"
     assert (hook.fingerprint, hook.token.get_secret_value()) == ("0f" * 32, "made-up")
 
