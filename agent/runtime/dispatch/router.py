@@ -94,7 +94,8 @@ def submit(
 ) -> ResultT | StartedTask:
     """Like `call`, but return as soon as a task has started. `waiting`: the caller will wait."""
     if os.geteuid() != 0:
-        return _send(client.connect_locally(), operation, request, node, None)
+        outcome = _send(client.connect_locally(), operation, request, node, None)
+        return outcome
     caller = current_caller()
     if caller.highest_role is Role.ANYONE:
         # This refusal is not audited, because any account could fill the disk with it.

@@ -116,10 +116,11 @@ def cluster(node, monkeypatch):
     return replies, warnings
 
 
-def test_a_silent_member_never_gets_clear_text(cluster):
+def test_a_silent_member_never_gets_clear_text(cluster, monkeypatch):
     replies, warnings = cluster
     with pytest.raises(ServiceUnreachable):
         prepare_channel("node2", tunnelled=False)
+    monkeypatch.setattr(channel, "SERVICE_RETRIES", Backoff(first=0, longest=0, total=60))
     replies += [None, TrustReply(encrypts=True, ca=make_ca())]
     assert prepare_channel("node2", tunnelled=False).uses_tls and not warnings
 
