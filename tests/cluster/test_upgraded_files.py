@@ -31,6 +31,8 @@ STATE = {
 }
 # Images omit the documentation. An upgraded node may have it.
 OMITTED = "usr/share/doc/*"
+# Adding an account keeps the previous lists.
+BACKUPS = {"etc/group-", "etc/gshadow-", "etc/passwd-", "etc/shadow-"}
 
 
 @pytest.fixture(scope="module")
@@ -89,6 +91,6 @@ def test_an_upgraded_node_equals_a_fresh_one(built: Path) -> None:
             # Without --force-confold: a question about a configuration file would fail.
             for batch in node.order_for_dpkg([f"/tmp/{name}" for name in debs]):
                 run_in_chroot(upgraded, ["dpkg", "--install", *batch])
-        names = list_files(before, changed, built / "layer") - STATE
+        names = list_files(before, changed, built / "layer") - STATE - BACKUPS
         different = {x for x in names if describe(upgraded / x) != describe(fresh / x)}
         assert different - set(fnmatch.filter(different, OMITTED)) == set()
