@@ -76,7 +76,8 @@ def explain_distrust(source: SiteCertificates, target: SiteCertificates, node: s
 
 def _is_trusted(certificate: str, ca: str, purpose: str, *options: str) -> bool:
     with NamedTemporaryFile("w") as file:
-        print(ca, file=file, flush=True)
+        file.write(f"{ca}\n")
+        file.flush()
         trust = ("-trusted", file.name, "-partial_chain", "-purpose", purpose)
         return not run(
             ["openssl", "verify", *trust, *options], input=certificate, check=False

@@ -259,4 +259,6 @@ def test_the_status_operation_keeps_the_json_across_the_service(made, view, monk
     monkeypatch.setattr(report, "read_definitions_report", lambda _own: guests)
     sent = read_cluster_status.dump_result(read_cluster_status(Request()))
     expected = found.model_copy(update={"guests": guests}).model_dump_json()
-    assert read_cluster_status.parse_result(sent).model_dump_json() == expected
+    received = read_cluster_status.parse_result(sent)
+    assert received.model_dump_json(exclude={"known_secrets"}) == expected
+    assert not received.known_secrets

@@ -125,7 +125,8 @@ def test_what_is_not_an_inventory(
 ) -> None:
     inventory.write_text(content, errors="surrogateescape")
     assert main(["match", "disk", "A=b", "--inventory", str(inventory)]) == 2
-    assert f"{inventory}: this is not an inventory" in capsys.readouterr().err
+    problem = "the file is not text" if content == "\udcff" else "this is not an inventory"
+    assert f"{inventory}: {problem}" in capsys.readouterr().err
 
 
 def test_plans_without_the_machine(
