@@ -15,7 +15,7 @@ from tests.cluster.secret_queries import is_harmless, list_calls
 from tests.cluster.secret_uses import JOIN_TOKEN, MARKERS, USES
 from tests.places import TOP
 from tests.secret_fields import is_secret, list_secret_fields, list_spellings
-from tests.unit.installer.plan.test_markers import ANSWERS, walk_secrets
+from tests.unit.installer.plan.marker_samples import ANSWERS, walk_secrets
 
 # Secrets that neither a cluster in namespaces nor an answer file can be given, by their test.
 TESTED_ELSEWHERE = {

@@ -1,7 +1,7 @@
 """virsh takes the name `7` for the ID of another VM, so commands and hints must identify their VM.
 
 A command line comes from `make_vm_argv`, or has a UUID or the result of `choose_vm_identifier`.
-A variable that is called `domain` is taken to hold such a result.
+A variable or field that is called `domain` is taken to hold such a result.
 """
 
 import ast
@@ -17,7 +17,7 @@ UNAMBIGUOUS = re.compile(
     r"'(--pool|(pool|vol|secret|hypervisor-cpu)-[a-z-]+|(dom)?capabilities|cpu-models"
     r"|define|restore|domxml-to-native|start|domid)'"
 )
-IDENTIFIED = re.compile(r"domain|uuid|.+\.(uuid|identity)|(identify_vm|choose_vm_identifier)\(.+")
+IDENTIFIED = re.compile(r"(.+\.)?(domain|uuid)|.+\.identity|(identify_vm|choose_vm_identifier)\(.+")
 HINT = re.compile(r"virsh (?!pool-|vol-)[a-z-]+ (--\S+ )*\{[\w.]*name\}")
 
 

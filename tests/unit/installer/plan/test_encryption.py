@@ -18,15 +18,12 @@ from installer.plan.model import InstallationPlan, InstallBootLoader, SealKeys, 
 from installer.plan.planner import collect_secrets, make_plan
 from installer.plan.validation import validate_answer
 from tests.unit.installer.answers.files import MINIMAL, load
+from tests.unit.installer.plan.answer_samples import NETWORK
 from tests.unit.installer.plan.kit_samples import form, select
 from tests.unit.installer.plan.network.machines import nic
 from tests.unit.installer.plan.storage.machines import content, disk, machine
 
 KEY = "a recovery key 4711"
-NETWORK = {
-    **{"source": "from-answer", "interface": "eno1", "dns": "192.0.2.1"},
-    **{"cidr": "192.0.2.10/24", "gateway": "192.0.2.1"},
-}
 # The root's containers, and how many of them it needs.
 MEMBERS = {
     **dict.fromkeys(("lvm-ext4", "lvm-xfs", "md-raid1", "data-pools"), "1,1"),

@@ -1,8 +1,7 @@
 """Whatever an answer alone reveals is rejected by every command, before a disk is erased."""
 
 import json
-import tomllib
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
@@ -24,35 +23,25 @@ from installer.plan.validation import TokenExpiredError, validate_answer
 from installer.report.webhooks import find_secrets
 from installer.session.draft import draft_from_answer, mask_draft_secrets
 from tests.unit.installer.answers.files import MINIMAL, errors_of, load
-from tests.unit.installer.plan.network.machines import STATIC, lease, nic
-from tests.unit.installer.plan.storage.machines import disk, machine
-
-NOW = datetime.now(UTC)
-ADDRESSES = {"node1": "192.0.2.1", "node2": "192.0.2.2", "node3": "2001:db8::3"}
-SERVER = machine(disk("sda")).model_copy(update={"interfaces": (nic(1),), "leases": (lease(),)})
-KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
-
-
-def make_kit(addresses=ADDRESSES, age=timedelta()):
-    made = kit.create_answer_cluster_sections("lab", list(ADDRESSES), addresses, NOW - age)
-    return {node: tomllib.loads(part.table())["cluster"] for node, part in made.items()}
-
-
-def data_of(node="node1", **tables):
-    named = MINIMAL["global"] | {"fqdn": f"{node}.example.com"}
-    return MINIMAL | {"global": named, "network": STATIC} | tables
-
-
-def answer_of(node="node1", **tables):
-    return load(data_of(node, **tables)).answer
+from tests.unit.installer.plan.answer_samples import (
+    FIRST,
+    KEY,
+    KIT,
+    NAMED_KIT,
+    NOW,
+    OLD_KIT,
+    SECOND,
+    SERVER,
+    answer_of,
+    data_of,
+)
+from tests.unit.installer.plan.network.machines import STATIC, lease
 
 
 def files_of(answer):
     return {file.path: file.content for file in make_plan(answer, SERVER).files}
 
 
-KIT, OLD_KIT, NAMED_KIT = make_kit(), make_kit(age=timedelta(days=30)), make_kit({})
-FIRST, SECOND = KIT["node1"], KIT["node2"]
 RBD = {"type": "rbd", "name": "ceph", "monitors": ["192.0.2.1"], "pool": "p"}
 SMB = {"type": "smb", "name": "nas", "server": "nas", "share": "s", "username": "u"}
 REJECTED = {
