@@ -20,7 +20,7 @@ FEATURES = {
     "Membership and quorum": "cluster key_change leaving outages partition qdevice readdress "
     "removal",
     "Shared configuration": "cluster_histories configuration definitions resident sections",
-    "Networks and firewall": "*network* features firewall ovs",
+    "Networks and firewall": "baseline *network* features firewall ovs",
     "Storages": "*storage* full_pool lun_lock volume_contract",
     "Ceph": "*ceph*",
     "Mirrors (DRBD)": "drbd two_nodes",
