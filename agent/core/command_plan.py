@@ -17,6 +17,7 @@ from pathlib import Path
 from agent.core.cancellation import raise_if_cancelled, uninterruptible
 from agent.core.errors import CommandFailed
 from agent.core.files import OriginalFileState, write_atomically
+from agent.core.library_call import convert_to_words
 from agent.core.preconditions import Precondition, PreconditionError
 from agent.core.process import Argument, run
 from agent.core.progress import Meter, metering, warn
@@ -85,12 +86,12 @@ class Command:
 
 def command(*argv: Argument, undo: Sequence[Argument] = ()) -> Command:
     """Plan a command without input. `undo` must be harmless if the command had no effect."""
-    return Command(_words(argv), _words(undo))
+    return Command(convert_to_words(argv), convert_to_words(undo))
 
 
 def plan_call(function: Callable[[], object], *words: Argument) -> Command:
     """Plan to call a function. A dry run shows the equivalent command, `slipway WORDS`."""
-    return Command(("slipway", *_words(words)), call=function)
+    return Command(("slipway", *convert_to_words(words)), call=function)
 
 
 def plan_described_call(function: Callable[[], object], description: str) -> Command:
@@ -102,16 +103,12 @@ def plan_create_with_undo(
     *argv: Argument, undo: Sequence[Argument], mine: Precondition | None = None
 ) -> Command:
     """Plan a command that creates something and fails if it exists. `undo` deletes it."""
-    return Command(_words(argv), _words(undo), makes=True, mine=mine)
+    return Command(convert_to_words(argv), convert_to_words(undo), makes=True, mine=mine)
 
 
 def destructive_command(*argv: Argument, preconditions: Sequence[Precondition]) -> Command:
     """Plan a command that deletes, erases or overwrites what `preconditions` identify."""
-    return Command(_words(argv), preconditions=tuple(preconditions))
-
-
-def _words(argv: Iterable[Argument]) -> tuple[str, ...]:
-    return tuple(map(str, argv))
+    return Command(convert_to_words(argv), preconditions=tuple(preconditions))
 
 
 def delete_tree_argv(path: str | Path) -> tuple[str | Path, ...]:
@@ -213,7 +210,9 @@ def _with_run_id(each: Command, run_id: str) -> Command:
     """Return the command with THIS_RUN replaced by the run's unique id."""
 
     def words(argv: tuple[str, ...]) -> tuple[str, ...]:
-        return tuple(word.replace(THIS_RUN, run_id) for word in argv)
+        tagged = tuple(word.replace(THIS_RUN, run_id) for word in argv)
+        # A library call keeps its function.
+        return argv if tagged == argv else tagged
 
     def precondition(one: Precondition) -> Precondition:
         return replace(

@@ -15,6 +15,7 @@ from subprocess import DEVNULL, PIPE, Popen
 from threading import Event, Timer
 
 from agent.core.errors import CommandTimeout, ToolMissing
+from agent.core.library_call import LibraryCall, LibraryError
 
 CHUNK_BYTES = 1 << 16
 # A daemon that a program leaves behind may keep its output open for good.
@@ -46,6 +47,8 @@ def execute_with_subprocess(call: Invocation) -> Outcome:
 
     sh runs the programs whose lines are received as they come. Raises ToolMissing, CommandTimeout.
     """
+    if isinstance(call.argv, LibraryCall):
+        return _call_library(call.argv)
     if call.on_line:
         return execute_with_sh(call)
     argv, source = [_find(call.argv[0]), *call.argv[1:]], DEVNULL if call.input is None else PIPE
@@ -69,6 +72,8 @@ def execute_with_sh(call: Invocation) -> Outcome:
 
     Raises ToolMissing or CommandTimeout.
     """
+    if isinstance(call.argv, LibraryCall):
+        return _call_library(call.argv)
     # Most commands of a node never need it, and it is slow to import.
     import sh
 
@@ -101,6 +106,13 @@ def execute_with_sh(call: Invocation) -> Outcome:
             return done.exit_code, done.stdout, done.stderr
 
         return _wait_or_kill(call, wait, program.kill)
+
+
+def _call_library(call: LibraryCall) -> Outcome:
+    try:
+        return 0, os.fsencode(call.function() or ""), b""
+    except (OSError, LibraryError) as error:
+        return 1, b"", os.fsencode(str(error))
 
 
 def _execute_unstarted(call: Invocation) -> Outcome:

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import os
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 from xml.etree import ElementTree
 
 from agent.core.errors import OperatorRequiredError, TransientError
+from agent.core.operation import call_after_operation
 from agent.node.storage import MOUNTS, Directory, GuestStorage, pool_xml
 
 # libvirt keeps a file here for each running VM, and replaces it when the VM changes.
@@ -35,6 +38,8 @@ UNDEFINE_OPTIONS = (
     *("--managed-save", "--snapshots-metadata", "--checkpoints-metadata"),
     *KEEP_FIRMWARE,
 )
+# The running operation's connections, by process and URI. A fork must neither use nor close them.
+_shared: ContextVar[Mapping[tuple[int, str], Any]] = ContextVar("libvirt")
 
 
 def verify_hypervisor(uri: str) -> None:
@@ -398,21 +403,38 @@ def _find(connection: Any, name: str) -> Any:
 
 @contextmanager
 def connect(uri: str) -> Iterator[Any]:
-    """Open a connection, and turn libvirt's errors into TransientError."""
+    """Yield the running operation's connection, and turn libvirt's errors into TransientError."""
     import libvirt
 
     # Without a handler libvirt prints every error by itself.
     libvirt.registerErrorHandler(lambda _context, _error: None, None)
     try:
-        connection = libvirt.open(uri)
+        connection, is_shared = _open(uri)
         try:
             yield connection
         finally:
-            connection.close()
+            if not is_shared:
+                connection.close()
     except libvirt.libvirtError as error:
         raise TransientError(
             f"libvirt ({uri}) failed: {error}", hint="journalctl -b -u libvirtd.service"
         ) from error
+
+
+def _open(uri: str) -> tuple[Any, bool]:
+    """The binding closes a shared connection when the operation has dropped it."""
+    import libvirt
+
+    key, shared = (os.getpid(), uri), _shared.get({})
+    if key in shared:
+        # libvirt may have restarted during a long operation.
+        with suppress(libvirt.libvirtError):
+            shared[key].getLibVersion()
+            return shared[key], True
+    connection = libvirt.open(uri)
+    if is_shared := call_after_operation(lambda: _shared.set({})):
+        _shared.set({**shared, key: connection})
+    return connection, is_shared
 
 
 def is_hibernated(name: str) -> bool:
