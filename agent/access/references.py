@@ -9,6 +9,7 @@ from pathlib import Path
 
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.ownership import query
@@ -118,4 +119,4 @@ def list_possible_keys(word: str) -> list[str]:
 
 def _is_on_a_member(key: str) -> bool:
     kind, name = parse_guest_key(key)
-    return bool(locate_guest(name, kind))
+    return bool(locate_guest(name, kind, ClusterSnapshot()))

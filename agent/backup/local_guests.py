@@ -16,6 +16,7 @@ from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.query import run_query
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError
 from agent.core.process import run
 from agent.guest_model.lxc import query as containers_query
@@ -50,7 +51,7 @@ def list_owned_kinds() -> list[tuple[GuestKind, str]]:
     own, nodes = local_node_name(), {key: claim.node for key, claim in _claims().items()}
     # A claim follows only some seconds after Pacemaker has moved its guest.
     with suppress(SlipwayError):
-        nodes |= read_active_nodes(nodes) if nodes else {}
+        nodes |= read_active_nodes(nodes, ClusterSnapshot()) if nodes else {}
     owners = {parse_guest_key(key): node for key, node in nodes.items()}
     guests = dict.fromkeys(_list_local_guests(), own) | owners
     return [guest for guest, node in guests.items() if node == own]

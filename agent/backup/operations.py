@@ -21,6 +21,7 @@ from agent.backup.section import list_own_jobs
 from agent.backup.settings import list_saved_times, plan_delete_expired_settings, save_settings
 from agent.backup.transfer import executor as transfer
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role, current_caller
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError
@@ -116,7 +117,7 @@ def _group_by_node(request: BackupRequest) -> dict[str, list[str]]:
         node = ""
         # A guest that cannot be located fails here, without stopping the others.
         with suppress(SlipwayError):
-            node = locate_guest(name) if forward else ""
+            node = locate_guest(name, None, ClusterSnapshot()) if forward else ""
         groups["" if node == local_node_name() else node].append(name)
     return dict(groups)
 

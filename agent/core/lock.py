@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from agent.core import recent_queries
 from agent.core.files import open_private
 
 
@@ -26,5 +25,4 @@ def file_lock(path: Path, busy: Callable[[], object] | None = None) -> Iterator[
             if busy:
                 busy()
             fcntl.flock(stream, fcntl.LOCK_EX)
-        recent_queries.forget()
         yield

@@ -1,8 +1,9 @@
 """Operations, which are the things that a user can do, and their registry.
 
 An operation is a function in a package's `operations.py` that takes a typed request, takes its own
-locks, prints nothing, and returns a typed result. `@operation` registers it. Authorization, the
-audit log, forwarding, tasks and the routes of the node's service are derived from the registry.
+locks, prints nothing, and returns a typed result. One that reads the cluster's state takes a
+`ClusterSnapshot` as its second argument. `@operation` registers it. Authorization, the audit log,
+forwarding, tasks and the routes of the node's service are derived from the registry.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from contextlib import ExitStack
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Annotated, Any, Generic, TypeVar, get_type_hints
+from typing import Annotated, Any, Concatenate, Generic, TypeVar, get_type_hints
 
 from pydantic import BaseModel, PlainSerializer, SecretStr, TypeAdapter, ValidationError
 
@@ -93,10 +94,14 @@ IS_DRY_RUN = ContextVar("is_dry_run", default=False)
 _clean_ups: ContextVar[ExitStack | None] = ContextVar("clean_ups", default=None)
 
 
-def call_after_operation(function: Callable[[], object]) -> None:
-    """Call a function when the outermost running operation ends, whatever its outcome."""
+def call_after_operation(function: Callable[[], object]) -> bool:
+    """Call a function when the outermost running operation ends, whatever its outcome.
+
+    Returns False if no operation is running.
+    """
     if stack := _clean_ups.get():
         stack.callback(function)
+    return stack is not None
 
 
 RequestT = TypeVar("RequestT", bound=Request)
@@ -118,19 +123,21 @@ class Operation(Generic[RequestT, ResultT]):
     """
 
     name: str
-    function: Callable[[RequestT], ResultT]
+    function: Callable[Concatenate[RequestT, ...], ResultT]
     role: Role
     changes: bool
     task: bool
     locate: Callable[[RequestT], str] | None
     scope: Scope | None = None
 
-    def __call__(self, request: RequestT) -> ResultT:
+    def __call__(self, request: RequestT, snapshot: object = None) -> ResultT:
+        """Without the caller's snapshot, a function that takes one gets a new one."""
+        more = [snapshot or kind() for kind in self._argument_types[1:]]
         with ExitStack() as stack:
             stack.callback(IS_DRY_RUN.reset, IS_DRY_RUN.set(getattr(request, "dry_run", False)))
             if not _clean_ups.get():
                 stack.callback(_clean_ups.reset, _clean_ups.set(stack))
-            return self.function(request)
+            return self.function(request, *more)
 
     def is_change(self, request: RequestT) -> bool:
         """Return whether this request may change something; a dry run does not."""
@@ -163,11 +170,15 @@ class Operation(Generic[RequestT, ResultT]):
         if isinstance(result, type) and issubclass(result, BaseModel):
             result.model_rebuild()
 
-    @cached_property
+    @property
     def request_type(self) -> type[RequestT]:
         """The class of its requests."""
-        found: type[RequestT] = next(iter(get_type_hints(self.function).values()))
+        found: type[RequestT] = self._argument_types[0]
         return found
+
+    @cached_property
+    def _argument_types(self) -> list[Any]:
+        return [kind for name, kind in get_type_hints(self.function).items() if name != "return"]
 
     @cached_property
     def _result(self) -> TypeAdapter[ResultT]:
@@ -185,10 +196,12 @@ def operation(
     task: bool = False,
     locate: Callable[[Any], str] | None = None,
     scope: Scope | None = None,
-) -> Callable[[Callable[[RequestT], ResultT]], Operation[RequestT, ResultT]]:
+) -> Callable[[Callable[Concatenate[RequestT, ...], ResultT]], Operation[RequestT, ResultT]]:
     """Register a function as an operation. The arguments are the attributes of Operation."""
 
-    def register(function: Callable[[RequestT], ResultT]) -> Operation[RequestT, ResultT]:
+    def register(
+        function: Callable[Concatenate[RequestT, ...], ResultT],
+    ) -> Operation[RequestT, ResultT]:
         if name in _registry:
             raise ValueError(f"the operation {name} is registered twice")
         made = _registry[name] = Operation(name, function, role, changes, task, locate, scope)

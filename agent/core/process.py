@@ -17,10 +17,10 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from typing import IO, cast
 
-from agent.core import recent_queries
 from agent.core.cancellation import choose_interrupt_signal
 from agent.core.errors import CommandFailed, SlipwayError, ToolMissing
 from agent.core.executors import Executor, Invocation, execute_with_sh, execute_with_subprocess
+from agent.core.library_call import convert_to_words
 from agent.core.urls import mask_secrets
 
 log = logging.getLogger(__name__)
@@ -99,7 +99,7 @@ def run(
 
     Raises ToolMissing, CommandFailed or CommandTimeout.
     """
-    words = tuple(os.fspath(word) for word in argv)
+    words = convert_to_words(argv)
     log.debug("run: %s", mask_secrets(shlex.join(words)))
     tail: deque[str] = deque(maxlen=ERROR_LINES)
 
@@ -111,8 +111,7 @@ def run(
     data = input.encode() if isinstance(input, str) else input
     variables = {**ENVIRONMENT, **_exported.get({}), **(env or {})}
     call = Invocation(words, data, variables, cwd, timeout, collect if on_line else None)
-    with recent_queries.possible_change():
-        status, stdout, stderr = execute(call)
+    status, stdout, stderr = execute(call)
     result = ProcessResult(words, status, _text(stdout), _text(stderr))
     if check and result.status != 0:
         output = "".join(tail) if on_line else (result.stderr.strip() or result.stdout)

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from math import inf
 from typing import TypeVar
 
-from agent.core import recent_queries
 from agent.core.errors import TransientError
 
 FIRST_POLL_SECONDS, POLL_SECONDS = 0.1, 0.25
@@ -41,7 +40,6 @@ def poll_until(
         if good(result) or waited >= seconds:
             return result
         time.sleep(min(longest, max(FIRST_POLL_SECONDS, waited / 5)) if eager else longest)
-        recent_queries.forget()
 
 
 def wait_until(

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.features import GUEST_DRIVERS
@@ -119,14 +120,14 @@ def lock_owned_guest(
     """Lock and read a guest. Raises SlipwayError unless this node owns it."""
     with lock_guest(name, operation, skip=skip):
         try:
-            owner.check_owned_locally(kind, name)
+            owner.check_owned_locally(kind, name, ClusterSnapshot())
         except SlipwayError:
             # The claim follows a guest that Pacemaker has moved only at the next synchronization.
             if not _read_unless_moved(kind, name, read).is_run_by_ha:
                 raise
             if not skip:
                 sync_definitions()
-                owner.check_owned_locally(kind, name)
+                owner.check_owned_locally(kind, name, ClusterSnapshot())
         # Only the owner's copy is known to be the newest, so it is read after the check.
         guest = _read_unless_moved(kind, name, read)
         check_runs_nowhere_else(kind, name, guest)
@@ -137,7 +138,7 @@ def check_runs_nowhere_else(kind: GuestKind, name: str, guest: _State) -> None:
     """Raise SlipwayError if a guest that looks stopped is run by Pacemaker on another node."""
     if guest.resource and not guest.is_run_by_ha:
         key = make_guest_key(kind, name)
-        _check_not_elsewhere(name, owner.read_active_nodes([key]).get(key, ""))
+        _check_not_elsewhere(name, owner.read_active_nodes([key], ClusterSnapshot()).get(key, ""))
 
 
 def _read_unless_moved(kind: GuestKind, name: str, read: Callable[[str], StateT]) -> StateT:
@@ -146,7 +147,7 @@ def _read_unless_moved(kind: GuestKind, name: str, read: Callable[[str], StateT]
         return read(name)
     except SlipwayError as error:
         if error.code == ErrorCode.NOT_FOUND:
-            _check_not_elsewhere(name, owner.locate_guest(name, kind))
+            _check_not_elsewhere(name, owner.locate_guest(name, kind, ClusterSnapshot()))
         raise
 
 

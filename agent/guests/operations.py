@@ -6,6 +6,7 @@ from pathlib import Path
 
 from agent.access.scopes import GuestScope, ListScope, keep_guests
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
@@ -132,7 +133,7 @@ def read_guest_activity(request: ActivityQuery) -> GuestActivity:
     return GuestActivity(
         node=local_node_name(),
         is_active=key in read_active_guests([key]),
-        is_ha_managed=bool(power.find_resource(request.kind, request.name)),
+        is_ha_managed=bool(power.find_resource(request.kind, request.name, ClusterSnapshot())),
     )
 
 

@@ -9,6 +9,7 @@ from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.guard import plan_target_role
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, plan_described_call
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
@@ -18,7 +19,7 @@ from agent.guests.driver import Shutdown, load_driver
 from agent.guests.start_order import read_start_metadata
 from agent.ha.failed_starts import plan_retry
 from agent.ha.model import parse_ha_resources
-from agent.ha.query import read_cib, read_placement
+from agent.ha.query import read_placement
 from agent.node.guest_lock import lock_guest
 from agent.ownership import owner
 from agent.ownership.keys import JSON_GUEST_KINDS, GuestKind, JsonGuestKind, make_guest_key
@@ -36,10 +37,13 @@ def choose_power_node(name: str, kind: GuestKind | None) -> str:
     That is the guest's node, which has its lock. Any member can instruct Pacemaker, so an
     HA-managed guest does not depend on a node that is offline or does not respond.
     """
-    node = owner.locate_guest(name, kind)
+    node = owner.locate_guest(name, kind, ClusterSnapshot())
     if node in ("", local_node_name()):
         return ""
-    if not any(find_ha_resource_id(JSON_GUEST_KINDS[each], name) for each in _list_kinds(kind)):
+    if not any(
+        find_ha_resource_id(JSON_GUEST_KINDS[each], name, ClusterSnapshot())
+        for each in _list_kinds(kind)
+    ):
         return node
     view = crm_mon.read_pacemaker()
     return node if view and node in view.online and owner.is_member_responding(node) else ""
@@ -90,7 +94,7 @@ def _plan_boot(kind: GuestKind, name: str, resource: str, *, wait: bool) -> tupl
     if not resource:
         return plan_local_start(kind, name)
     # This node may only be instructing Pacemaker, because the guest's own node is offline.
-    is_own = owner.locate_guest(name, kind) in ("", local_node_name())
+    is_own = owner.locate_guest(name, kind, ClusterSnapshot()) in ("", local_node_name())
     repair = load_driver(kind).plan_repair(name) if is_own else ()
     boot = plan_ha_state(kind, name, resource, "started")[: 1 + wait]
     return *repair, *plan_retry(resource), *boot
@@ -122,7 +126,7 @@ def plan_stop(kind: GuestKind, name: str, how: Shutdown = Shutdown()) -> tuple[C
 def plan_restart(kind: GuestKind, name: str, how: Shutdown) -> tuple[Command, ...]:
     """Plan to stop and start a running guest, which applies all pending changes."""
     first, *others = plan_stop(kind, name, how)
-    if resource := find_resource(kind, name):
+    if resource := find_resource(kind, name, ClusterSnapshot()):
         first = replace(first, undo=plan_target_role(resource, started=True).argv)
     return first, *others, *_plan_boot(kind, name, resource, wait=True)
 
@@ -132,7 +136,7 @@ def plan_ha_state(kind: GuestKind, name: str, resource: str, state: str) -> tupl
     driver = load_driver(kind)
 
     def read_state() -> str:
-        place = read_placement(make_guest_key(kind, name))
+        place = read_placement(make_guest_key(kind, name), ClusterSnapshot())
         is_off = place is None or (place.node is None and place.state == "failed")
         return "stopped" if is_off and state == "stopped" else place.state if place else "unknown"
 
@@ -152,7 +156,7 @@ def plan_ha_state(kind: GuestKind, name: str, resource: str, state: str) -> tupl
 
 def _find_existing(kind: GuestKind, name: str) -> str:
     """Return a guest's resource. Raises SlipwayError unless it has one, or is on this node."""
-    resource = find_resource(kind, name)
+    resource = find_resource(kind, name, ClusterSnapshot())
     if not resource and not is_on_this_node(kind, name):
         raise SlipwayError(
             f"the {load_driver(kind).noun} {name} does not exist",
@@ -162,20 +166,20 @@ def _find_existing(kind: GuestKind, name: str) -> str:
     return resource
 
 
-def find_ha_resource_id(kind: JsonGuestKind, name: str) -> str:
+def find_ha_resource_id(kind: JsonGuestKind, name: str, cluster: ClusterSnapshot) -> str:
     """Return a guest's Pacemaker resource ID; empty if it has none. Raises CommandFailed."""
     if not local_daemons.is_cluster_configured():
         return ""
-    found = parse_ha_resources(read_cib()).get(
+    found = parse_ha_resources(cluster.configuration).get(
         make_guest_key("vm" if kind == "machine" else kind, name)
     )
     return found.id if found else ""
 
 
-def find_resource(kind: GuestKind, name: str) -> str:
+def find_resource(kind: GuestKind, name: str, cluster: ClusterSnapshot) -> str:
     """Like `find_ha_resource_id`, but other guests can be stopped while Pacemaker is down."""
     try:
-        return find_ha_resource_id(JSON_GUEST_KINDS[kind], name)
+        return find_ha_resource_id(JSON_GUEST_KINDS[kind], name, cluster)
     except CommandFailed:
         if not is_name_on_this_node(name) or make_guest_key(kind, name) in list_ha_markers():
             raise
@@ -188,7 +192,11 @@ def _list_kinds(kind: GuestKind | None) -> Collection[GuestKind]:
 
 def find_kind(name: str, action: str) -> GuestKind:
     """Return the kind of a local or HA-managed guest. Raises SlipwayError unless it is unique."""
-    kinds = [x for x in JSON_GUEST_KINDS if is_on_this_node(x, name) or find_resource(x, name)]
+    kinds = [
+        x
+        for x in JSON_GUEST_KINDS
+        if is_on_this_node(x, name) or find_resource(x, name, ClusterSnapshot())
+    ]
     if not kinds:
         raise SlipwayError(
             f"guest {name} is neither on this node nor HA-managed",

@@ -10,13 +10,13 @@ from pydantic import TypeAdapter
 
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store import registry
 from agent.core.command_plan import Command, plan_call, run_plan
 from agent.core.errors import SlipwayError
 from agent.core.progress import warn
 from agent.ha import operations as ha
 from agent.ha.model import HaResource, parse_ha_resources
-from agent.ha.query import read_cib
 from agent.ha.replication import jobs
 from agent.ownership.handler import Handler
 from agent.ownership.identity import GuestId
@@ -102,7 +102,7 @@ def find_registration(key: str) -> Registration:
     """Read a guest's registration. Raises SlipwayError."""
     if not local_daemons.is_cluster_configured():
         return Registration()
-    resource = parse_ha_resources(read_cib()).get(key)
+    resource = parse_ha_resources(ClusterSnapshot().configuration).get(key)
     return Registration(resource, parse_replication_jobs(Cib().texts()).get(key))
 
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from agent.cluster.pacemaker.crm_mon import parse_failed_starts
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, command
-from agent.ha.query import read_crm_mon
 
 
 def plan_retry(resource: str) -> tuple[Command, ...]:
     """Plan to clear such failures, which would bar a start for ten minutes."""
-    has_failed = resource in parse_failed_starts(read_crm_mon())
+    has_failed = resource in parse_failed_starts(ClusterSnapshot().status)
     return (command("crm_resource", "--cleanup", "--resource", resource),) if has_failed else ()

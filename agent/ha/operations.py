@@ -10,6 +10,7 @@ from pydantic import Field
 from agent.access.scopes import GuestScope, ListScope, keep_guests
 from agent.cluster import ha, status
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.status import ClusterState
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
@@ -95,7 +96,7 @@ def enable_fencing(_request: Request) -> ClusterState:
     "ha.add",
     role=Role.ADMINISTRATOR,
     changes=True,
-    locate=lambda request: locate_guest(request.guest),
+    locate=lambda request: locate_guest(request.guest, None, ClusterSnapshot()),
     scope=GuestScope(None, "guest"),
 )
 def add_ha_guest(request: AddGuestRequest) -> Plan:
@@ -129,7 +130,7 @@ def change_ha_guest(request: SetGuestRequest) -> Plan:
     """Change the settings of an HA-managed guest. Any member can do that."""
     with lock_ha_configuration("ha set", request.guest, skip=request.dry_run):
         situation = query.read_ha_cluster_state(local_node_name())
-        key, _ = query.find_guest_claim(request.guest)
+        key, _ = query.find_guest_claim(request.guest, ClusterSnapshot())
         old = plan.find_ha_resource(key, situation)
         new = _apply_settings(old, request)
         commands = plan.plan_ha_change(key, new, situation)
@@ -173,7 +174,7 @@ def remove_ha_guest(request: HaGuestRequest) -> Plan:
     """
     with lock_ha_configuration("ha remove", request.guest, skip=request.dry_run):
         situation = query.read_ha_cluster_state(local_node_name())
-        key, _ = query.find_guest_claim(request.guest)
+        key, _ = query.find_guest_claim(request.guest, ClusterSnapshot())
         listing = query.read_ha_overview(situation.own)
         node = next((one.node for one in listing.guests if one.name == request.guest), None)
         copied = definitions.read_copy_digest(key) is not None

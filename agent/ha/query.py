@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from xml.etree import ElementTree
-from xml.etree.ElementTree import Element
 
 from agent.cluster import status
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker import crm_mon
-from agent.cluster.pacemaker.cib import Cib, read_configuration
+from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.crm_mon import PacemakerView
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.status import ClusterState
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.container import ContainerConfig
@@ -45,26 +43,16 @@ from agent.ownership.replication_records import (
 from agent.storage import registry
 
 
-def read_cib() -> Element:
-    """Read the cluster configuration. Raises CommandFailed if the cluster is not running."""
-    return read_configuration()
-
-
-def read_crm_mon() -> Element:
-    """Read Pacemaker's status, including stopped resources. Raises CommandFailed."""
-    return ElementTree.fromstring(crm_mon.read_status_xml())
-
-
 def read_ha_overview(own: str) -> HaOverview:
     """Read the HA groups and guests for display. Raises SlipwayError on a standalone node."""
     state, view = status.read_cluster(own)
     if view is None:
         return HaOverview(enabled=False, why_off=state.why_off, guests=(), groups=())
-    whole = read_cib()
+    whole = ClusterSnapshot().configuration
     return HaOverview(
         enabled=state.ha,
         why_off=state.why_off,
-        guests=build_ha_status(parse_ha_resources(whole), read_crm_mon()),
+        guests=build_ha_status(parse_ha_resources(whole), ClusterSnapshot().status),
         groups=tuple(parse_ha_groups(whole).values()),
     )
 
@@ -85,7 +73,7 @@ def require_quorate_cluster(own: str) -> tuple[ClusterState, PacemakerView]:
 def read_ha_cluster_state(own: str) -> HaClusterState:
     """Read the state that HA changes are planned from. Raises SlipwayError, CommandFailed."""
     state, _ = require_quorate_cluster(own)
-    whole, texts = read_cib(), Cib().texts()
+    whole, texts = ClusterSnapshot().configuration, Cib().texts()
     copied = parse_replica_nodes(texts)
     return HaClusterState(
         own=own,
@@ -107,9 +95,9 @@ def read_ha_cluster_state(own: str) -> HaClusterState:
     )
 
 
-def find_guest_claim(name: str) -> tuple[str, OwnershipClaim]:
+def find_guest_claim(name: str, cluster: ClusterSnapshot) -> tuple[str, OwnershipClaim]:
     """Return the key and claim of a guest. Raises SlipwayError unless exactly one has the name."""
-    claimed = parse_claims(Cib().texts())
+    claimed = parse_claims(cluster.texts())
     found = [
         each
         for each in (make_guest_key("vm", name), make_guest_key("container", name))
@@ -132,16 +120,16 @@ def find_guest_claim(name: str) -> tuple[str, OwnershipClaim]:
 
 def locate_if_responding(name: str) -> str:
     """Return a guest's node, or "" if that node does not respond."""
-    node = locate_guest(name)
+    node = locate_guest(name, None, ClusterSnapshot())
     return node if node and node != local_node_name() and is_member_responding(node) else ""
 
 
-def read_placement(key: str) -> HaPlacement | None:
+def read_placement(key: str, cluster: ClusterSnapshot) -> HaPlacement | None:
     """Return a guest's node and state; None if it is not HA-managed. Raises CommandFailed."""
-    resource = parse_ha_resources(read_cib()).get(key)
+    resource = parse_ha_resources(cluster.configuration).get(key)
     if resource is None:
         return None
-    (seen,) = build_ha_status({key: resource}, read_crm_mon())
+    (seen,) = build_ha_status({key: resource}, cluster.status)
     return HaPlacement(seen.node, seen.state)
 
 
@@ -149,7 +137,7 @@ def read_ha_candidate(name: str) -> HaCandidate:
     """Inspect a guest that is to be added to HA. Raises SlipwayError if it is unknown, and
     TransientError.
     """
-    found, claim = find_guest_claim(name)
+    found, claim = find_guest_claim(name, ClusterSnapshot())
     kind, plain = parse_guest_key(found)
     texts = definitions.read_local_definitions()
     if kind == "container":

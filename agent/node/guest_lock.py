@@ -21,7 +21,6 @@ from pathlib import Path
 from typing import TextIO
 from urllib.parse import quote, unquote
 
-from agent.core import recent_queries
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import export_variable, read_variable
 from agent.core.progress import report_note
@@ -72,7 +71,6 @@ def lock_guest(
             if not free:
                 _wait_for_lock(file, name, timeout)
             tokens.append(stack.enter_context(_record_holder(file, operation)))
-        recent_queries.forget()
         with export_variable(TOKENS, " ".join(tokens)):
             yield
 
@@ -124,7 +122,6 @@ def _share_lock(file: TextIO, name: str) -> None:
                 f"slipway: the guest {name} is locked by {holder}; waiting for it to finish"
             )
             fcntl.flock(file, fcntl.LOCK_SH)
-    recent_queries.forget()
 
 
 def _open_lock(name: str, folder: Path) -> TextIO:

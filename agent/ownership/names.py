@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from agent.cluster import local_daemons
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import CommandFailed, CommandTimeout, ErrorCode, SlipwayError
 from agent.guest_model.lxc import query as containers
 from agent.guest_model.lxc.model import CONFIG_FILE, METADATA_FILE, container_dir
@@ -40,7 +41,7 @@ def check_name_free(kind: GuestKind, name: str) -> None:
         )
     if kind == "container":
         containers.check_name_unused(name)
-    owner.check_name_unused_elsewhere(name)
+    owner.check_name_unused_elsewhere(name, ClusterSnapshot())
     check_guest_limit(make_guest_key(kind, name))
 
 

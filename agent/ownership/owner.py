@@ -8,7 +8,8 @@ from contextlib import suppress
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf, crm_mon
-from agent.cluster.pacemaker.cib import Cib, parse_nvpairs, read_section
+from agent.cluster.pacemaker.cib import parse_nvpairs
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.core.errors import CommandFailed, CommandTimeout, ErrorCode, SlipwayError
 from agent.core.operation import Request
@@ -24,7 +25,7 @@ from agent.ownership.operations import list_local_keys
 from agent.runtime.dispatch import router
 
 
-def locate_guest(name: str, kind: GuestKind | None = None) -> str:
+def locate_guest(name: str, kind: GuestKind | None, cluster: ClusterSnapshot) -> str:
     """Return the member that has a guest now. A replica does not count.
 
     Returns "" on a standalone node, for an unknown guest, and if the CIB cannot be read. If a VM
@@ -36,7 +37,7 @@ def locate_guest(name: str, kind: GuestKind | None = None) -> str:
     own, keys = local_node_name(), {make_guest_key(x, name) for x in SUFFIXES if kind in (None, x)}
     try:
         members = list_members()
-        owners = _read_owners(keys, members)
+        owners = _read_owners(keys, members, cluster)
     except SlipwayError:
         return ""
     if own in owners.values() or (keys - owners.keys()).intersection(list_local_keys(Request())):
@@ -51,14 +52,14 @@ def locate_guest(name: str, kind: GuestKind | None = None) -> str:
     return nodes[0] if nodes else ""
 
 
-def check_name_unused_elsewhere(name: str) -> None:
+def check_name_unused_elsewhere(name: str, cluster: ClusterSnapshot) -> None:
     """Raise SlipwayError if another member has a guest of this name, as far as that is known."""
     if not local_daemons.is_cluster_configured():
         return
     keys, others = {make_guest_key(x, name) for x in SUFFIXES}, list_members() - {local_node_name()}
     nodes: Collection[str] = ()
     with suppress(CommandFailed, CommandTimeout):
-        nodes = others.intersection(_read_owners(keys, others).values())
+        nodes = others.intersection(_read_owners(keys, others, cluster).values())
     if nodes := nodes or _find_holders(keys, others):
         raise SlipwayError(
             f"a guest named {name} already exists on {min(nodes)}",
@@ -82,24 +83,26 @@ def list_members() -> set[str]:
     return set(corosync_conf.list_node_names())
 
 
-def _read_owners(keys: Collection[str], members: Collection[str]) -> dict[str, str]:
+def _read_owners(
+    keys: Collection[str], members: Collection[str], cluster: ClusterSnapshot
+) -> dict[str, str]:
     """Return the node of each claimed guest. The claim of a removed member does not count."""
-    claims = parse_claims(Cib().texts())
+    claims = parse_claims(cluster.texts())
     owners = {key: claims[key].node for key in keys if key in claims}
     # A claim follows only some seconds after Pacemaker has moved its guest.
-    owners |= read_active_nodes(owners) if owners else {}
+    owners |= read_active_nodes(owners, cluster) if owners else {}
     return {key: node for key, node in owners.items() if node in members}
 
 
-def read_active_nodes(keys: Collection[str]) -> Mapping[str, str]:
+def read_active_nodes(keys: Collection[str], cluster: ClusterSnapshot) -> Mapping[str, str]:
     """Return the nodes on which Pacemaker runs those guests that are HA-managed."""
     copies = {str(definition_copy_path(key)): key for key in keys}
     resources = {
         primitive.get("id"): key
-        for primitive in read_section("resources").iter("primitive")
+        for primitive in cluster.get_section("resources").iter("primitive")
         if (key := copies.get(parse_nvpairs(primitive, "instance_attributes").get("config", "")))
     }
-    states = crm_mon.read_resources() if resources else ()
+    states = crm_mon.parse_resources(cluster.status) if resources else ()
     return {resources[x.id]: x.node for x in states if x.id in resources and x.active and x.node}
 
 
@@ -113,7 +116,7 @@ def _find_holders(keys: set[str], nodes: Collection[str]) -> list[str]:
     return holders
 
 
-def check_owned_locally(kind: GuestKind, name: str, shared: RecordStore = Cib()) -> None:
+def check_owned_locally(kind: GuestKind, name: str, shared: RecordStore) -> None:
     """Raise SlipwayError if another member owns the guest, or if the owner cannot be determined."""
     if not local_daemons.is_cluster_configured():
         return

@@ -10,7 +10,6 @@ from contextlib import suppress
 from pydantic import BaseModel
 
 from agent.configuration.model import load_sections
-from agent.core import recent_queries
 from agent.core.operation import load_operations
 from agent.guests.driver import load_driver
 from agent.ownership.handler import load_handlers
@@ -48,7 +47,6 @@ def preload() -> None:
     for model in _list_subclasses(BaseModel):
         if model.__module__.startswith(EVERYDAY_MODELS):
             model.model_rebuild()
-    recent_queries.enable()
     gc.collect()
 
 

@@ -24,6 +24,7 @@ from agent.backup.restore.executor import choose_identity
 from agent.backup.restore.model import RestoreChanges
 from agent.backup.restore.operations import RestoreRequest, restore_backup
 from agent.backup.restore.source import Source, open_backup
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Caller, Role, acting_as, current_caller
 from agent.core.cancellation import uninterruptible
 from agent.core.errors import ErrorCode, SlipwayError
@@ -104,7 +105,7 @@ def _find_backup(request: ReplaceRequest) -> tuple[NamedBackup, BackupLabel]:
     role=Role.ADMINISTRATOR,
     changes=True,
     task=True,
-    locate=lambda request: locate_guest(request.guest),
+    locate=lambda request: locate_guest(request.guest, None, ClusterSnapshot()),
     scope=GuestScope(None, "guest"),
 )
 def replace_guest(request: ReplaceRequest) -> Plan:

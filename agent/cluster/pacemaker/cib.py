@@ -8,14 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree
 
 from agent.cluster.pacemaker import guard
-from agent.cluster.pacemaker.query import SECONDS, is_caching, run_query
+from agent.cluster.pacemaker.query import SECONDS, run_query
 from agent.cluster.store.backend import Condition
-from agent.core import recent_queries, schema_version
+from agent.core import schema_version
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 
@@ -50,20 +49,41 @@ def parse_nvpairs(element: ElementTree.Element, kind: str) -> dict[str, str]:
     return {pair.get("name", ""): pair.get("value", "") for pair in pairs}
 
 
-def read_configuration() -> ElementTree.Element:
-    """Read the CIB without its status section, which is most of its size. Raises CommandFailed."""
-    whole = ElementTree.Element("cib")
-    argv = ("cibadmin", "--query", "--scope", "configuration")
-    output = recent_queries.share(argv, lambda: run_query(*argv))
-    whole.append(ElementTree.fromstring(output))
+def read_configuration(known: ElementTree.Element | None = None) -> ElementTree.Element:
+    """Read the CIB without its status section, which is most of its size. Raises CommandFailed.
+
+    A large configuration is slow to query. If an earlier result, `known`, or the file that
+    Pacemaker saves has the live CIB's version, the configuration is therefore taken from there.
+    """
+    whole = read_root()
+    for candidate in (lambda: known, read_saved):
+        if (found := candidate()) is not None and parse_version(found) == parse_version(whole):
+            whole.extend(found.iterfind("configuration"))
+            return whole
+    whole.append(read_section("configuration"))
     return whole
+
+
+def read_root() -> ElementTree.Element:
+    """Read the CIB's root element with its version, but without children. Raises CommandFailed."""
+    output = run_query("cibadmin", "--query", "--xpath", "/cib", "--no-children")
+    return ElementTree.Element("cib", ElementTree.fromstring(output).attrib)
+
+
+def read_saved(path: Path = SAVED) -> ElementTree.Element | None:
+    """Read the CIB that Pacemaker has saved on this node's disk, which may be out of date."""
+    with suppress(FileNotFoundError, PermissionError, ElementTree.ParseError):
+        return ElementTree.parse(path).getroot()
+    return None
+
+
+def parse_version(root: ElementTree.Element) -> tuple[int, int]:
+    """Return the version of a CIB's configuration, which grows with each change."""
+    return int(root.get("admin_epoch", "0")), int(root.get("epoch", "0"))
 
 
 def read_section(name: str) -> ElementTree.Element:
     """Read a section of the configuration, such as "resources". Raises CommandFailed."""
-    if is_caching() or recent_queries.is_enabled():
-        found = read_configuration().find(f"configuration/{name}")
-        return ElementTree.Element(name) if found is None else found
     return ElementTree.fromstring(run_query("cibadmin", "--query", "--scope", name))
 
 
@@ -74,11 +94,9 @@ def read_properties() -> dict[str, str]:
 
 def read_saved_properties(path: Path = SAVED) -> dict[str, str]:
     """Read the cluster properties that Pacemaker has saved on this node's disk, if any."""
-    try:
-        found = ElementTree.parse(path).find("configuration/crm_config")
-    except (FileNotFoundError, PermissionError, ElementTree.ParseError):
-        return {}
-    return {} if found is None else parse_nvpairs(found, "cluster_property_set")
+    saved = read_saved(path)
+    sets = "configuration/crm_config/cluster_property_set"
+    return {} if saved is None else parse_nvpairs(saved, sets)
 
 
 def read_saved_records() -> dict[str, str]:
@@ -112,9 +130,8 @@ def extract_records(properties: Mapping[str, str]) -> dict[str, str]:
     return schema_version.strip_schema_version(own, "the cluster's records")
 
 
-@dataclass(frozen=True)
 class Cib:
-    """The live CIB.
+    """The live CIB. An operation uses it through its `ClusterSnapshot`.
 
     Every method raises CommandFailed if the CIB is unreachable. Writes pass through the quorum
     guard, and raise its NoQuorumError and OutcomeUnknownError.
@@ -139,11 +156,13 @@ class Cib:
                 pair.set("name", TOMBSTONE)
 
         def is_committed() -> bool:
-            current = self.texts()
+            current = Cib().texts()
             return all(current.get(name) == text for name, text in changes.items())
 
         committed = guard.run_with_quorum_check(
-            lambda: guard.modify_cib(xpath, update, check=not conditions), is_committed
+            lambda: guard.modify_cib(xpath, update, check=not conditions),
+            is_committed,
+            self.get_prepared_ring(),
         )
         if committed and None in changes.values():
             _purge_tombstones()
@@ -169,13 +188,19 @@ class Cib:
         xpath = f"{CRM_CONFIG}/{_build_record_xpath(Condition(name, text))}"
 
         def is_deleted() -> bool:
-            current = self.texts().get(name)
+            current = Cib().texts().get(name)
             return current is None or text not in (None, current)
 
         argv = ["cibadmin", "--delete", "--xpath", xpath]
         guard.run_with_quorum_check(
-            lambda: run(argv, env=guard.UTF8_ARGUMENTS, timeout=SECONDS), is_deleted
+            lambda: run(argv, env=guard.UTF8_ARGUMENTS, timeout=SECONDS),
+            is_deleted,
+            self.get_prepared_ring(),
         )
+
+    def get_prepared_ring(self) -> int | None:
+        """Return the membership that the quorum guard has prepared; None if it must ask the CIB."""
+        return None
 
 
 def _purge_tombstones() -> None:

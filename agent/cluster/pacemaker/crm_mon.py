@@ -138,7 +138,11 @@ def read_resources() -> tuple[ResourceState, ...]:
 
 def parse_status(xml: str) -> PacemakerView:
     """Parse crm_mon's XML."""
-    root = ElementTree.fromstring(xml)
+    return parse_view(ElementTree.fromstring(xml))
+
+
+def parse_view(root: ElementTree.Element) -> PacemakerView:
+    """Summarize crm_mon's report."""
     controller = root.find("summary/current_dc")
     devices = {
         x.get("id") for x in root.iter("resource") if "stonith:" in x.get("resource_agent", "")

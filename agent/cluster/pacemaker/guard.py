@@ -79,14 +79,19 @@ class Membership:
     quorate: bool
 
 
-def run_with_quorum_check(write: Callable[[], T], verify: Callable[[], bool] = lambda: False) -> T:
+def run_with_quorum_check(
+    write: Callable[[], T],
+    verify: Callable[[], bool] = lambda: False,
+    prepared_ring: int | None = None,
+) -> T:
     """Run a CIB write, and return its result only if no later merge can revert it.
 
     verify: reports whether the CIB contains the change. It is called if the membership changed
         during the write; without it, the outcome of such a write is unknown.
+    prepared_ring: from `parse_prepared_ring`. If that membership still lasts, it saves a query.
     Raises NoQuorumError, OutcomeUnknownError, and whatever `write` raises.
     """
-    before = _prepare()
+    before = _prepare(prepared_ring)
     try:
         result = write()
     except CommandTimeout as error:
@@ -169,22 +174,24 @@ def modify_cib(xpath: str, update: Element, *, check: bool = False) -> bool:
     return result.status == 0
 
 
-def _prepare() -> Membership | None:
+def _prepare(prepared_ring: int | None = None) -> Membership | None:
     """Wait until this node may write, and return the membership in which it may."""
     ready, membership = poll_until(
-        lambda attempt: attempt[0], _try_prepare, JOIN_SECONDS, POLL_SECONDS
+        lambda attempt: attempt[0], lambda: _try_prepare(prepared_ring), JOIN_SECONDS, POLL_SECONDS
     )
     if not ready:
         raise NoQuorumError("Pacemaker has not finished joining the cluster's current members")
     return membership
 
 
-def _try_prepare() -> tuple[bool, Membership | None]:
+def _try_prepare(prepared_ring: int | None) -> tuple[bool, Membership | None]:
     membership = read_membership()
     if membership is None:
         return True, None
     if not membership.quorate:
         raise NoQuorumError
+    if membership.ring == prepared_ring:
+        return True, membership
     has_quorum_flag, recorded_ring = _read_cib_state()
     if not has_quorum_flag or recorded_ring == membership.ring:
         return has_quorum_flag, membership
@@ -200,6 +207,12 @@ def _read_cib_state() -> tuple[bool, int]:
     ring = root.find(f".//nvpair[@name='{RING_PROPERTY}']")
     has_quorum_flag = all(cib.get("have-quorum") != "0" for cib in root.iter("cib"))
     return has_quorum_flag, 0 if ring is None else int(ring.attrib["value"])
+
+
+def parse_prepared_ring(root: Element) -> int | None:
+    """Return the membership for which admin_epoch was last raised in a CIB that has quorum."""
+    ring = root.find(f"configuration/crm_config/*[@id='{RING_PROPERTY}']/nvpair")
+    return None if ring is None or root.get("have-quorum") == "0" else int(ring.attrib["value"])
 
 
 def has_controller_joined(node: str = "") -> bool:

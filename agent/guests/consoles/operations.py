@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from agent.access.scopes import GuestScope
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import operation
@@ -18,7 +19,7 @@ GUEST = GuestScope(None)
 
 
 def _locate(request: ConsolesQuery) -> str:
-    return locate_guest(request.name, request.kind)
+    return locate_guest(request.name, request.kind, ClusterSnapshot())
 
 
 @operation("guest.consoles", role=Role.ADMINISTRATOR, changes=False, locate=_locate, scope=GUEST)

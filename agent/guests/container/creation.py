@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from agent.access.node_access import check_clone_source
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command
 from agent.core.errors import ContainerError, SlipwayError
 from agent.core.operation import Plan, apply_plan
@@ -205,7 +206,7 @@ def recheck_name(name: str, commands: Iterable[Command]) -> Iterator[Command]:
 
     def write_and_check(write: Callable[[], object]) -> None:
         write()
-        owner.check_name_unused_elsewhere(name)
+        owner.check_name_unused_elsewhere(name, ClusterSnapshot())
 
     metadata = str(model.container_dir(name) / METADATA_FILE)
     return (replace(x, guard=write_and_check) if x.writes == metadata else x for x in commands)

@@ -11,6 +11,7 @@ from uuid import uuid4
 
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, plan_replace_file, plan_write_file
 from agent.core.errors import ContainerError, ErrorCode
 from agent.core.progress import report_note
@@ -41,7 +42,7 @@ class _Named(Protocol):
 
 def locate_container(request: _Named) -> str:
     """Return the member that has the request's container."""
-    return owner.locate_guest(request.name, "container")
+    return owner.locate_guest(request.name, "container", ClusterSnapshot())
 
 
 def locate_unless_replica(request: _Named) -> str:
@@ -93,12 +94,16 @@ class Container:
 
     def read_ha_resource(self) -> HaResource | None:
         """Return the settings of its Pacemaker resource."""
-        return parse_ha_resources(ha.read_cib()).get(self.key) if self.resource else None
+        return (
+            parse_ha_resources(ClusterSnapshot().configuration).get(self.key)
+            if self.resource
+            else None
+        )
 
 
 def read_container(name: str) -> Container:
     """Read a container of this node. Raises SlipwayError."""
-    resource = find_resource("container", name)
+    resource = find_resource("container", name, ClusterSnapshot())
     seen = read_owned_container(name, managed=bool(resource))
     return Container(seen, query.read_container_volumes(seen.record.storage), resource)
 
@@ -115,7 +120,7 @@ def prepare_offline_change(container: Container, *, dry_run: bool) -> Container:
     """Return a stopped container with its disks released. Raises SlipwayError if it may run."""
     plan.check_stopped(container.seen)
     if resource := container.read_ha_resource():
-        place = ha.read_placement(container.key)
+        place = ha.read_placement(container.key, ClusterSnapshot())
         if resource.wanted != "stopped" or (place and place.node):
             raise ContainerError(
                 f"the container {container.name} is HA-managed, and Pacemaker may run it",

@@ -15,6 +15,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.guard import NoQuorumError
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.records import UPDATE_ATTEMPTS, Transaction
 from agent.core.errors import SlipwayError, TransientError
@@ -147,7 +148,10 @@ def read_numbered_snapshot() -> Snapshot:
 def list_numbered_guests(seen: Snapshot) -> tuple[NumberedGuest, ...]:
     """Return the guests that have a number, by number. Raises SlipwayError."""
     # A claim follows only some seconds after Pacemaker has moved its guest.
-    nodes = {**seen.owners, **(owner.read_active_nodes(seen.owners) if seen.claims else {})}
+    nodes = {
+        **seen.owners,
+        **(owner.read_active_nodes(seen.owners, ClusterSnapshot()) if seen.claims else {}),
+    }
     entries = sorted(seen.table.entries, key=lambda entry: entry.number)
     keys = {x.number: x.key if x.key in nodes else x.new_key for x in entries}
     return tuple(NumberedGuest(n, key, nodes[key]) for n, key in keys.items() if key in nodes)

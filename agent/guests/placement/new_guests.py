@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
 from agent.ha.placement.planner import Host, Layout, Tenant
@@ -21,7 +22,10 @@ def read_partners(name: str) -> Layout | None:
     rules = {title: rule for title, rule in read_rules().items() if name in rule.guests}
     others = {other for rule in rules.values() for other in rule.guests} - {name}
     # Rules do not distinguish the kinds.
-    guests = (Tenant(make_guest_key("vm", other), locate_guest(other)) for other in others)
+    guests = (
+        Tenant(make_guest_key("vm", other), locate_guest(other, None, ClusterSnapshot()))
+        for other in others
+    )
     return Layout(map(Host, list_members()), guests, rules) if rules else None
 
 

@@ -20,6 +20,7 @@ from dataclasses import dataclass, replace
 
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, plan_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.lock import file_lock
@@ -81,7 +82,9 @@ class VmState:
 
 def read_vm(name: str) -> VmState:
     """Read a VM of this node. Raises SlipwayError if there is none."""
-    resource, copy = find_resource("vm", name), definition_copy_path(make_guest_key("vm", name))
+    resource, copy = find_resource("vm", name, ClusterSnapshot()), definition_copy_path(
+        make_guest_key("vm", name)
+    )
     active = hypervisor.read_definition(name) if name in hypervisor.list_active_vms() else None
     has_copy, xml = bool(resource) and copy.exists(), None
     if not has_copy or name in hypervisor.list_persistent_vms():
@@ -190,7 +193,7 @@ def _store(vm: VmState, new: Vm) -> None:
         archive_definition(LIBVIRT_DEFINITIONS_DIR / f"{vm.name}.xml")
         _define(new)
         return
-    owner.check_owned_locally("vm", vm.name)
+    owner.check_owned_locally("vm", vm.name, ClusterSnapshot())
     # libvirt would read the copy only at the next start, which may be a failover. The check needs
     # more of the node than a definition does, so it counts only if the old definition passes.
     if (problem := _find_problem(new)) and not _find_problem(vm.stored):
@@ -262,7 +265,7 @@ def plan_publish_change(kind: GuestKind, name: str, *, managed: bool) -> Command
     def confirm(publish: Callable[[], object]) -> None:
         publish()
         try:
-            owner.check_owned_locally(kind, name)
+            owner.check_owned_locally(kind, name, ClusterSnapshot())
         except SlipwayError as error:
             raise SlipwayError(
                 f"outcome unknown: {name} may have moved to another node during the change",

@@ -8,6 +8,7 @@ from typing import Annotated, ClassVar, Literal, Self
 from pydantic import AfterValidator, Field, model_validator
 
 from agent.access.model import NEW_POOL, PoolName
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.field_types import check_domain, parse_address
 from agent.core.model import LenientModel, Model
 from agent.core.operation import ChangeRequest, Request, Secret
@@ -410,4 +411,4 @@ class LeftoversRequest(Request):
 
 def locate_vm(request: VmQuery | VmRequest) -> str:
     """Return the member that has the VM; this is the `locate` of an operation."""
-    return locate_guest(request.name, "vm")
+    return locate_guest(request.name, "vm", ClusterSnapshot())

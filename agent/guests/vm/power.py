@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.hardware import read_hardware
@@ -14,7 +15,7 @@ from agent.guests.vm.definition import VmState
 from agent.guests.vm.model import STOP_SECONDS
 from agent.guests.vm.pending import list_pending_changes
 from agent.ha.model import parse_ha_resources
-from agent.ha.query import read_cib, read_placement
+from agent.ha.query import read_placement
 from agent.node.hypervisor import SAVED_VMS, make_vm_argv
 from agent.storage import space
 
@@ -69,7 +70,9 @@ def require_stopped(vm: VmState) -> None:
 
 
 def _is_stopped_by_pacemaker(key: str) -> bool:
-    resource, placement = parse_ha_resources(read_cib()).get(key), read_placement(key)
+    resource, placement = parse_ha_resources(ClusterSnapshot().configuration).get(
+        key
+    ), read_placement(key, ClusterSnapshot())
     if resource is None or placement is None:
         return False
     return resource.wanted == placement.state == "stopped"

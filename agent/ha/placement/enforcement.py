@@ -10,6 +10,7 @@ from agent.cluster import local_daemons
 from agent.cluster.pacemaker import controller, crm_mon, guard
 from agent.cluster.pacemaker.cib import read_section
 from agent.cluster.pacemaker.query import SECONDS, run_query
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.process import run
 from agent.core.wait import poll_until
@@ -19,7 +20,6 @@ from agent.ha.placement.constraints import count_probes, is_own, parse_candidate
 from agent.ha.placement.planner import describe_obstacles, select_node
 from agent.ha.placement.section import read_rules
 from agent.ha.placement.state import Placement, read_state
-from agent.ha.query import read_cib, read_crm_mon
 
 UPDATE_SECONDS = 120
 # The IDs are one argument of cibadmin. Each discarded probe costs a read of the whole CIB.
@@ -30,7 +30,7 @@ def _is_concerned() -> bool:
     """A small cluster without rules needs no constraints, and is spared the queries."""
     if not local_daemons.is_cluster_configured():
         return False
-    cib = read_cib()
+    cib = ClusterSnapshot().configuration
     probes = len(parse_ha_resources(cib)) * len(cib.findall("configuration/nodes/node"))
     has_own = any(map(is_own, cib.iterfind("configuration/constraints/*")))
     return has_own or probes > constraints.MANY_PROBES or bool(read_rules())
@@ -58,7 +58,7 @@ def reconcile_constraints(own: str) -> list[str]:
     update_constraints()
     if parse_candidates(read_section("constraints")) and controller.is_idle(own):
         whole = fromstring(run_query("cibadmin", "--query"))
-        for resource, node in list_needless_probes(whole, read_crm_mon())[:MAX_DISCARDS]:
+        for resource, node in list_needless_probes(whole, ClusterSnapshot().status)[:MAX_DISCARDS]:
             argv = ["crm_resource", "--refresh", "--resource", resource, "--node", node]
             run(argv, timeout=SECONDS)
     return []

@@ -11,7 +11,7 @@ from agent.access.references import list_existing_keys, list_possible_keys
 from agent.access.scopes import ListScope
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.corosync_conf import require_corosync_conf
-from agent.cluster.pacemaker.query import cached_queries
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import Change, change_section, read_section
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
@@ -24,7 +24,6 @@ from agent.ha.placement.rules import Affinity, GuestNames, PlacementConfig, Rule
 from agent.ha.placement.section import SECTION, read_rules
 from agent.ha.placement.state import read_state
 from agent.ha.placement.status import PlacementStatus, assess, find_violations
-from agent.ha.query import read_cib
 
 
 class RuleRequest(ChangeRequest):
@@ -67,8 +66,7 @@ class ListedRule(Rule):
 @operation("ha.rule.list", role=Role.VIEWER, changes=False)
 def list_rules(_request: Request) -> tuple[ListedRule, ...]:
     """List the placement rules."""
-    with cached_queries():
-        rules, broken = sorted(read_section(SECTION).rules.items()), _read_violations()
+    rules, broken = sorted(read_section(SECTION).rules.items()), _read_violations()
     return tuple(ListedRule(name=x, violation=broken.get(x, ""), **dict(y)) for x, y in rules)
 
 
@@ -161,6 +159,9 @@ def _commit(edit: Callable[[dict[str, Rule]], object], request: RuleRequest, ver
 def read_placement_status(_request: Request) -> PlacementStatus:
     """Return the violated rules, and the nodes whose HA-managed guests would not fit elsewhere."""
     rules = read_rules()
-    if rules or (local_daemons.is_cluster_configured() and parse_ha_resources(read_cib())):
+    if rules or (
+        local_daemons.is_cluster_configured()
+        and parse_ha_resources(ClusterSnapshot().configuration)
+    ):
         return assess(read_state(rules))
     return PlacementStatus()

@@ -9,11 +9,11 @@ from xml.etree.ElementTree import Element
 
 from agent.cluster.pacemaker import attrd, crm_mon
 from agent.cluster.pacemaker.cib import extract_records, parse_nvpairs
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.ha import memory, mirrors
 from agent.ha.model import HaGroup, parse_cluster_properties, parse_ha_groups, parse_ha_resources
 from agent.ha.placement.planner import Host, Layout, Tenant
 from agent.ha.placement.rules import Rule
-from agent.ha.query import read_cib, read_crm_mon
 from agent.ownership.keys import parse_claims
 from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 
@@ -85,7 +85,7 @@ def _join_group(guest: Tenant, group: HaGroup | None, members: tuple[str, ...]) 
 def read_state(rules: Mapping[str, Rule]) -> Placement:
     """Read the placement. Raises SlipwayError."""
     used = attrd.read_private_attribute(memory.OTHER_MEMORY)
-    return parse_state(read_cib(), read_crm_mon(), rules, used)
+    return parse_state(ClusterSnapshot().configuration, ClusterSnapshot().status, rules, used)
 
 
 def parse_state(

@@ -14,6 +14,7 @@ from pydantic import BaseModel, ConfigDict
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.core.command_plan import Command
 from agent.core.errors import CommandFailed, SlipwayError
@@ -141,7 +142,7 @@ def read_replication_cluster_state(own: str) -> ReplicationClusterState:
 
 def read_guest_disks(name: str) -> GuestDisks:
     """Read a guest's disks. Raises SlipwayError if the cluster has no guest of this name."""
-    key, claim = ha.find_guest_claim(name)
+    key, claim = ha.find_guest_claim(name, ClusterSnapshot())
     kind = parse_guest_key(key)[0]
     if claim.node != local_node_name():
         return GuestDisks(key, claim)
@@ -152,7 +153,7 @@ def read_guest_disks(name: str) -> GuestDisks:
         return plan.add_unreplicated_devices(replace(what, uuid=vm.uuid), vm.parts, storages)
     # An HA-managed container's own file lacks the volumes that it got on another node.
     copy = definition_copy_path(key)
-    if copy.exists() and (not text or key in parse_ha_resources(ha.read_cib())):
+    if copy.exists() and (not text or key in parse_ha_resources(ClusterSnapshot().configuration)):
         text = copy.read_text()
     text = text or ""
     return plan.add_unreplicated_devices(
@@ -204,7 +205,7 @@ def save_job(name: str, nodes: Sequence[str], every: int, *, dry_run: bool = Fal
 def delete_job(name: str, *, dry_run: bool = False) -> Plan:
     """Remove a job. Its replicas are not deleted. Raises SlipwayError."""
     own, shared = local_node_name(), Cib()
-    key, claim = ha.find_guest_claim(name)
+    key, claim = ha.find_guest_claim(name, ClusterSnapshot())
     here = read_replication_cluster_state(own)
     job = plan.require_removable_job(key, here)
     if dry_run:
@@ -248,10 +249,10 @@ def replicate_guest(name: str, *, dry_run: bool = False) -> Plan:
 
 def _run_job(name: str, *, dry_run: bool) -> Plan:
     own = local_node_name()
-    key, _ = ha.find_guest_claim(name)
+    key, _ = ha.find_guest_claim(name, ClusterSnapshot())
     with nullcontext() if dry_run else file_lock(TRANSFER_LOCKS / key):
         here, what = read_replication_cluster_state(own), read_guest_disks(name)
-        job = plan.require_runnable_job(what, here, ha.read_placement(what.key))
+        job = plan.require_runnable_job(what, here, ha.read_placement(what.key, ClusterSnapshot()))
         if dry_run:
             for node in sorted(set(job.targets(own)) - parse_unavailable_nodes(Cib().texts())):
                 require_replica_room(what, node)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from agent.access.scopes import ListScope, Visibility
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.ha.query import locate_if_responding
@@ -43,7 +44,7 @@ class SetAsideRequest(Request):
 
 
 def _locate(request: JobRequest) -> str:
-    return locate_guest(request.guest)
+    return locate_guest(request.guest, None, ClusterSnapshot())
 
 
 def _keep_replicas(found: ReplicationStatus, visible: Visibility) -> object:

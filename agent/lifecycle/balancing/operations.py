@@ -5,7 +5,7 @@ from __future__ import annotations
 from agent.access.references import find_guest_key
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.corosync_conf import require_corosync_conf
-from agent.cluster.pacemaker.query import cached_queries
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import Change, change_section, read_section
 from agent.core.caller import Role
 from agent.core.cancellation import raise_if_cancelled
@@ -69,9 +69,8 @@ def _survey() -> Survey:
 @operation("cluster.placement", role=Role.VIEWER, changes=False)
 def explain_placement(request: PlacementRequest) -> PlacementReport:
     """Return the members' load and spare capacity, and how each of them suits a guest."""
-    with cached_queries():
-        survey = _survey()
-        status, automatic = dict(read_placement_status(Request())), read_section(SECTION).balance
+    survey = _survey()
+    status, automatic = dict(read_placement_status(Request())), read_section(SECTION).balance
     layout, fixed = survey.layout, ""
     notes = {name: host.closed for name, host in sorted(layout.hosts.items())}
     if request.guest:
@@ -123,7 +122,7 @@ def balance_cluster(request: ChangeRequest) -> Plan:
     for number, move in enumerate(moves, 1):
         raise_if_cancelled()
         migration = make_request(move)
-        if locate_guest(migration.guest, "vm") != move.source:
+        if locate_guest(migration.guest, "vm", ClusterSnapshot()) != move.source:
             message = f"{migration.guest} has left {move.source} meanwhile"
             raise SlipwayError(message, hint="Repeat the command.", code=ErrorCode.CONFLICT)
         report_note(f"Migration {number} of {len(moves)}: {migration.guest} to {move.target}")

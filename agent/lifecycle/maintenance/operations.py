@@ -11,6 +11,7 @@ from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.registry import DRAIN_RULES
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
@@ -172,7 +173,7 @@ def turn_maintenance_off(request: NodeRequest) -> None:
 def save_drain_rule(request: RuleRequest) -> None:
     """Store whether draining migrates or stops a guest."""
     corosync_conf.require_corosync_conf()
-    key, _ = find_guest_claim(request.guest)
+    key, _ = find_guest_claim(request.guest, ClusterSnapshot())
     DRAIN_RULES[key].write(Cib(), request.rule)
 
 

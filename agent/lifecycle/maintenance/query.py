@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Mapping
 
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.crm_mon import NodeState
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import ProblemWithRemedy, describe_error_with_remedy
 from agent.guest_model.container import ContainerConfig
@@ -38,8 +39,8 @@ from agent.storage.space import StorageFullError
 
 def list_local_ha_guests(own: str) -> frozenset[str]:
     """Return the keys of the guests that Pacemaker runs on this node. Raises CommandFailed."""
-    found = parse_ha_resources(ha.read_cib())
-    seen = zip(found, build_ha_status(found, ha.read_crm_mon()), strict=True)
+    found = parse_ha_resources(ClusterSnapshot().configuration)
+    seen = zip(found, build_ha_status(found, ClusterSnapshot().status), strict=True)
     return frozenset(key for key, one in seen if one.node == own)
 
 
@@ -57,8 +58,11 @@ def select_target_nodes(
 
 def is_on_node(key: str, node: str) -> bool:
     """Return whether a guest is on a node, according to Pacemaker or otherwise to its claim."""
-    place = ha.read_placement(key)
-    return ((place and place.node) or ha.find_guest_claim(parse_guest_key(key)[1])[1].node) == node
+    place = ha.read_placement(key, ClusterSnapshot())
+    return (
+        (place and place.node)
+        or ha.find_guest_claim(parse_guest_key(key)[1], ClusterSnapshot())[1].node
+    ) == node
 
 
 def read_drain_plan(own: str) -> DrainPlan:

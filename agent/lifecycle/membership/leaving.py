@@ -8,6 +8,7 @@ from itertools import chain
 
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.core.command_plan import run_plan
 from agent.core.errors import OperatorRequiredError
@@ -133,8 +134,8 @@ def read_guest_state_before_leave() -> GuestStateBeforeLeave:
     Raises TransientError without quorum, and CommandFailed.
     """
     state = definitions_query.require_definitions_state(REFUSED_START_DIR)
-    found = parse_ha_resources(ha.read_cib())
-    seen = zip(found, build_ha_status(found, ha.read_crm_mon()), strict=True)
+    found = parse_ha_resources(ClusterSnapshot().configuration)
+    seen = zip(found, build_ha_status(found, ClusterSnapshot().status), strict=True)
     return GuestStateBeforeLeave(
         state, {key: one.node for key, one in seen}, parse_replication_jobs(Cib().texts())
     )

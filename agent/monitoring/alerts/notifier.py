@@ -16,7 +16,6 @@ from pathlib import Path
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.pacemaker.query import cached_queries
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.view import has_quorum
 from agent.core import event_log
@@ -146,8 +145,7 @@ class Notifier:
         )
         if message:
             self.sleep(CONFIRMATION_DELAY)
-            with cached_queries():
-                first, overview = overview.problems, self.look()
+            first, overview = overview.problems, self.look()
             stable = debounce_problems(first, overview.problems, known.known)
             message, after = plan_notifications(
                 stable, find_incompletely_reported_nodes(overview), known, now

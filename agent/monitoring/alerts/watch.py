@@ -7,7 +7,6 @@ import time
 from typing import NoReturn
 
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker.query import cached_queries
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import describe_error_with_remedy
 from agent.monitoring.alerts.delivery import read_delivery_health
@@ -49,15 +48,14 @@ def monitor_forever() -> NoReturn:
 
     notifier = Notifier(nodes.own, overview)
     while True:
-        with cached_queries():
-            with isolate_failure("this node's health"):
-                collector.save(watcher.look(time.time()))
-                reports.delete_cached_report("node")
-            time.sleep(PEER_WAIT_SECONDS)
-            try:
-                notifier.round(time.time())
-            except Exception as error:
-                log.warning(
-                    "alerts cannot be processed now: %s", describe_error_with_remedy(error).what
-                )
+        with isolate_failure("this node's health"):
+            collector.save(watcher.look(time.time()))
+            reports.delete_cached_report("node")
+        time.sleep(PEER_WAIT_SECONDS)
+        try:
+            notifier.round(time.time())
+        except Exception as error:
+            log.warning(
+                "alerts cannot be processed now: %s", describe_error_with_remedy(error).what
+            )
         time.sleep(CHECK_INTERVAL_SECONDS - time.time() % CHECK_INTERVAL_SECONDS)

@@ -14,7 +14,6 @@ import traceback
 from collections.abc import Callable, Collection, Iterable, Mapping
 from multiprocessing.connection import Connection
 
-from agent.cluster.pacemaker.query import cached_queries
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.progress import listening
@@ -63,9 +62,8 @@ def collect_in_process(sections: Mapping[str, Section]) -> dict[str, ReportSecti
 
 
 def _read_in_child(pipe: Connection, sections: Iterable[Section]) -> None:
-    with cached_queries():
-        for section in sections:
-            pipe.send(_read(section))
+    for section in sections:
+        pipe.send(_read(section))
 
 
 def _read(section: Section) -> ReportSection:

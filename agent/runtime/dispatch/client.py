@@ -13,7 +13,6 @@ from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.progress import current_listener
-from agent.core.recent_queries import possible_change
 from agent.runtime.dispatch import protocol
 from agent.runtime.dispatch.protocol import Call, Reply
 from agent.runtime.dispatch.tls import make_tls_context, parse_peer_name
@@ -70,7 +69,7 @@ def send_call(connection: socket.socket, name: str, call: Call) -> Reply:
     Raises the operation's error, or TransientError if the connection is lost.
     """
     body = call.model_dump_json().encode()
-    with connection, closing(HTTPConnection("slipway")) as http, possible_change():
+    with connection, closing(HTTPConnection("slipway")) as http:
         if len(body) > protocol.MAX_CALL_BYTES:
             raise SlipwayError("the request is larger than 1 MiB", code=ErrorCode.INVALID)
         connection.settimeout(SILENCE_SECONDS)

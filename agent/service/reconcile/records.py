@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import json
 import time
-from contextlib import suppress
 from xml.etree import ElementTree
 
 from agent.cluster.pacemaker import cib
-from agent.cluster.pacemaker.query import run_query
 from agent.cluster.store.digests import get_digests_path, select_digests
 from agent.cluster.store.registry import SAVE_REQUEST, Watcher
 from agent.core.errors import CommandFailed, TransientError
@@ -22,9 +20,9 @@ SAVING_SECONDS = 5
 def reconcile_records() -> list[str]:
     """Update each watcher's digests. Raises TransientError while the saved CIB is behind."""
     try:
-        live = _parse_version(_query("--xpath", "/cib", "--no-children"))
-        saved = _read_saved()
-        is_behind = saved is None or _parse_version(saved) < live
+        live = cib.parse_version(cib.read_root())
+        saved = cib.read_saved()
+        is_behind = saved is None or cib.parse_version(saved) < live
         _save_digests(cib.read_configuration() if saved is None or is_behind else saved)
     except CommandFailed:
         return ["Pacemaker to run"]
@@ -37,8 +35,8 @@ def reconcile_records() -> list[str]:
 
 def _wait_until_saved(version: tuple[int, int]) -> bool:
     def is_saved() -> bool:
-        saved = _read_saved()
-        return saved is not None and _parse_version(saved) >= version
+        saved = cib.read_saved()
+        return saved is not None and cib.parse_version(saved) >= version
 
     return poll_until(bool, is_saved, SAVING_SECONDS)
 
@@ -55,20 +53,6 @@ def _resume_saving() -> None:
         raise TransientError(reason) from None
     run(["pkill", "--signal", "PIPE", "--exact", "pacemaker-based"], check=False)
     SAVE_REQUEST.write(cib.Cib(), int(time.time()))
-
-
-def _query(*options: str) -> ElementTree.Element:
-    return ElementTree.fromstring(run_query("cibadmin", "--query", *options))
-
-
-def _read_saved() -> ElementTree.Element | None:
-    with suppress(OSError, ElementTree.ParseError):
-        return ElementTree.parse(cib.SAVED).getroot()
-    return None
-
-
-def _parse_version(root: ElementTree.Element) -> tuple[int, int]:
-    return int(root.get("admin_epoch", "0")), int(root.get("epoch", "0"))
 
 
 def _save_digests(root: ElementTree.Element) -> None:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.disks import Disk
 from agent.guest_model.volume_record import read_volume_record
 from agent.guests.vm.definition import VmState
 from agent.ha.model import build_ha_status, parse_ha_resources
-from agent.ha.query import read_cib, read_crm_mon
 from agent.node import hypervisor
 from agent.storage.volumes.model import UnsupportedError, Volume
 
@@ -34,8 +34,8 @@ def check_settled(vm: VmState, *, libvirt_snapshots: bool = False) -> None:
 
 def is_stopped_by_ha(vm: VmState) -> bool:
     """Return whether Pacemaker has stopped an HA-managed VM, and will not start it."""
-    resource = parse_ha_resources(read_cib())[vm.key]
-    (seen,) = build_ha_status({vm.key: resource}, read_crm_mon())
+    resource = parse_ha_resources(ClusterSnapshot().configuration)[vm.key]
+    (seen,) = build_ha_status({vm.key: resource}, ClusterSnapshot().status)
     return seen.wanted == "stopped" and seen.state == "stopped" and not seen.node
 
 

@@ -8,6 +8,7 @@ from pydantic import field_validator
 
 from agent.access.scopes import GuestScope
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, operation
 from agent.core.request_fields import Open
@@ -34,8 +35,11 @@ class MigrateRequest(ChangeRequest):
 
 def _locate(request: MigrateRequest) -> str:
     """If an HA-managed VM's node does not respond, this node asks Pacemaker to move the VM."""
-    node = locate_guest(request.guest)
-    is_managed = bool(node) and read_placement(make_guest_key("vm", request.guest)) is not None
+    node = locate_guest(request.guest, None, ClusterSnapshot())
+    is_managed = (
+        bool(node)
+        and read_placement(make_guest_key("vm", request.guest), ClusterSnapshot()) is not None
+    )
     return locate_if_responding(request.guest) if is_managed else node
 
 

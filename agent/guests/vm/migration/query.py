@@ -11,6 +11,7 @@ from pathlib import Path
 from agent.cluster.names import local_node_name
 from agent.cluster.network import libvirt
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.process import run
 from agent.guest_model.container import ContainerConfig
@@ -52,13 +53,13 @@ def read_migration_members(own: str) -> MigrationMembers:
 
 def read_migrating_guest(name: str, *, may_fail: bool = False) -> MigratingGuest:
     """Inspect a guest that is to be migrated. Raises SlipwayError if the name is unknown."""
-    key, claim = ha.find_guest_claim(name)
-    whole, texts = ha.read_cib(), Cib().texts()
+    key, claim = ha.find_guest_claim(name, ClusterSnapshot())
+    whole, texts = ClusterSnapshot().configuration, Cib().texts()
     job, diverged = parse_replication_jobs(texts).get(key), list_diverged_nodes(texts, key)
     resource = parse_ha_resources(whole).get(key)
     keeps = frozenset(job.nodes) if job else frozenset()
     if resource is not None:
-        (seen,) = build_ha_status({key: resource}, ha.read_crm_mon())
+        (seen,) = build_ha_status({key: resource}, ClusterSnapshot().status)
         group = parse_ha_groups(whole).get(resource.group or "")
         # After a move, Pacemaker's status is updated earlier than the claim.
         claim = replace(claim, node=seen.node or claim.node)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.guard import plan_pcs_cib_write, plan_target_role
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import Command, plan_described_call, run_plan
 from agent.core.errors import SlipwayError
@@ -67,7 +68,7 @@ def _resume_under_ha(vm: VmState, memory: Path) -> None:
     prefer = ("resource", "move-with-constraint", vm.resource, own, f"lifetime=PT{START_SECONDS}S")
 
     def has_started() -> bool:
-        place = read_placement(vm.key)
+        place = read_placement(vm.key, ClusterSnapshot())
         return place is not None and place.state == "started"
 
     RESUME_DIR.mkdir(mode=0o700, parents=True, exist_ok=True)

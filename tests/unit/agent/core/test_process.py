@@ -9,12 +9,10 @@ import sys
 
 import pytest
 
-from agent.core import executors, process, recent_queries
+from agent.core import executors, process
 from agent.core.cancellation import list_descendants, stop_programs
 from agent.core.errors import CommandFailed, CommandTimeout, ToolMissing
-from agent.core.lock import file_lock
 from agent.core.process import run, start_program
-from agent.core.wait import poll_until
 
 
 @pytest.fixture(autouse=True, params=["subprocess", "sh"])
@@ -119,27 +117,6 @@ def test_a_large_input_is_exchanged_and_may_stay_unread():
     text = "x" * (3 << 20)
     assert len(run(["cat"], input=text).stdout) == len(text)
     assert run(["head", "-c", "1"], input=text).stdout == "x"
-
-
-def test_an_answer_is_shared_only_until_something_may_have_changed_it(monkeypatch, tmp_path):
-    monkeypatch.setattr(recent_queries, "_state", recent_queries._State(is_enabled=True))
-    monkeypatch.setattr(recent_queries, "MAX_AGE_SECONDS", 600)
-
-    def ask():
-        return recent_queries.share("time", lambda: run(["date", "+%s%N"]).stdout)
-
-    def take_lock():
-        with file_lock(tmp_path / "lock"):
-            pass
-
-    def wait():
-        poll_until(bool, iter([False, True]).__next__, 600, 0)
-
-    for change in (lambda: run(["true"]), take_lock, wait):
-        first = ask()
-        assert ask() == first
-        change()
-        assert ask() != first
 
 
 def test_output_is_kept_when_the_program_ends_just_after_a_quiet_period(monkeypatch):

@@ -6,6 +6,7 @@ from xml.etree import ElementTree
 import pytest
 
 from agent.cluster.pacemaker.crm_mon import ResourceState
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError, TransientError
 from agent.ownership import owner
 from agent.ownership.keys import definition_copy_path
@@ -58,28 +59,28 @@ def cluster(monkeypatch):
 def test_locating(cluster, claims, defined, kind, expected):
     cluster.claims = claims
     cluster.defined |= defined
-    assert owner.locate_guest("web", kind) == expected
+    assert owner.locate_guest("web", kind, ClusterSnapshot()) == expected
 
 
 def test_a_name_on_two_other_members_is_ambiguous(cluster):
     cluster.claims = {"vm-web": "node2", "container-web": "node3"}
     with pytest.raises(SlipwayError, match="on node2 and node3"):
-        owner.locate_guest("web")
+        owner.locate_guest("web", None, ClusterSnapshot())
 
 
 def test_pacemakers_status_overrides_the_claim(cluster):
     cluster.claims = {"vm-db": "node2"}
     cluster.resources = [ResourceState("db", False, "stopped", "")]
-    assert owner.locate_guest("db") == "node2"
+    assert owner.locate_guest("db", None, ClusterSnapshot()) == "node2"
     cluster.resources = [ResourceState("db", True, "started", "node3")]
-    assert owner.locate_guest("db") == "node3"
+    assert owner.locate_guest("db", None, ClusterSnapshot()) == "node3"
 
 
 def test_a_name_is_used_if_another_member_claims_or_defines_it(cluster):
     cluster.claims = {"vm-web": "node3", "container-own": "node1"}
     cluster.defined["node2"] = ["container-new"]
-    owner.check_name_unused_elsewhere("own")
+    owner.check_name_unused_elsewhere("own", ClusterSnapshot())
     for name, node in (("web", "node3"), ("new", "node2")):
         with pytest.raises(SlipwayError, match=f"already exists on {node}") as raised:
-            owner.check_name_unused_elsewhere(name)
+            owner.check_name_unused_elsewhere(name, ClusterSnapshot())
         assert raised.value.code == ErrorCode.CONFLICT

@@ -7,11 +7,8 @@ import pytest
 from agent.cluster.pacemaker.cib import (
     Cib,
     limit_scheduler_inputs,
-    read_configuration,
     read_properties,
-    read_section,
 )
-from agent.cluster.pacemaker.query import cached_queries
 from agent.core import process
 from agent.core.errors import CommandFailed
 from tests.unit.agent.cluster.pacemaker.cib_file import cib
@@ -42,13 +39,6 @@ def test_a_cib_that_cannot_be_reached(cib: Cib, monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setitem(process.ENVIRONMENT, "CIB_file", __file__)
     with pytest.raises(CommandFailed):
         cib.delete("a")
-
-
-def test_one_look_finds_the_same_sections(cib: Cib) -> None:
-    cib.replace("a", "b")
-    with cached_queries():
-        assert read_configuration().tag == "cib" and cib.texts() == {"a": "b"}
-        assert (read_section("tags").tag, len(read_section("tags"))) == ("tags", 0)
 
 
 @pytest.mark.parametrize("text", ["", "a&b", "<a>", "one\ntwo\t", "'", """it's "so" """, "ü😀"])

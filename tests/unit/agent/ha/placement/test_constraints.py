@@ -6,6 +6,7 @@ from xml.etree.ElementTree import SubElement
 
 import pytest
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core import process
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
@@ -244,7 +245,7 @@ def test_no_candidate_is_removed_while_pacemaker_works(large, monkeypatch):
 def test_history_is_discarded_only_where_the_guest_is_not(large):
     large.delete("//rsc_location[@node='node1']")
     whole = ElementTree.parse(large.path).getroot()
-    found = enforcement.list_needless_probes(whole, enforcement.read_crm_mon())
+    found = enforcement.list_needless_probes(whole, ClusterSnapshot().status)
     assert ("vm-b", "node1") in found and ("vm-a", "node1") not in found
     assert not any(node in large.candidates[resource] for resource, node in found)
     assert large.step()["a"] == "Migrate"
