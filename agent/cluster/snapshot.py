@@ -54,6 +54,11 @@ class ClusterSnapshot(cib.Cib):
     def _records(self) -> dict[str, str]:
         return cib.extract_records(self.properties)
 
+    @property
+    def is_read(self) -> bool:
+        """Whether the configuration has been read since the last `refresh`."""
+        return "configuration" in vars(self)
+
     def get_section(self, name: str) -> Element:
         """Return a section of the configuration, such as "resources"."""
         found = self.configuration.find(f"configuration/{name}")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
@@ -126,6 +126,20 @@ def parse_claims(texts: Mapping[str, str]) -> dict[str, OwnershipClaim]:
         if not claim.mirrored or (mirror == claim and mirror.generation == claim.generation):
             found[key] = claim
     return found
+
+
+def parse_claim(texts: Mapping[str, str], key: str) -> OwnershipClaim | None:
+    """Return one guest's valid claim, if it has one, without parsing those of other guests."""
+    claim = CLAIMS[key].read(texts)
+    if claim is not None and not claim.mirrored:
+        return claim
+    prefix = CLAIMS[key].name
+    return parse_claims({name: texts[name] for name in texts if name.startswith(prefix)}).get(key)
+
+
+def select_claims(texts: Mapping[str, str], keys: Iterable[str]) -> dict[str, OwnershipClaim]:
+    """Return the valid claims of these guests, by key."""
+    return {key: claim for key in keys if (claim := parse_claim(texts, key))}
 
 
 def _parse_numbered_claims(texts: Mapping[str, str]) -> dict[str, OwnershipClaim]:

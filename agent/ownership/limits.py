@@ -11,7 +11,7 @@ from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError
-from agent.ownership.keys import OwnershipClaim, parse_claims
+from agent.ownership.keys import CLAIMS
 
 MAX_GUESTS = 1000
 # Both limits refer to sealed definitions. Compression and base64 leave about a sixth of a VM's XML.
@@ -25,12 +25,22 @@ LIMITS = (
 )
 
 
-def select_fitting(sealed: Mapping[str, str], claims: Mapping[str, OwnershipClaim]) -> set[str]:
+def _measure_definitions(texts: Mapping[str, str]) -> dict[str, int]:
+    """Return the size of each claim's sealed definition, its last field, without parsing it."""
+    prefix = CLAIMS.prefix
+    return {
+        name.removeprefix(prefix): len(text) - text.rfind(":") - 1
+        for name, text in texts.items()
+        if name.startswith(prefix) and "__" not in name
+    }
+
+
+def select_fitting(sealed: Mapping[str, str], texts: Mapping[str, str]) -> set[str]:
     """Return the keys of the sealed definitions that fit into the store. Pure.
 
     Guests whose previous definition is stored have priority over new ones.
     """
-    sizes = {key: len(claim.sealed) for key, claim in claims.items() if claim.sealed}
+    sizes = {key: size for key, size in _measure_definitions(texts).items() if size}
     total, fitting = sum(sizes.values()), set()
     for key in sorted(sealed, key=lambda key: (key not in sizes, key)):
         size = len(sealed[key])
@@ -58,10 +68,10 @@ def check_guest_limit(key: str = "", shared: RecordStore = Cib()) -> None:
     if not local_daemons.is_cluster_configured():
         return
     try:
-        claims = parse_claims(shared.texts())
+        claims = _measure_definitions(shared.texts())
     except (CommandFailed, CommandTimeout):
         return
-    used = sum(len(claim.sealed) for claim in claims.values())
+    used = sum(claims.values())
     if key not in claims and (len(claims) >= MAX_GUESTS or used + TYPICAL_BYTES > MAX_TOTAL_BYTES):
         raise SlipwayError(
             f"the cluster is full: it has {len(claims)} guests, whose definitions use "

@@ -182,10 +182,32 @@ def is_final(state: DefinitionsState, actions: Iterable[SyncAction]) -> bool:
     """Return whether nothing is left to do after the actions, so that no second plan is needed."""
     special = state.managed | state.noted
     return all(
-        isinstance(each, CopyDefinition | WriteClaim | DeleteClaim | DeleteCopy)
-        and each.guest not in special
+        (isinstance(each, SetHaMarker) and each.managed)
+        or (
+            isinstance(each, CopyDefinition | WriteClaim | DeleteClaim | DeleteCopy)
+            and (each.guest not in special or _is_owned(state, each.guest))
+        )
         for each in actions
     )
+
+
+def is_safe_if_outdated(state: DefinitionsState) -> bool:
+    """Return whether the plan may be executed although the files are newer than the claims.
+
+    That is so if it only publishes this node's guests: a write fails if its claim has changed.
+    """
+    return (
+        all(_is_owned(state, key) for key in state.claims)
+        and not select_copies_to_refresh(state)
+        and all(
+            isinstance(each, CopyDefinition | WriteClaim | DeleteClaim | DeleteCopy)
+            for each in plan_sync(state)
+        )
+    )
+
+
+def _is_owned(state: DefinitionsState, key: str) -> bool:
+    return key in state.claims and state.claims[key].node == state.own
 
 
 def _publish(state: DefinitionsState, kept: Mapping[str, str]) -> Iterator[WriteClaim]:

@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
+from xml.etree.ElementTree import Element
 
 from agent.cluster.names import local_node_name
 from agent.cluster.network.csync2 import COPIES
-from agent.cluster.pacemaker import corosync_conf, crm_mon
-from agent.cluster.pacemaker.cib import Cib, read_section
-from agent.core.errors import TransientError
+from agent.cluster.pacemaker import corosync_conf, guard
+from agent.cluster.pacemaker.cib import read_section
+from agent.cluster.snapshot import ClusterSnapshot
+from agent.core.errors import CommandFailed, CommandTimeout, TransientError
 from agent.core.process import run
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.document import InvalidDefinitionError
@@ -25,6 +27,7 @@ from agent.ownership.keys import (
     make_guest_key,
     parse_claims,
     parse_guest_key,
+    select_claims,
 )
 from agent.ownership.limits import select_fitting
 from agent.ownership.plan import DefinitionsState
@@ -115,6 +118,11 @@ def read_copy_digest(key: str) -> str | None:
         return None
 
 
+def select_copy_digests(keys: Iterable[str]) -> dict[str, str]:
+    """Return the digests of this node's copies of these guests, by key."""
+    return {key: digest for key in keys if (digest := read_copy_digest(key))}
+
+
 def read_copy_uuid(key: str) -> str:
     """Return the UUID in a VM's copy; empty for a container, or without a readable copy."""
     with suppress(FileNotFoundError, InvalidDefinitionError):
@@ -129,7 +137,9 @@ def select_stored(claims: Mapping[str, OwnershipClaim]) -> frozenset[str]:
     return frozenset(key for key, claim in claims.items() if cipher.can_open(key, claim))
 
 
-def select_oversized(own: str, claims: Mapping[str, OwnershipClaim]) -> frozenset[str]:
+def select_oversized(
+    own: str, claims: Mapping[str, OwnershipClaim], texts: Mapping[str, str]
+) -> frozenset[str]:
     """Return this node's guests whose claim has no definition, and has no room for the copy."""
     cipher = DefinitionCipher()
     sealed = {
@@ -137,12 +147,17 @@ def select_oversized(own: str, claims: Mapping[str, OwnershipClaim]) -> frozense
         for key, claim in claims.items()
         if claim.node == own and not claim.sealed and definition_copy_path(key).exists()
     }
-    return frozenset(sealed.keys() - select_fitting(sealed, claims))
+    return frozenset(sealed.keys() - select_fitting(sealed, texts))
 
 
 def list_ha_guests(folder: Path = COPIES) -> frozenset[str]:
     """Return the keys of the guests that Pacemaker starts from their copies."""
-    pairs = read_section("resources").iter("nvpair")
+    return parse_ha_guests(read_section("resources"), folder)
+
+
+def parse_ha_guests(resources: Element, folder: Path = COPIES) -> frozenset[str]:
+    """Like `list_ha_guests`, given the CIB's resources or its whole configuration."""
+    pairs = resources.iterfind(".//primitive//nvpair")
     paths = [Path(pair.get("value", "")) for pair in pairs if pair.get("name") == "config"]
     return frozenset(path.stem for path in paths if path.parent == folder)
 
@@ -202,57 +217,97 @@ def read_active_guests(guests: Iterable[str]) -> dict[str, bool]:
     return found | {make_guest_key("container", name): True for name in containers}
 
 
-def read_definitions_state(refused: Path, folder: Path = COPIES) -> DefinitionsState | None:
-    """Read the complete state; None if this node is not in a cluster with quorum.
+def read_definitions_state(
+    refused: Path, keys: Collection[str] | None, cluster: ClusterSnapshot
+) -> DefinitionsState:
+    """Read the state of these guests, or of all. Raises CommandFailed, TransientError.
 
     The files are read before the CIB, because a copy is never older than the claim that it came
-    with. Raises CommandFailed, TransientError.
+    with. That holds only for a snapshot that has not been read yet.
     """
-    made, view = corosync_conf.read_corosync_conf(), crm_mon.read_pacemaker()
-    if made is None or view is None or not view.quorate:
-        return None
-    found, copied = read_local_definitions(), read_copy_digests(folder)
-    texts = Cib().texts()
-    claimed = parse_claims(texts)
-    by_pacemaker = list_ha_guests() if claimed else frozenset()
+    found, copied, noted = _read_files(keys)
+    members, online = _read_members(keys, cluster)
+    texts = cluster.texts()
+    claimed = parse_claims(texts) if keys is None else select_claims(texts, keys)
+    by_pacemaker = parse_ha_guests(cluster.get_section("resources"))
+    waiting = frozenset(path.name for path in refused.glob("*"))
+    if keys is not None:
+        by_pacemaker, waiting = by_pacemaker.intersection(keys), waiting.intersection(keys)
     defined = exclude_ha_container_configs(found, by_pacemaker)
     left = list_leftover_definitions(defined, by_pacemaker)
     # These were deleted on the node to which they migrated while this one failed.
     departed = {note.key for note in list_notes() if note.kind == "departure"} - claimed.keys()
     defined = {name: defined[name] for name in defined.keys() - left - departed}
-    active = read_active_guests([*defined, *claimed])
+    own = local_node_name()
+    owned = {key for key, claim in claimed.items() if claim.node == own}
+    # It does not matter whether a guest runs that is defined here, and that no other node claims.
+    plain = defined.keys() - (claimed.keys() - owned) - by_pacemaker - noted - waiting
+    asked = {*defined, *claimed, *copied} - (set() if keys is None else plain)
+    active = {key: runs for key, runs in read_active_guests(asked).items() if key in asked}
     running = frozenset(name for name, runs in active.items() if runs)
-    own, members = local_node_name(), frozenset(node.name for node in made.nodes)
-    waiting = frozenset(path.name for path in refused.glob("*"))
     return DefinitionsState(
         own=own,
         members=members,
-        online=frozenset(view.online),
+        online=online,
         definitions={name: hash_definition(text) for name, text in defined.items()},
         copies=copied,
         claims=claimed,
-        same=_same(defined, (running | by_pacemaker) & copied.keys(), folder),
+        same=_same(defined, (running | by_pacemaker) & copied.keys()),
         active=frozenset(active),
         running=running,
         managed=by_pacemaker,
         left=left,
-        noted=list_ha_markers(),
+        noted=noted,
         refused=waiting and waiting & list_autostart_guests(),
         stored=select_stored(claimed),
-        oversized=select_oversized(own, claimed),
+        oversized=select_oversized(own, claimed, texts),
         records=texts,
     )
 
 
+def _read_files(
+    keys: Collection[str] | None,
+) -> tuple[dict[str, str], dict[str, str], frozenset[str]]:
+    """Return the local definitions, the digests of the copies, and the HA markers."""
+    if keys is None:
+        return read_local_definitions(), read_copy_digests(), list_ha_markers()
+    return (
+        {key: text for key in keys if (text := read_local_definition(key)) is not None},
+        select_copy_digests(keys),
+        frozenset(key for key in keys if (HA_MARKER_DIR / key).exists()),
+    )
+
+
+def _read_members(
+    keys: Collection[str] | None, cluster: ClusterSnapshot
+) -> tuple[frozenset[str], frozenset[str]]:
+    """Return all members, and those that are online. Raises TransientError without quorum.
+
+    For single guests, all members count as online, so that no node acts for an absent owner.
+    """
+    if made := corosync_conf.read_corosync_conf():
+        members = frozenset(node.name for node in made.nodes)
+        if keys is not None and _is_cib_of_this_membership(cluster):
+            return members, members
+        if cluster.view is not None and cluster.view.quorate:
+            return members, frozenset(cluster.view.online)
+    raise TransientError(
+        "this node is in no cluster with quorum, or its Pacemaker does not answer",
+        hint="slipway cluster status",
+    )
+
+
+def _is_cib_of_this_membership(cluster: ClusterSnapshot) -> bool:
+    """Such a CIB has been synchronized. This is much cheaper to find out than crm_mon's report."""
+    with suppress(CommandFailed, CommandTimeout):
+        ring = guard.parse_prepared_ring(cluster.configuration)
+        return ring is not None and guard.read_membership() == guard.Membership(ring, quorate=True)
+    return False
+
+
 def require_definitions_state(refused: Path) -> DefinitionsState:
     """Read the complete state. Raises CommandFailed, and TransientError without quorum."""
-    state = read_definitions_state(refused)
-    if state is None:
-        raise TransientError(
-            "this node is in no cluster with quorum, or its Pacemaker does not answer",
-            hint="slipway cluster status",
-        )
-    return state
+    return read_definitions_state(refused, None, ClusterSnapshot())
 
 
 def list_autostart_guests(
@@ -268,12 +323,10 @@ def list_autostart_guests(
     return frozenset([*vms, *containers])
 
 
-def _same(defined: Mapping[str, str], copied: Iterable[str], folder: Path) -> frozenset[str]:
+def _same(defined: Mapping[str, str], copied: Iterable[str]) -> frozenset[str]:
     both = defined.keys() & copied
     return frozenset(
-        name
-        for name in both
-        if is_same_vm(defined[name], definition_copy_path(name, folder).read_text())
+        name for name in both if is_same_vm(defined[name], definition_copy_path(name).read_text())
     )
 
 

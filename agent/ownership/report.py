@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pydantic import BaseModel, ConfigDict
 
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import CommandFailed, CommandTimeout
 from agent.ownership import plan, query
 from agent.ownership.keys import format_guest_key, parse_claims
@@ -36,13 +36,15 @@ def read_definitions_report(own: str) -> DefinitionsReport:
     """Read the current report, which is empty while the cluster is not running."""
     found, copies = query.read_local_definitions(), query.read_copy_digests()
     try:
-        claimed = parse_claims(Cib().texts())
-        managed = query.list_ha_guests() if claimed else frozenset()
+        cluster = ClusterSnapshot()
+        claimed = parse_claims(cluster.texts())
+        managed = query.parse_ha_guests(cluster.configuration)
     except (CommandFailed, CommandTimeout):
         return DefinitionsReport()
     defined = dict.fromkeys(query.exclude_ha_container_configs(found, managed), "")
     everyone = frozenset(claim.node for claim in claimed.values())
-    stored, oversized = query.select_stored(claimed), query.select_oversized(own, claimed)
+    stored = query.select_stored(claimed)
+    oversized = query.select_oversized(own, claimed, cluster.texts())
     return build_definitions_report(
         DefinitionsState(
             own, everyone, everyone, defined, copies, claimed, stored=stored, oversized=oversized

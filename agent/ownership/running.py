@@ -7,10 +7,10 @@ resource agent triggers recording after a change, and libvirt's hook when the VM
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 
-from agent.cluster.store.backend import RecordStore
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
@@ -39,25 +39,45 @@ LIBVIRT_STATUS = RUNNING_VMS
 log = logging.getLogger(__name__)
 
 
-def save_and_sync_ha_vm_state(state: DefinitionsState, shared: RecordStore) -> bool:
-    """Record this node's managed VMs, and exchange bundles. Return whether a copy has changed.
+def save_ha_vm_state(state: DefinitionsState) -> list[str]:
+    """Record this node's managed VMs. Return the keys of those whose copy has changed.
 
     A failure is logged, and holds up neither other VMs nor the definitions: the next run retries.
     """
-    vms = {name for name in state.managed | state.noted if parse_guest_key(name)[0] == "vm"}
-    if not vms and not list_bundles():
-        return False
-    texts, changed = state.records, False
-    for name in sorted(vms & state.copies.keys()):
+    changed = []
+    for name in sorted(_select_ha_vms(state) & state.copies.keys()):
         try:
-            changed |= save_vm_definition_and_firmware(name, state, texts)
+            changed += [name] if save_vm_definition_and_firmware(name, state, state.records) else []
         except (SlipwayError, OSError) as error:
             log.error("the state of %s was not recorded: %s", format_guest_key(name), error)
+    return changed
+
+
+def share_firmware_state(
+    state: DefinitionsState, keys: Collection[str] | None, cluster: ClusterSnapshot
+) -> None:
+    """Send the new bundles of these guests; for all guests, exchange them. A failure is logged."""
+    vms = _select_ha_vms(state)
     try:
-        firmware_sharing.exchange_bundles(state.own, state.others, vms, shared)
+        if keys is None:
+            if vms or list_bundles():
+                firmware_sharing.exchange_bundles(state.own, state.others, vms, cluster)
+            return
+        for key in sorted(vms):
+            if _has_new_bundle(key, state) and cluster.view:
+                others = sorted(set(state.others).intersection(cluster.view.online))
+                firmware_sharing.publish_bundle(key, state.own, others, cluster)
     except (SlipwayError, OSError) as error:
         log.error("UEFI variables and TPM state were not sent to every member: %s", error)
-    return changed
+
+
+def _select_ha_vms(state: DefinitionsState) -> set[str]:
+    return {name for name in state.managed | state.noted if parse_guest_key(name)[0] == "vm"}
+
+
+def _has_new_bundle(key: str, state: DefinitionsState) -> bool:
+    announced = firmware_sharing.parse_announced_version(state.records, key)
+    return any(each.version > announced for each in list_bundles(key).get(key, ()))
 
 
 def save_vm_definition_and_firmware(

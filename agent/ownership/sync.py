@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import groupby
@@ -11,8 +11,8 @@ from pathlib import Path
 
 from agent.cluster.names import local_node_name
 from agent.cluster.network.csync2 import COPIES
-from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.guard import run_with_quorum_check
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.core.errors import TransientError
 from agent.core.files import write_atomically
@@ -32,8 +32,8 @@ from agent.ownership.keys import (
     definition_copy_path,
     format_guest_key,
     hash_definition,
-    parse_claims,
     parse_guest_key,
+    select_claims,
 )
 from agent.ownership.limits import LIMITS, select_fitting
 from agent.ownership.plan import (
@@ -49,6 +49,7 @@ from agent.ownership.plan import (
     UndefineVm,
     WriteClaim,
     is_final,
+    is_safe_if_outdated,
     plan_sync,
     select_copies_to_refresh,
 )
@@ -96,7 +97,7 @@ class SyncExecutor:
                 self._commit(changes, seen)
                 continue
             if deleted := {each.guest for each in batch if isinstance(each, DeleteCopy)}:
-                self._confirm_unclaimed(deleted - parse_claims(seen).keys())
+                self._confirm_unclaimed(deleted - select_claims(seen, deleted).keys())
             for action in batch:
                 self.do(action)
 
@@ -138,9 +139,14 @@ class SyncExecutor:
         the copy, and would otherwise keep the guest listed as missing.
         """
         if keys:
-            claims = parse_claims(run_with_quorum_check(self.shared.texts))
-            if claimed := keys & claims.keys():
+            texts = run_with_quorum_check(self._read_current_records)
+            if claimed := select_claims(texts, keys):
                 raise ClaimConflictError(claimed)
+
+    def _read_current_records(self) -> dict[str, str]:
+        if isinstance(self.shared, ClusterSnapshot):
+            self.shared.refresh()
+        return self.shared.texts()
 
     def _commit(self, actions: Sequence[WriteClaim | DeleteClaim], seen: Mapping[str, str]) -> None:
         written = {each.guest: each.claim for each in actions if isinstance(each, WriteClaim)}
@@ -154,7 +160,7 @@ class SyncExecutor:
         self, claims: Mapping[str, OwnershipClaim], seen: Mapping[str, str]
     ) -> dict[str, OwnershipClaim]:
         """A claim whose definition does not fit is written without it, so old copies get stale."""
-        cipher, before, sealed = DefinitionCipher(), parse_claims(seen), {}
+        cipher, before, sealed = DefinitionCipher(), select_claims(seen, claims), {}
         for key, claim in claims.items():
             if key in before and claim.generation <= before[key].generation:
                 raise ClaimConflictError([key])
@@ -163,7 +169,7 @@ class SyncExecutor:
                 sealed[key] = cipher.seal(key, text)
             elif path.exists() and len(claim.digests) == 1:
                 raise DefinitionChangedError(key)
-        fitting = select_fitting(sealed, before)
+        fitting = select_fitting(sealed, seen)
         for key in sealed.keys() - fitting:
             log.error("%s does not fit into the cluster store: %s", format_guest_key(key), LIMITS)
         return {
@@ -206,33 +212,46 @@ class SyncExecutor:
 
 
 def sync_definitions() -> None:
-    """Read, plan and execute until nothing is left to do.
+    """Compare and repair all guests.
 
     Raises SlipwayError, OSError, and TransientError without quorum.
     """
-    executor = SyncExecutor(local_node_name(), Cib())
+    synchronize(None, ClusterSnapshot())
+
+
+def synchronize(keys: Collection[str] | None, cluster: ClusterSnapshot) -> None:
+    """Read, plan and execute until nothing is left to do for these guests, or for all."""
+    executor = SyncExecutor(local_node_name(), cluster)
     tried: set[SyncAction] = set()
+    may_be_outdated = cluster.is_read
     for _ in range(MAX_ROUNDS):
-        state = query.require_definitions_state(REFUSED_START_DIR)
-        announce_member(state.own, executor.shared, state.records)
-        state = _update_copies(state, executor.shared)
+        state = query.read_definitions_state(REFUSED_START_DIR, keys, cluster)
+        if may_be_outdated and not is_safe_if_outdated(state):
+            cluster.refresh()
+            state = query.read_definitions_state(REFUSED_START_DIR, keys, cluster)
+        may_be_outdated = False
+        if keys is None:
+            announce_member(state.own, cluster, state.records)
+        state = _update_copies(state, keys, cluster)
         # A VM whose lock is held is undefined by a later synchronization.
         actions = [each for each in plan_sync(state) if each not in tried]
-        if not actions:
-            archive.delete_expired_definitions()
-            return
         try:
             executor.run(actions, state.records)
         except (ClaimConflictError, DefinitionChangedError) as error:
             log.info("%s", error.message)
-            continue
-        tried.update(each for each in actions if isinstance(each, UndefineVm))
-        if is_final(state, actions):
-            return
+        else:
+            if is_final(state, actions):
+                if keys is None:
+                    archive.delete_expired_definitions()
+                return
+            tried.update(each for each in actions if isinstance(each, UndefineVm))
+        cluster.refresh()
     raise TransientError("guest definitions keep changing during synchronization")
 
 
-def _update_copies(state: DefinitionsState, shared: RecordStore) -> DefinitionsState:
+def _update_copies(
+    state: DefinitionsState, keys: Collection[str] | None, cluster: ClusterSnapshot
+) -> DefinitionsState:
     """Write outdated copies from the store, and then record what running VMs have changed.
 
     In this order, a node that takes a VM over builds on the VM's newest definition.
@@ -240,13 +259,12 @@ def _update_copies(state: DefinitionsState, shared: RecordStore) -> DefinitionsS
     cipher, outdated = DefinitionCipher(), select_copies_to_refresh(state)
     for key in outdated:
         refresh_copy(key, state.claims[key], state.copies.get(key), cipher)
-    if outdated:
-        state = _reread_copies(state)
-    return _reread_copies(state) if running.save_and_sync_ha_vm_state(state, shared) else state
+    state = _reread_copies(state, outdated)
+    changed = running.save_ha_vm_state(state)
+    running.share_firmware_state(state, keys, cluster)
+    return _reread_copies(state, changed)
 
 
-def _reread_copies(state: DefinitionsState) -> DefinitionsState:
-    # A copy that has arrived since the claims were read must not count as unclaimed.
-    known = state.copies.keys() | state.claims.keys()
-    copies = {key: digest for key, digest in query.read_copy_digests().items() if key in known}
-    return replace(state, copies=copies)
+def _reread_copies(state: DefinitionsState, keys: Collection[str]) -> DefinitionsState:
+    others = {key: digest for key, digest in state.copies.items() if key not in keys}
+    return replace(state, copies=others | query.select_copy_digests(keys))

@@ -56,7 +56,9 @@ WRITE = """
 import os, sys, time
 from dataclasses import replace
 sys.path.insert(0, "/usr/lib/slipway")
-from agent.ownership.sync import Cib, SyncExecutor, WriteClaim, parse_claims
+from agent.cluster.pacemaker.cib import Cib
+from agent.ownership.keys import parse_claims
+from agent.ownership.sync import SyncExecutor, WriteClaim
 seen = Cib().texts()
 claim = parse_claims(seen)["vm-vm0"]
 claim = replace(claim, generation=claim.generation + 1)
