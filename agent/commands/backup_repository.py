@@ -43,7 +43,7 @@ from agent.core.cli_terminal import TaskStarted, set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Operation, Plan, Request, RequestT
 from agent.core.text_encoding import drop_pem_comments, strip_lines
-from agent.monitoring.overview.reports import delete_cached_report
+from agent.monitoring.cache import delete_cached
 
 # The placeholder of each setting that is an option with a value.
 OPTIONS = {
@@ -403,7 +403,7 @@ def call_and_refresh(
     finally:
         # `slipway problems` then shows the result at once. Only root can delete the report.
         with suppress(PermissionError):
-            delete_cached_report("backups")
+            delete_cached("backups")
 
 
 def maintain_repository(options: argparse.Namespace) -> int:

@@ -121,9 +121,9 @@ def list_local_guests(_request: Request) -> GuestList:
 
 
 @operation("guest.list-cluster", role=Role.VIEWER, changes=False, scope=ListScope(keep_guests))
-def list_cluster_guests(_request: Request) -> GuestOwnerList:
+def list_cluster_guests(_request: Request, cluster: ClusterSnapshot) -> GuestOwnerList:
     """List the guests of all members with their owners."""
-    return GuestOwnerList(guests=query.list_guest_owners())
+    return GuestOwnerList(guests=query.list_guest_owners(cluster.texts()))
 
 
 @operation("guest.activity", role=Role.VIEWER, changes=False, locate=_locate)

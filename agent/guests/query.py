@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from agent.cluster.pacemaker.cib import Cib
 from agent.guest_model.lxc import config
 from agent.guests.model import Guest, GuestOwner, GuestPowerState
 from agent.node import hypervisor
@@ -66,12 +65,9 @@ def describe_container(
     )
 
 
-def list_guest_owners() -> tuple[GuestOwner, ...]:
-    """List every guest of the cluster with its owner, sorted by name.
-
-    Raises CommandFailed if the cluster is not running.
-    """
-    claimed = definitions.parse_claims(Cib().texts())
+def list_guest_owners(texts: Mapping[str, str]) -> tuple[GuestOwner, ...]:
+    """List every guest of the cluster with its owner, sorted by name. Pure."""
+    claimed = definitions.parse_claims(texts)
     found = [(*definitions.parse_guest_key(key), claim.node) for key, claim in claimed.items()]
     return tuple(
         GuestOwner(kind=definitions.JSON_GUEST_KINDS[kind], name=name, node=node)

@@ -1,4 +1,4 @@
-"""Keeps the inventory in the server's memory, and collects it again only when a client asks."""
+"""Keeps the encoded lists in the server's memory, and joins them again only when a client asks."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from agent.core.errors import TransientError
-from agent.monitoring.inventory.runtime import read_change_mark
+from agent.monitoring.cache import CACHE_SECONDS, read_change_mark
 
 T = TypeVar("T")
 # An older value is still served, but a collection starts in the background.
-FRESH_SECONDS = 3.0
+FRESH_SECONDS = CACHE_SECONDS
 # For an older value, a request waits for the collection.
 USABLE_SECONDS = 10.0
 # If that wait would exceed the clients' timeout, a value of up to a minute is served instead.
@@ -23,15 +23,15 @@ TIMEOUT_SECONDS = 60.0
 
 @dataclass(frozen=True)
 class _Collection(Generic[T]):
-    """A collection has every change that was announced before it began."""
+    """A collection has every change that was marked before it began."""
 
-    mark: bytes
+    mark: object
     began: float
     task: asyncio.Task[T]
 
 
 class Cache(Generic[T]):
-    """Serves a recent value, but never one from before the last announced change."""
+    """Serves a recent value, but never one from before the last change."""
 
     def __init__(self, collect: Callable[[], Awaitable[T]]) -> None:
         self._collect = collect
@@ -54,7 +54,7 @@ class Cache(Generic[T]):
             return (task if task.done() else known.task).result()
         return await asyncio.shield(task)
 
-    def _refresh(self, mark: bytes) -> asyncio.Task[T]:
+    def _refresh(self, mark: object) -> asyncio.Task[T]:
         if self._newest is None or self._newest.mark != mark or self._newest.task.done():
             begun = _Collection(mark, time.monotonic(), asyncio.create_task(self._run()))
             begun.task.add_done_callback(lambda _task: self._keep(begun))

@@ -14,8 +14,7 @@ from functools import partial
 from pathlib import Path
 
 from agent.cluster import local_daemons
-from agent.cluster.pacemaker import crm_mon
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.view import has_quorum
 from agent.core import event_log
@@ -80,30 +79,30 @@ class Notifier:
     # Alerts that were sent but not recorded, because of a full disk or a lost quorum.
     _unrecorded: Mapping[str, ActiveAlert] | None = None
 
-    def round(self, now: float) -> None:
+    def round(self, now: float, cluster: ClusterSnapshot) -> None:
         """Notify about changes, then flush the outbox. Raises SlipwayError, OSError, ValueError."""
         try:
-            self._notify(now)
+            self._notify(now, cluster)
         finally:
             self.outbox.flush(build_channels(settings.load()))
             with _logging_failure("the smarthost cannot be verified for dma"):
                 follow_smarthost_certificate(now)
 
-    def _notify(self, now: float) -> None:
-        current_role = self.role()
+    def _notify(self, now: float, cluster: ClusterSnapshot) -> None:
+        current_role = self.role(cluster)
         quorate = current_role in ("all", "other")
-        texts = Cib().texts() if quorate else self.files.texts()
+        texts = cluster.texts() if quorate else self.files.texts()
         with _logging_failure("the alert settings cannot be synchronized"):
             synchronized = quorate and settings.sync_from_cluster(
                 texts, settings.derive_cluster_key()
             )
             if current_role == "all" and not synchronized:
-                settings.publish_own(Cib(), texts, settings.derive_cluster_key())
+                settings.publish_own(cluster, texts, settings.derive_cluster_key())
         chosen = settings.load()
         with _logging_failure("the alert settings cannot be applied"):
             self._apply(chosen)
         if current_role in ("all", "own"):
-            self.speak(Cib() if current_role == "all" else self.files, texts, chosen, now)
+            self.speak(cluster if current_role == "all" else self.files, texts, chosen, now)
         if quorate:
             state.delete_alert_state(self.files)
         if current_role == "other":
@@ -117,11 +116,11 @@ class Notifier:
             configure_mailer(chosen)
             self._configured = chosen
 
-    def role(self) -> NotifierRole:
+    def role(self, cluster: ClusterSnapshot) -> NotifierRole:
         """Return this node's current role in sending notifications."""
         if not local_daemons.is_cluster_configured():
             return "own"
-        current_role = choose_notifier_role(self.own, crm_mon.read_pacemaker(), has_quorum)
+        current_role = choose_notifier_role(self.own, cluster.view, has_quorum)
         if current_role == "own" and time.monotonic() - self.begun < STARTUP_GRACE_SECONDS:
             return "wait"
         return current_role

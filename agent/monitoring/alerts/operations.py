@@ -12,6 +12,7 @@ from pydantic import Field, model_validator
 from agent.access.scopes import ListScope, Visibility
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import store
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
@@ -70,11 +71,11 @@ def _drop_alerts(status: AlertsStatus, _visible: Visibility) -> AlertsStatus:
 
 
 @operation("alerts.show", role=Role.VIEWER, changes=False, scope=ListScope(_drop_alerts))
-def read_alerts(_request: Request) -> AlertsStatus:
+def read_alerts(_request: Request, cluster: ClusterSnapshot) -> AlertsStatus:
     """Read the settings, the alerts that were sent, and the active silences."""
-    shown, stored = settings.load().shown(), state.parse_alert_state(state.select_store().texts())
+    stored = state.parse_alert_state(state.select_store(cluster).texts())
     active = {name: end for name, end in stored.silences.items() if end > time.time()}
-    return AlertsStatus(settings=shown, known=stored.known, silences=active)
+    return AlertsStatus(settings=settings.load().shown(), known=stored.known, silences=active)
 
 
 @operation("alerts.set", role=Role.ADMINISTRATOR, changes=True)

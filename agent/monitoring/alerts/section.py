@@ -14,6 +14,7 @@ from typing import Any
 from pydantic import ConfigDict, SecretStr, create_model
 
 from agent.cluster.local_store import LocalRecordStore
+from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.records import Transaction
 from agent.cluster.store.registry import ALERT_SETTINGS
 from agent.configuration import FeatureRecords, NodeFiles, Section, change_section
@@ -84,7 +85,7 @@ def _install(chosen: AlertSettings) -> None:
 
 def _refresh_file() -> None:
     """Give this node's file the current settings, and none that is invalid."""
-    store = state.select_store()
+    store = state.select_store(Cib())
     with file_lock(LOCK_PATH):
         own, errors = settings.load_settings_and_errors()
         shared = None
@@ -104,7 +105,7 @@ def apply_alerts(_table: Model, _node: str) -> None:
 
     They are read again, because the previous release changes them without a revision.
     """
-    if not isinstance(state.select_store(), LocalRecordStore):
+    if not isinstance(state.select_store(Cib()), LocalRecordStore):
         _refresh_file()
 
 

@@ -36,9 +36,9 @@ def open_local_store() -> LocalRecordStore:
     return LocalRecordStore(STATE_DIR)
 
 
-def select_store() -> RecordStore:
-    """Return the CIB if this node has quorum, and otherwise its files. Raises SlipwayError."""
-    return Cib() if local_daemons.is_cluster_configured() and has_quorum() else open_local_store()
+def select_store(cluster: RecordStore) -> RecordStore:
+    """Return `cluster` if this node has quorum, and otherwise its files. Raises SlipwayError."""
+    return cluster if local_daemons.is_cluster_configured() and has_quorum() else open_local_store()
 
 
 def require_writable_store() -> RecordStore:
@@ -47,7 +47,7 @@ def require_writable_store() -> RecordStore:
     Raises:
         NoQuorumError: The node has no quorum, so the cluster would revert the change.
     """
-    target = select_store()
+    target = select_store(Cib())
     if isinstance(target, LocalRecordStore) and local_daemons.is_cluster_configured():
         raise NoQuorumError
     return target

@@ -7,15 +7,15 @@ import time
 from typing import NoReturn
 
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import describe_error_with_remedy
 from agent.monitoring.alerts.delivery import read_delivery_health
 from agent.monitoring.alerts.notifier import Notifier
 from agent.monitoring.health import collector
 from agent.monitoring.health.isolation import isolate_failure
-from agent.monitoring.overview import reports
 from agent.monitoring.overview.client import OverviewPoller, has_ceph_files
-from agent.monitoring.overview.collector import collect_in_process
+from agent.monitoring.overview.collector import collect_in_order
 from agent.monitoring.overview.model import NodeReport, Overview
 from agent.monitoring.overview.sections import select_sections
 from agent.storage.ceph.availability import is_set_up
@@ -38,22 +38,30 @@ def has_cluster_ceph() -> bool:
 
 def monitor_forever() -> NoReturn:
     """Run health checks and send notifications until the process is terminated."""
-    checks = {**collector.HEALTH_CHECKS, "delivery": collector.HealthCheck(read_delivery_health)}
+    cluster = ClusterSnapshot()
+    checks = {
+        **collector.HEALTH_CHECKS,
+        **collector.make_cluster_checks(cluster),
+        "delivery": collector.HealthCheck(read_delivery_health),
+    }
     watcher = collector.HealthCollector(collector.load(), checks)
     nodes = OverviewPoller(local_node_name(), has_ceph=has_cluster_ceph)
 
     def overview() -> Overview:
-        # Most of these Pacemaker queries are already cached in this round.
-        return nodes.nodes_of(NodeReport(parts=collect_in_process(select_sections("cluster"))))
+        # Only the notifying member looks, each time after a wait.
+        cluster.refresh()
+        parts = collect_in_order(select_sections("cluster"), cluster)
+        return nodes.nodes_of(NodeReport(parts=parts))
 
     notifier = Notifier(nodes.own, overview)
     while True:
+        # The checks read only Pacemaker's status, so the records are first read after the wait.
+        cluster.refresh()
         with isolate_failure("this node's health"):
             collector.save(watcher.look(time.time()))
-            reports.delete_cached_report("node")
         time.sleep(PEER_WAIT_SECONDS)
         try:
-            notifier.round(time.time())
+            notifier.round(time.time(), cluster)
         except Exception as error:
             log.warning(
                 "alerts cannot be processed now: %s", describe_error_with_remedy(error).what

@@ -6,18 +6,20 @@ from agent.bmc.nodes import connect_to_node, read_rejected
 from agent.bmc.section import IN_USE, SECTION
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.corosync_conf import read_corosync_conf
-from agent.cluster.pacemaker.crm_mon import read_pacemaker
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import read_local_section
 from agent.core.errors import SlipwayError
 from agent.monitoring.health.model import HealthReport
 
 
-def read_bmc_problems(_before: HealthReport, _now: float) -> dict[str, str]:
+def read_bmc_problems(
+    _before: HealthReport, _now: float, cluster: ClusterSnapshot
+) -> dict[str, str]:
     """Return by node why its BMC cannot be used. Each member checks the next one's."""
     if not IN_USE.exists():
         return {}
     own, bmcs = local_node_name(), read_local_section(SECTION)
-    view = read_pacemaker() if read_corosync_conf() else None
+    view = cluster.view if read_corosync_conf() else None
     online = sorted({own, *(view.online if view else ())})
     node = online[(online.index(own) + 1) % len(online)]
     rejected, why = read_rejected(), "it has rejected the login"

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
 from pydantic import ValidationError
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.files import write_atomically
 from agent.monitoring.health import (
     bmc,
@@ -66,11 +68,17 @@ HEALTH_CHECKS: Mapping[str, HealthCheck] = {
     "errors": HealthCheck(io_stats.read_nic_error_rates),
     "hot": HealthCheck(sensors.read_overheated_sensors),
     "beyond": HealthCheck(sensors.read_bmc_faults, TEN_MINUTES),
-    "restarts": HealthCheck(fail_counts.read_fail_counts),
     "unlocking": HealthCheck(encryption.read_unlock_problems),
-    "bmcs": HealthCheck(bmc.read_bmc_problems, FIVE_MINUTES),
     "host_keys": HealthCheck(host_keys.read_host_keys, TEN_MINUTES),
 }
+
+
+def make_cluster_checks(cluster: ClusterSnapshot) -> dict[str, HealthCheck]:
+    """Return the checks that need Pacemaker's status. The caller refreshes it for each round."""
+    return {
+        "restarts": HealthCheck(partial(fail_counts.read_fail_counts, cluster=cluster)),
+        "bmcs": HealthCheck(partial(bmc.read_bmc_problems, cluster=cluster), FIVE_MINUTES),
+    }
 
 
 @dataclass

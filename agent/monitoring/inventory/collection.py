@@ -6,20 +6,19 @@ import time
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from functools import partial
-from xml.etree import ElementTree
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf, crm_mon
-from agent.cluster.pacemaker.cib import read_section
 from agent.cluster.pacemaker.corosync_conf import CorosyncConf
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError, TransientError
 from agent.core.operation import Request
 from agent.core.process import run
 from agent.guests.numbers import table
 from agent.guests.numbers.model import NumberedGuest
 from agent.ha.model import parse_ha_resources
+from agent.monitoring.background import Reading
 from agent.monitoring.inventory import settings
-from agent.monitoring.inventory.background import Reading
 from agent.monitoring.inventory.model import (
     GuestEntry,
     GuestSettings,
@@ -43,7 +42,7 @@ from agent.runtime.dispatch import router
 COLLECTION_SECONDS, INVALIDATION_SECONDS = 3.8, 2.0
 
 
-def collect_inventory() -> Inventory:
+def collect_inventory(cluster: ClusterSnapshot) -> Inventory:
     """Read the whole cluster. Raises SlipwayError, OSError."""
     deadline, own = time.monotonic() + COLLECTION_SECONDS, local_node_name()
     conf = corosync_conf.read_corosync_conf()
@@ -62,7 +61,7 @@ def collect_inventory() -> Inventory:
         if seen.claims is None:
             summaries = settings.summarize_local(read_owned_definitions())
         else:
-            summaries, ha_states = settings.summarize_claimed(seen.claims), _read_ha_states()
+            summaries, ha_states = settings.summarize_claimed(seen.claims), _read_ha_states(cluster)
         guests = table.list_numbered_guests(seen)
     usage = {node: found for node, reading in readings.items() if (found := reading.wait())}
     if conf:
@@ -84,7 +83,7 @@ def collect_inventory() -> Inventory:
     )
 
 
-def collect_guest(guest: NumberedGuest) -> GuestState:
+def collect_guest(guest: NumberedGuest, cluster: ClusterSnapshot) -> GuestState:
     """Read one guest. Raises SlipwayError, also if its node does not respond in time."""
     deadline, conf = time.monotonic() + COLLECTION_SECONDS, corosync_conf.read_corosync_conf()
     request = GuestRequest(kind=guest.kind, name=guest.name)
@@ -92,7 +91,7 @@ def collect_guest(guest: NumberedGuest) -> GuestState:
         raise TransientError(f"node {guest.node} is offline", hint="See: slipway cluster status")
     ask = partial(router.call, read_guest_usage, request, guest.node)
     reading = Reading(ask, deadline - time.monotonic())
-    ha_states = _read_ha_states() if conf else {}
+    ha_states = _read_ha_states(cluster, guest.key) if conf else {}
     if (found := reading.wait()) is None:
         raise reading.error or TransientError(f"node {guest.node} does not respond in time")
     usage = {guest.node: found.node}
@@ -129,12 +128,11 @@ def describe_guests(
     return tuple(entries)
 
 
-def _read_ha_states() -> dict[str, str]:
-    """Return Pacemaker's state of each HA-managed guest, by key. Raises SlipwayError."""
-    cib = ElementTree.Element("cib")
-    ElementTree.SubElement(cib, "configuration").append(read_section("resources"))
-    resources = parse_ha_resources(cib)
-    states = {each.id: each.state for each in crm_mon.read_resources()} if resources else {}
+def _read_ha_states(cluster: ClusterSnapshot, only: str = "") -> dict[str, str]:
+    """Return Pacemaker's state of each HA-managed guest, or of one, by key. Raises SlipwayError."""
+    managed = parse_ha_resources(cluster.configuration)
+    resources = {key: each for key, each in managed.items() if only in ("", key)}
+    states = {x.id: x.state for x in crm_mon.parse_resources(cluster.status)} if resources else {}
     return {key: states.get(resource.id, "unknown") for key, resource in resources.items()}
 
 

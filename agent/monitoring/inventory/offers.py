@@ -8,7 +8,7 @@ from agent.access.scopes import SHARED
 from agent.backup.repository.section import SECTION as REPOSITORIES
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import read_section
 from agent.core.caller import Role
 from agent.core.errors import SlipwayError
@@ -63,12 +63,12 @@ class NodeOffer(LenientModel):
 
 
 @operation("guest.offer", role=Role.VIEWER, changes=False, scope=SHARED)
-def read_offer(_request: Request) -> NodeOffer:
+def read_offer(_request: Request, cluster: ClusterSnapshot) -> NodeOffer:
     """Return what this node offers a new or changed guest."""
     images = store.list_images()
     return NodeOffer(
         node=local_node_name(),
-        available=_is_available(),
+        available=_is_available(cluster),
         kvm=read_capabilities().kind == "kvm",
         memory_bytes=read_ram_bytes(),
         free_memory_bytes=measure_room(GuestNeeds()).free_memory_bytes,
@@ -81,11 +81,11 @@ def read_offer(_request: Request) -> NodeOffer:
     )
 
 
-def _is_available() -> bool:
+def _is_available(cluster: ClusterSnapshot) -> bool:
     if not local_daemons.is_cluster_configured():
         return True
     with suppress(SlipwayError):
-        return local_node_name() not in parse_unavailable_nodes(Cib().texts())
+        return local_node_name() not in parse_unavailable_nodes(cluster.texts())
     return False
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.operation import Request, operation
 from agent.guests.numbers.model import NumberedGuest
@@ -16,15 +17,15 @@ class GuestStateRequest(Request):
 
 
 @operation("inventory", role=Role.VIEWER, changes=False)
-def read_inventory(_request: Request) -> Inventory:
+def read_inventory(_request: Request, cluster: ClusterSnapshot) -> Inventory:
     """Read all nodes, guests and storages. This takes at most about four seconds."""
-    return collection.collect_inventory()
+    return collection.collect_inventory(cluster)
 
 
 @operation("inventory.guest", role=Role.VIEWER, changes=False)
-def read_guest_state(request: GuestStateRequest) -> GuestState:
+def read_guest_state(request: GuestStateRequest, cluster: ClusterSnapshot) -> GuestState:
     """Read one guest's current state and usage."""
-    return collection.collect_guest(request.guest)
+    return collection.collect_guest(request.guest, cluster)
 
 
 @operation("inventory.invalidate-all", role=Role.VIEWER, changes=False)

@@ -1,8 +1,7 @@
-"""The files in which one reading leaves data for the next, and the mark of a change."""
+"""The files in which one reading leaves data for the next."""
 
 from __future__ import annotations
 
-import secrets
 from contextlib import suppress
 from pathlib import Path
 from typing import Generic, TypeVar
@@ -31,16 +30,3 @@ class Memo(Generic[T]):
         """Replace the values, if that is possible."""
         with suppress(OSError):
             write_atomically(FOLDER / self._name, self._adapter.dump_json(values), mode=0o600)
-
-
-def invalidate_inventories() -> None:
-    """Make this node's cached inventories outdated. Raises OSError."""
-    write_atomically(FOLDER / "changed", secrets.token_hex(8))
-
-
-def read_change_mark() -> bytes:
-    """Return a value that differs after each call of `invalidate_inventories`."""
-    try:
-        return (FOLDER / "changed").read_bytes()
-    except FileNotFoundError:
-        return b""

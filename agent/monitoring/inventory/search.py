@@ -10,6 +10,7 @@ from pydantic import Field
 from agent.access.model import PoolName
 from agent.access.operations import list_pools
 from agent.access.scopes import ListScope, Visibility
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.errors import TransientError
 from agent.core.model import LenientModel
@@ -61,14 +62,14 @@ def _keep_visible(guests: Iterable[GuestSummary], visible: Visibility) -> object
 
 
 @operation("guest.search", role=Role.VIEWER, changes=False, scope=ListScope(_keep_visible))
-def search_guests(request: GuestFilter) -> tuple[GuestSummary, ...]:
+def search_guests(request: GuestFilter, cluster: ClusterSnapshot) -> tuple[GuestSummary, ...]:
     """List the matching guests by number. This takes at most about four seconds."""
-    entries = collection.collect_inventory().guests
+    entries = collection.collect_inventory(cluster).guests
     if entries is None:
         raise TransientError(
             "the cluster's records cannot be read", hint="See: slipway cluster status"
         )
-    pools = {guest: pool.name for pool in list_pools(Request()) for guest in pool.guests}
+    pools = {guest: pool.name for pool in list_pools(Request(), cluster) for guest in pool.guests}
     guests = (_summarize(x, pools.get(f"{x.guest.kind}/{x.guest.name}", "")) for x in entries)
     wanted = request.model_dump(exclude={"tags"}, exclude_none=True).items()
     return tuple(

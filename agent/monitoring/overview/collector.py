@@ -1,22 +1,16 @@
-"""Collects the sections of a node's report, so that one that fails or hangs affects only itself.
-
-A section that may hang, for example on an unreachable storage server, runs in its own process,
-which can be killed without affecting the others. Sections that wait for the same service share a
-process and its cached Pacemaker queries. Processes are forked, because starting Python takes longer
-than most sections.
-"""
+"""Collects the sections of a node's report, so that one that fails or hangs affects only itself."""
 
 from __future__ import annotations
 
-import multiprocessing
-import time
 import traceback
-from collections.abc import Callable, Collection, Iterable, Mapping
-from multiprocessing.connection import Connection
+from collections.abc import Collection, Iterable, Mapping
+from functools import partial
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.progress import listening
+from agent.monitoring.background import Reading
 from agent.monitoring.overview.model import ReportSection
 from agent.monitoring.overview.sections import Section
 
@@ -24,69 +18,44 @@ from agent.monitoring.overview.sections import Section
 SECTION_TIMEOUT = 30.0
 
 
-def collect_in_children(
-    sections: Mapping[str, Section],
-    seconds: float = SECTION_TIMEOUT,
-    clock: Callable[[], float] = time.monotonic,
-    together: Collection[str] = (),
+def collect_in_parallel(
+    sections: Mapping[str, Section], together: Collection[str], seconds: float = SECTION_TIMEOUT
 ) -> dict[str, ReportSection]:
-    """Read the sections in parallel, in forked processes.
+    """Read the sections from one snapshot, and abandon those that take longer than `seconds`.
 
-    Args:
-        seconds: The timeout after which an unfinished section is killed.
-        together: Sections that are read sequentially in one process.
+    Those in `together` are read one after another. Only short-lived processes may use this.
     """
-    context = multiprocessing.get_context("fork")
-    running = []
-    for names in filter(None, (tuple(together), *((x,) for x in sections if x not in together))):
-        receiver, sender = context.Pipe(duplex=False)
-        shared = [sections[name] for name in names]
-        process = context.Process(target=_read_in_child, args=(sender, shared))
-        process.start()
-        sender.close()
-        running.append((names, process, receiver))
-    end = clock() + seconds
-    parts = {}
-    for names, process, pipe in running:
+    cluster, parts = ClusterSnapshot(), dict[str, ReportSection]()
+
+    def read(names: Iterable[str]) -> None:
         for name in names:
-            parts[name] = _receive(pipe, sections[name], max(0.0, end - clock()), seconds)
-        pipe.close()
-        process.kill()
-        process.join()
-    return {name: parts[name] for name in sections}
+            parts[name] = _read(sections[name], cluster)
+
+    groups = ([x for x in sections if x in together], *([x] for x in sections if x not in together))
+    # An operation's warnings would fill the journal, as reports are read every few seconds.
+    with listening(lambda _message: None):
+        for reading in [Reading(partial(read, names), seconds) for names in groups]:
+            reading.wait()
+    late = f"timed out after {seconds:g} seconds"
+    return {
+        name: parts.get(name) or ReportSection(error=f"{each.command} {late}")
+        for name, each in sections.items()
+    }
 
 
-def collect_in_process(sections: Mapping[str, Section]) -> dict[str, ReportSection]:
-    """Read the sections in this process, for a daemon that waits for them anyway."""
-    return {name: _read(section) for name, section in sections.items()}
+def collect_in_order(
+    sections: Mapping[str, Section], cluster: ClusterSnapshot
+) -> dict[str, ReportSection]:
+    """Read the sections without a time limit, for a daemon that waits for them anyway."""
+    with listening(lambda _message: None):
+        return {name: _read(section, cluster) for name, section in sections.items()}
 
 
-def _read_in_child(pipe: Connection, sections: Iterable[Section]) -> None:
-    for section in sections:
-        pipe.send(_read(section))
-
-
-def _read(section: Section) -> ReportSection:
+def _read(section: Section, cluster: ClusterSnapshot) -> ReportSection:
     try:
-        # An operation's warnings would fill the journal, as reports are read every few seconds.
-        with listening(lambda _message: None):
-            return section.read()
+        return section.read(cluster)
     except (SlipwayError, OSError) as error:
         return ReportSection(error=str(error), obstacle=describe_error_with_remedy(error))
     except Exception:
         traceback.print_exc()
-        return _describe_crash(section)
-
-
-def _receive(pipe: Connection, section: Section, remaining: float, seconds: float) -> ReportSection:
-    try:
-        if not pipe.poll(remaining):
-            return ReportSection(error=f"{section.command} timed out after {seconds:g} seconds")
-        result: ReportSection = pipe.recv()
-    except EOFError:
-        return _describe_crash(section)
-    return result
-
-
-def _describe_crash(section: Section) -> ReportSection:
-    return ReportSection(error=f"{section.command} failed; see: journalctl -b -u slipway-api")
+        return ReportSection(error=f"{section.command} failed; see: journalctl -b -u slipway-api")

@@ -21,10 +21,10 @@ from agent.core.operation import Request, operation
 from agent.core.progress import report_output
 from agent.core.request_fields import Open
 from agent.core.scope import Scope
+from agent.monitoring.cache import list_change_inputs
 from agent.monitoring.overview.client import OverviewPoller
 from agent.monitoring.overview.events import fetch_events, merge_events
 from agent.monitoring.overview.model import Overview, Problem
-from agent.monitoring.overview.reports import CHANGE_INPUTS
 from agent.monitoring.overview.visibility import keep_own_guests
 from agent.runtime.dispatch import router
 
@@ -59,7 +59,7 @@ def follow_overview(seconds: float) -> Iterator[Overview]:
 def report_overview_changes(_request: Request) -> None:
     """Report each change of the overview as a line of JSON, until the client disconnects."""
     caller, shown = current_caller(), None
-    changes = PathWatcher(CHANGE_INPUTS)
+    changes = PathWatcher(list_change_inputs())
     for overview in OverviewPoller(local_node_name()).follow(FOLLOW_SECONDS, changes.read_changes):
         if caller.is_limited:
             overview = keep_own_guests(overview, Visibility(read_rights(), caller))

@@ -10,9 +10,12 @@ from dataclasses import dataclass
 from functools import cache, partial
 from typing import Any
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.operation import Operation, load_operations
+from agent.monitoring.inventory.node.usage import read_storages
 from agent.monitoring.overview.model import ReportSection, ReportSubject
 from agent.node.stack import find_missing_role
+from agent.storage.management.operations import StorageList, list_storages
 
 # A daemon must not look for modules again, because an upgrade may have replaced them.
 _load_registry = cache(load_operations)
@@ -23,7 +26,7 @@ class Section:
     """`read` returns a section. Errors name `command`, with which a user gets the same data."""
 
     command: str
-    read: Callable[[], ReportSection]
+    read: Callable[[ClusterSnapshot], ReportSection]
     operation: str = ""
 
     def load_operation(self) -> Operation[Any, Any]:
@@ -35,17 +38,24 @@ def _query(name: str, command: str) -> Section:
     return Section(f"slipway {command}", partial(_call_operation, name), name)
 
 
-def _call_operation(name: str) -> ReportSection:
+def _call_operation(name: str, cluster: ClusterSnapshot) -> ReportSection:
     """Run an operation in this process, without the router."""
     operation = _load_registry()[name]
-    return ReportSection(value=operation.dump_result(operation(operation.parse_request({}))))
+    return ReportSection(
+        value=operation.dump_result(operation(operation.parse_request({}), cluster))
+    )
+
+
+def _read_storages(_cluster: ClusterSnapshot) -> ReportSection:
+    """The inventory needs the same reading."""
+    return ReportSection(value=list_storages.dump_result(StorageList(read_storages())))
 
 
 SECTIONS: Mapping[ReportSubject, Mapping[str, Section]] = {
     "node": {
         "status": _query("status", "status --json"),
         "guests": _query("guest.list", "guest list --json"),
-        "storages": _query("storage.list", "storage list --json"),
+        "storages": Section("slipway storage list --json", _read_storages, list_storages.name),
         "templates": _query("template.list", "template list --json"),
         "health": _query("watch.show", "watch show"),
         "configuration": _query("config.status.here", "config status --here --json"),
@@ -75,8 +85,8 @@ SECTIONS: Mapping[ReportSubject, Mapping[str, Section]] = {
     },
     "ceph": {"ceph": _query("ceph.status", "ceph status --json")},
 }
-# These sections share a process, because they only read files or query Pacemaker.
-SHARED_PROCESS_SECTIONS: Mapping[ReportSubject, tuple[str, ...]] = {
+# These sections are read one after another, because they only read files or query Pacemaker.
+SEQUENTIAL_SECTIONS: Mapping[ReportSubject, tuple[str, ...]] = {
     "node": ("status", "templates", "health", "configuration", "reconcilers"),
     "cluster": tuple(SECTIONS["cluster"]),
 }

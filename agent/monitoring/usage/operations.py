@@ -18,7 +18,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request, operation
 from agent.core.request_fields import Open
 from agent.guests.model import GuestName
-from agent.monitoring.inventory.background import Reading
+from agent.monitoring.background import Reading
 from agent.monitoring.inventory.collection import read_membership
 from agent.monitoring.usage import files
 from agent.monitoring.usage.identity import name_history

@@ -1,8 +1,7 @@
 /* A node's state, as its row and its page display it. `node` is an element of nodes(). */
 
+import { readNode } from "../core/cluster.js";
 import { bytes, duration, percent } from "../core/format.js";
-import { may } from "../core/rights.js";
-import { query } from "../core/store.js";
 import { bar, buttons, label, stateLabel } from "../widgets/basic.js";
 import { maintenanceLabel } from "./maintenance.js";
 
@@ -14,7 +13,7 @@ export function reportPart(node, name) {
 
 /* The node's hardware and its usage, or undefined while they are unknown. */
 export function readHost(node) {
-    return may("viewer") && node.online ? query("inventory.node", {}, { node: node.isLocal ? "" : node.name, seconds: 10 }).value?.host : undefined;
+    return node.online ? readNode(node.name)?.host ?? undefined : undefined;
 }
 
 export function membership(node) {

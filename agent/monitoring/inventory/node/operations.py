@@ -9,7 +9,7 @@ from agent.core.operation import Request, operation
 from agent.core.request_fields import Open
 from agent.core.scope import Scope
 from agent.guests.model import GuestName
-from agent.monitoring.inventory import runtime
+from agent.monitoring import cache
 from agent.monitoring.inventory.model import GuestSettings, NetworkInterface, NodeUsage
 from agent.monitoring.inventory.node import network, usage
 from agent.monitoring.inventory.node.guest_list import NodeGuests, read_node_guests
@@ -70,5 +70,5 @@ def list_interfaces(_request: Request) -> tuple[NetworkInterface, ...]:
 
 @operation("inventory.invalidate", role=Role.VIEWER, changes=False)
 def invalidate_inventory(_request: Request) -> None:
-    """Make this node collect the inventory again before it next serves it."""
-    runtime.invalidate_inventories()
+    """Outdate this node's cached readings."""
+    cache.mark_change()

@@ -6,9 +6,12 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 
+from pydantic import TypeAdapter
+
 from agent.core.operation import Request
+from agent.monitoring.background import Reading
+from agent.monitoring.cache import read_cached, read_change_mark
 from agent.monitoring.inventory import settings
-from agent.monitoring.inventory.background import Reading
 from agent.monitoring.inventory.model import (
     Capacity,
     GuestSettings,
@@ -23,18 +26,19 @@ from agent.node.stack import find_missing_role
 from agent.ownership import query as definitions
 from agent.ownership.keys import definition_copy_path, make_guest_key, parse_guest_key
 from agent.storage.management.operations import list_storage_states
-from agent.storage.usage import storage_usage
+from agent.storage.usage import StorageUsage, storage_usage
 
 # The time for the readings that wait for a storage server if that is down.
 STORAGE_SECONDS = 2.0
 HOST_COUNTER = "host"
+_COUNTERS, _STORAGES = TypeAdapter(NodeUsage), TypeAdapter(tuple[StorageUsage, ...])
 
 
 def read_node_usage() -> NodeUsage:
     """Read this node with all its guests and storages. Raises SlipwayError, OSError."""
     if find_missing_role("guest.list"):
         return NodeUsage(host=_read_host(cpu.measure_rates({HOST_COUNTER: host.read_busy_seconds})))
-    spaces = Reading(storage_usage, STORAGE_SECONDS)
+    spaces = Reading(read_storages, STORAGE_SECONDS)
     texts = read_owned_definitions()
     usage = read_guest_usage(texts, settings.summarize_local(texts))
     if (measured := spaces.wait()) is None:
@@ -51,6 +55,11 @@ def read_node_usage() -> NodeUsage:
             for each in measured
         ]
     return usage.model_copy(update={"storages": tuple(storages)})
+
+
+def read_storages() -> tuple[StorageUsage, ...]:
+    """Return a recent reading of this node's storages. Raises SlipwayError, OSError."""
+    return read_cached("storages", _STORAGES, storage_usage, read_change_mark())
 
 
 def read_owned_definitions(only: str = "") -> dict[str, str]:
@@ -72,25 +81,38 @@ def read_guest_usage(
 ) -> NodeUsage:
     """Read the host, and all active guests or only the one with this key.
 
-    `texts` and `summaries` are the definitions of the guests whose disks are measured.
+    `texts` and `summaries` are the definitions of the guests whose disks are measured. Only the
+    counters can be from the cache; which guests are active is always read.
     """
     active = _read_active_guests(only)
-    names = [name for kind, name in map(parse_guest_key, active) if kind == "vm"]
-    statistics = Reading(partial(hypervisor.read_vm_statistics, names), STORAGE_SECONDS)
     # What this reading has found stays, even if a later disk makes it hang.
     sizes: dict[str, int] = {}
     used: dict[str, int] = {}
     disks = Reading(partial(_measure_disks, texts, summaries, active, sizes, used), STORAGE_SECONDS)
+    read, mark = partial(_read_counters, active, summaries), (
+        read_change_mark(),
+        sorted(active.items()),
+    )
+    found = read() if only else read_cached("counters", _COUNTERS, read, mark)
+    disks.wait()
+    measured = {
+        key: found.active[key].model_copy(update={"disk_used_bytes": size})
+        for key, size in dict(used).items()
+    }
+    return NodeUsage(host=found.host, active=found.active | measured, disk_bytes=dict(sizes))
+
+
+def _read_counters(
+    active: Mapping[str, GuestUsage], summaries: Mapping[str, GuestSettings]
+) -> NodeUsage:
+    names = [name for kind, name in map(parse_guest_key, active) if kind == "vm"]
+    statistics = Reading(partial(hypervisor.read_vm_statistics, names), STORAGE_SECONDS)
     counters = {_name_counter(key, x): _make_counter(key, x) for key, x in active.items()}
     rates = cpu.measure_rates({HOST_COUNTER: host.read_busy_seconds, **counters})
-    by_name = statistics.wait() or {}
-    disks.wait()
-    for key, guest in list(active.items()):
+    by_name, found = statistics.wait() or {}, {}
+    for key, guest in active.items():
         kind, name = parse_guest_key(key)
-        values: dict[str, float] = {
-            "busy_cores": rates.get(_name_counter(key, guest), 0),
-            "disk_used_bytes": used.get(key, 0),
-        }
+        values: dict[str, float] = {"busy_cores": rates.get(_name_counter(key, guest), 0)}
         with suppress(OSError):
             values["uptime"] = int(host.read_uptime() - host.read_process_start(guest.process))
         if kind == "vm":
@@ -98,8 +120,8 @@ def read_guest_usage(
         else:
             nics = summaries[key].nics if key in summaries else ()
             values |= containers.read_container_counters(guest.process, nics)
-        active[key] = guest.model_copy(update=values)
-    return NodeUsage(host=_read_host(rates), active=active, disk_bytes=dict(sizes))
+        found[key] = guest.model_copy(update=values)
+    return NodeUsage(host=_read_host(rates), active=found)
 
 
 def _read_host(rates: Mapping[str, float]) -> HostUsage:

@@ -16,6 +16,7 @@ from agent.access.sign_in.second_factors import files as second_factors
 from agent.backup import disaster_recovery, failures, schedule
 from agent.backup.model import Retention, make_backup_name
 from agent.backup.settings import save_settings
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import paths, read_section
 from agent.core.files import write_atomically
 from agent.core.process import run
@@ -56,7 +57,9 @@ def slipway(node, tmp_path, monkeypatch, capsys):
 
 
 def list_alerts():
-    report = NodeReport(parts={name: each.read() for name, each in SECTIONS["backups"].items()})
+    report = NodeReport(
+        parts={name: each.read(ClusterSnapshot()) for name, each in SECTIONS["backups"].items()}
+    )
     found = Overview(node="node1", cluster=NodeReport(), nodes={"node1": report})
     return {x.name: x.what for x in find_problems(found) if x.level != "info"}
 

@@ -15,7 +15,7 @@ from agent.guests import shutdown
 from agent.guests.driver import load_driver
 from agent.guests.settings import events, kept
 from agent.guests.settings.reconcile import reconcile_identities
-from agent.monitoring.inventory.runtime import invalidate_inventories
+from agent.monitoring.cache import mark_change
 from agent.monitoring.overview.model import NodeReport, Overview, ReportSection
 from agent.monitoring.overview.problems.names import evaluate_names
 from agent.node.guest_lock import GuestBusy, lock_guest, lock_guests
@@ -286,7 +286,7 @@ def test_for_clients_a_name_can_always_change_and_need_not_be_unique(kind, api):
     first.rename(SHOP)
     assert first.read_name() == SHOP and list_names()[7100] == WEB
     call(f"{kind}.rename", name=f"{WEB}-7101", new="other")
-    invalidate_inventories()
+    mark_change()
     assert second.read_name() == "other"
 
 

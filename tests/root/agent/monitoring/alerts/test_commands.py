@@ -61,7 +61,7 @@ def test_a_setting_reaches_dma_at_once(tmp_path):
 def cluster(members, monkeypatch):
     """The commands run on a member."""
     members.cib = Memory()
-    monkeypatch.setattr(state, "select_store", lambda: members.cib)
+    monkeypatch.setattr(state, "select_store", lambda _cluster: members.cib)
     monkeypatch.setattr(settings, "derive_cluster_key", lambda: KEY)
     return members
 

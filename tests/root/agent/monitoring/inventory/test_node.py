@@ -93,10 +93,18 @@ def test_a_paused_vm(node):
     assert {key: each.paused for key, each in active.items()} == {"vm-web": True}
 
 
+def test_a_change_of_state_is_seen_although_the_counters_are_cached(node):
+    assert not usage.read_node_usage().active["vm-web"].paused
+    run(["virsh", "suspend", "web"])
+    active = usage.read_node_usage().active
+    run(["virsh", "resume", "web"])
+    assert active["vm-web"].paused
+
+
 def test_a_dead_storage_server_hides_only_sizes(node, monkeypatch):
     ended = threading.Event()
     monkeypatch.setattr(usage, "STORAGE_SECONDS", 0.1)
-    monkeypatch.setattr(usage, "storage_usage", ended.wait)
+    monkeypatch.setattr(usage, "read_storages", ended.wait)
     monkeypatch.setattr(vms, "read_disk_size", lambda *_: ended.wait())
     found = usage.read_node_usage()
     ended.set()

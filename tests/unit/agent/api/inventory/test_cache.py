@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from agent.api.inventory import cache
+from agent.monitoring.cache import mark_change
 from agent.monitoring.inventory import runtime
 
 
@@ -71,12 +72,12 @@ def test_an_aging_value_is_served_while_the_next_is_collected(play):
 def test_a_collection_that_began_before_a_change_does_not_count(play):
     async def scenario(source):
         early = await source.ask()
-        runtime.invalidate_inventories()
+        mark_change()
         source.now += 0.1
         await source.fill("after")
         source.collections[0].set_result("before")
         assert (await early, await source.cache.read()) == ("before", "after")
-        runtime.invalidate_inventories()
+        mark_change()
         await source.fill("later")
 
     play(scenario)
@@ -87,7 +88,7 @@ def test_a_slow_collection_is_awaited_only_after_a_change(play, monkeypatch):
         await source.fill("a")
         source.now = cache.USABLE_SECONDS
         assert await source.cache.read() == "a"
-        runtime.invalidate_inventories()
+        mark_change()
         await source.fill("b")
 
     monkeypatch.setattr(cache, "PATIENCE_SECONDS", 0)

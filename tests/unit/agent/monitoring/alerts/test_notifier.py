@@ -14,6 +14,7 @@ from unittest.mock import Mock
 import pytest
 
 from agent.cluster.local_store import LocalRecordStore
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import CommandFailed
 from agent.core.event_log import read_events
 from agent.monitoring.alerts import mail, settings, state
@@ -272,7 +273,7 @@ def test_what_waits_is_sent_when_the_cluster_cannot_be_read(tmp_path, sendmail, 
     monkeypatch.setattr(settings, "load", AlertSettings)
     monkeypatch.setattr(teller, "role", Mock(side_effect=CommandFailed(("crm_mon",), 1, "")))
     with pytest.raises(CommandFailed):
-        teller.round(60)
+        teller.round(60, ClusterSnapshot())
     assert titles(sendmail) == ["node1: node3 is offline"]
 
 

@@ -27,7 +27,7 @@ def own_files(members, monkeypatch, tmp_path):
     monkeypatch.setattr(settings, "derive_cluster_key", lambda: KEY)
     monkeypatch.setattr(section, "LOCK_PATH", tmp_path / "lock")
     monkeypatch.setattr(section, "configure_mailer", lambda _: None)
-    monkeypatch.setattr(state, "select_store", state.open_local_store)
+    monkeypatch.setattr(state, "select_store", lambda _cluster: state.open_local_store())
 
 
 def export():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from xml.etree.ElementTree import fromstring
 
 import pytest
 
@@ -96,11 +97,13 @@ def test_guests_that_fail_again_and_again() -> None:
     # Pacemaker forgets a failure after ten minutes without another.
     for now, count in ((0, 3), (60, 4), (700, 0), (1900, 1), (3700, 1)):
         told = xml.replace('id="vm-web" orphan', f'id="vm-web" fail-count="{count}" orphan')
-        seen = HealthReport(restarts=fail_counts.parse_fail_counts(told, "node1", seen, now))
+        seen = HealthReport(
+            restarts=fail_counts.parse_fail_counts(fromstring(told), "node1", seen, now)
+        )
         found.append(seen.restarts["vm-web"].since(now - 3600))
     assert found == [0, 1, 1, 2, 1]
     # One that cannot start at all has failed, which the list says already.
-    assert fail_counts.parse_fail_counts(xml, "node2", seen, 0) == {}
+    assert fail_counts.parse_fail_counts(fromstring(xml), "node2", seen, 0) == {}
 
 
 @pytest.mark.parametrize(
