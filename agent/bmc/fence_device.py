@@ -11,6 +11,7 @@ from xml.etree.ElementTree import Element, SubElement
 
 from agent.cluster.pacemaker import cib, guard, sbd
 from agent.cluster.pacemaker.query import SECONDS
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.process import run
 
 DEVICE, AGENT = "slipway-bmc", "fence_slipway"
@@ -33,7 +34,7 @@ def converge(nodes: Collection[str]) -> None:
         each for each in cib.read_configuration().iter() if each.get("id") in (DEVICE, *LEVELS)
     )
     present = {each.get("id", ""): each.get("target-pattern") for each in elements}
-    if nodes and sbd.read_fencing_timeout():
+    if nodes and sbd.read_fencing_timeout(ClusterSnapshot()):
         # Pacemaker ignores a node's other fence devices once a level matches it.
         pattern = f"^({'|'.join(sorted(nodes))})$"
         if present != {DEVICE: None} | dict.fromkeys(LEVELS, pattern):

@@ -6,7 +6,7 @@ import datetime
 from collections.abc import Iterable
 
 from agent.cluster.join_tokens import ListedToken, list_tokens
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust import authority
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import CommandFailed, CommandTimeout
@@ -35,10 +35,12 @@ class ExpiryDates(Model):
     tokens: tuple[ValidJoinToken, ...] = ()
 
 
-def read_expiry_dates(folder: ClusterStateDir = ClusterStateDir()) -> ExpiryDates:
+def read_expiry_dates(
+    shared: RecordStore, folder: ClusterStateDir = ClusterStateDir()
+) -> ExpiryDates:
     """Read the expiry dates. Tokens are omitted while Pacemaker is down. Raises SlipwayError."""
     try:
-        rows = list_tokens(Cib())
+        rows = list_tokens(shared)
     except (CommandFailed, CommandTimeout):
         rows = ()
     return ExpiryDates(

@@ -13,8 +13,9 @@ from xml.etree import ElementTree
 
 from agent.cluster.network.links import Addresses, Interface
 from agent.cluster.pacemaker import crm_mon
-from agent.cluster.pacemaker.cib import parse_nvpairs, read_section
+from agent.cluster.pacemaker.cib import parse_nvpairs
 from agent.cluster.pacemaker.guard import plan_pcs_cib_write
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.status import ClusterState
 from agent.core.command_plan import Command
 from agent.core.errors import SlipwayError
@@ -93,9 +94,9 @@ def plan_remove(current: VirtualIp | None) -> tuple[Command, ...]:
     return (plan_pcs_cib_write("resource", "delete", RESOURCE),)
 
 
-def read_virtual_ip() -> VirtualIp | None:
+def read_virtual_ip(cluster: ClusterSnapshot) -> VirtualIp | None:
     """Return the configured virtual IP, if any. Raises CommandFailed if Pacemaker is down."""
-    return _find_in(read_section("resources"))
+    return _find_in(cluster.get_section("resources"))
 
 
 def find_virtual_ip(xml: str) -> VirtualIp | None:
@@ -111,12 +112,7 @@ def _find_in(resources: ElementTree.Element) -> VirtualIp | None:
     return None
 
 
-def read_holder() -> str:
-    """Return the member that holds the virtual IP, or "". Raises CommandFailed."""
-    return find_holder(crm_mon.read_status_xml())
-
-
-def find_holder(xml: str) -> str:
+def find_holder(status: ElementTree.Element) -> str:
     """Find the member that holds the virtual IP in crm_mon's XML."""
-    seen = crm_mon.parse_resources(ElementTree.fromstring(xml))
+    seen = crm_mon.parse_resources(status)
     return next((each.node for each in seen if each.id == RESOURCE and each.active), "")

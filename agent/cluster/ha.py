@@ -15,6 +15,7 @@ from agent.cluster import status
 from agent.cluster.pacemaker import fencing, restart, sbd
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.pacemaker.sbd import SbdState
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import OperatorRequiredError
 from agent.core.process import run
 from agent.core.wait import poll_until
@@ -91,9 +92,9 @@ def enable_ha(own: str, expected: int = 0) -> None:
 
 def read_enable_ha_inputs(own: str) -> EnableHaInputs:
     """Read the inputs of `plan_enable_ha`. Raises SlipwayError on a standalone node."""
-    state, view = status.read_cluster(own)
+    state, view = status.read_cluster(own, cluster := ClusterSnapshot())
     return EnableHaInputs(
-        sbd_state=sbd.read_sbd_state(),
+        sbd_state=sbd.read_sbd_state(cluster),
         nodes=state.quorum.nodes,
         quorate=state.quorum.quorate,
         offline=status.list_offline_members(state),
@@ -111,7 +112,7 @@ def wait_for_ha(own: str) -> None:
     """
     state = poll_until(
         lambda state: state.ha,
-        lambda: status.read_cluster(own)[0],
+        lambda: status.read_cluster(own, ClusterSnapshot())[0],
         restart.START_SECONDS,
         POLL_SECONDS,
     )

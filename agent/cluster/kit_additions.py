@@ -14,6 +14,7 @@ from agent.cluster.membership_lock import lock_membership
 from agent.cluster.network.links import read_local_addresses, resolve_link_addresses
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.readdress import certify_addresses
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import ADDED_LINKS
 from agent.core.command_plan import Command, command, run_plan
@@ -47,7 +48,7 @@ def apply_kit_additions(own: str, config: ClusterConfig, shared: RecordStore) ->
     if len(config.links) > len(_read_members()[own]):
         _add_links(own, config, shared)
     ADDED_LINKS[own].delete(shared)
-    if config.ha and not status.read_cluster(own)[0].ha:
+    if config.ha and not status.read_cluster(own, ClusterSnapshot())[0].ha:
         _require_all_members(own, "HA")
         with lock_membership(shared, own):
             try:
@@ -79,7 +80,7 @@ def _read_members() -> Members:
 
 
 def _require_all_members(own: str, addition: str) -> None:
-    if offline := status.list_offline_members(status.read_cluster(own)[0]):
+    if offline := status.list_offline_members(status.read_cluster(own, ClusterSnapshot())[0]):
         raise TransientError(
             f"the answer file adds {addition} to the kit, which waits for {', '.join(offline)}",
             hint=HINT,

@@ -14,6 +14,7 @@ from agent.cluster.clock import peers
 from agent.cluster.network import hosts, libvirt
 from agent.cluster.pacemaker import crm_mon, pcs, quorum
 from agent.cluster.pacemaker.quorum import Votes
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.status import ClusterState, read_cluster
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.records import Transaction
@@ -74,7 +75,7 @@ def request_removal(node: str, shared: RecordStore) -> None:
 
     The last member destroys the cluster instead.
     """
-    state, _ = read_cluster(node)
+    state, _ = read_cluster(node, ClusterSnapshot())
     if len(state.members) == 1:
         pcs.destroy_local_cluster()
         return
@@ -98,7 +99,7 @@ def remove_leaving_members(own: str, shared: RecordStore) -> bool:
     if view is None or choose_removing_member(view.online, going) != own:
         return False
     for node in sorted(going):
-        state, known = read_cluster(own)[0], TrustRecords(shared.texts())
+        state, known = read_cluster(own, ClusterSnapshot())[0], TrustRecords(shared.texts())
         member = node in {member.name for member in state.members}
         if member:
             check_can_leave(node, state, known)

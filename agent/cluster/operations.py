@@ -28,6 +28,7 @@ from agent.cluster.pacemaker import corosync_conf, fencing
 from agent.cluster.pacemaker.cib import Cib, limit_scheduler_inputs
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.reconcile import reconcile_credentials
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.trust import renewal
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.caller import Role
@@ -122,7 +123,7 @@ def renew_authority(_request: Request) -> None:
 
 def _replace_authority() -> None:
     own, shared = local_node_name(), Cib()
-    state, _ = status.read_cluster(own)
+    state, _ = status.read_cluster(own, ClusterSnapshot())
     if not state.quorum.quorate:
         raise SlipwayError(
             "this node has no quorum", hint="slipway cluster status", code=ErrorCode.NO_QUORUM
@@ -145,28 +146,30 @@ def remove_qdevice(_request: Request) -> None:
 
 
 @operation("cluster.address.show", role=Role.VIEWER, changes=False, scope=Scope())
-def read_address(_request: Request) -> VirtualIpStatus:
+def read_address(_request: Request, cluster: ClusterSnapshot) -> VirtualIpStatus:
     """Return the virtual IP address and the node that has it."""
-    virtual_ip = floating_ip.read_virtual_ip()
+    virtual_ip = floating_ip.read_virtual_ip(cluster)
     if not virtual_ip:
         return VirtualIpStatus(address=None, node=None)
-    return VirtualIpStatus(address=str(virtual_ip), node=floating_ip.read_holder() or None)
+    return VirtualIpStatus(
+        address=str(virtual_ip), node=floating_ip.find_holder(cluster.status) or None
+    )
 
 
 @operation("cluster.address.set", role=Role.ADMINISTRATOR, changes=True)
-def set_address(request: VirtualIpRequest) -> Plan:
+def set_address(request: VirtualIpRequest, cluster: ClusterSnapshot) -> Plan:
     """Set the virtual IP address. Raises SlipwayError if it cannot be used."""
     wanted = floating_ip.parse_virtual_ip(request.address)
-    state, _ = status.read_cluster(local_node_name())
+    state, _ = status.read_cluster(local_node_name(), cluster)
     floating_ip.check_virtual_ip(wanted, state, links.read_local_addresses())
-    commands = floating_ip.plan_set(wanted, floating_ip.read_virtual_ip())
+    commands = floating_ip.plan_set(wanted, floating_ip.read_virtual_ip(cluster))
     return apply_plan(commands, dry_run=request.dry_run)
 
 
 @operation("cluster.address.remove", role=Role.ADMINISTRATOR, changes=True)
-def remove_address(request: ChangeRequest) -> Plan:
+def remove_address(request: ChangeRequest, cluster: ClusterSnapshot) -> Plan:
     """Remove the virtual IP address. Raises SlipwayError if there is none."""
-    commands = floating_ip.plan_remove(floating_ip.read_virtual_ip())
+    commands = floating_ip.plan_remove(floating_ip.read_virtual_ip(cluster))
     return apply_plan(commands, dry_run=request.dry_run)
 
 

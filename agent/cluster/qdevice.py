@@ -18,6 +18,7 @@ from agent.cluster.membership_lock import lock_membership
 from agent.cluster.pacemaker import fencing, restart, sbd
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.status import ClusterState
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
@@ -173,8 +174,8 @@ def build_qdevice_plan_inputs(
 
 def read_state_and_plan_inputs(own: str) -> tuple[ClusterState, QdevicePlanInputs]:
     """Read the cluster's state and the planner's inputs. Raises SlipwayError if standalone."""
-    state, seen = status.read_cluster(own)
-    sbd_state = sbd.read_sbd_state()
+    state, seen = status.read_cluster(own, cluster := ClusterSnapshot())
+    sbd_state = sbd.read_sbd_state(cluster)
     return state, build_qdevice_plan_inputs(
         state,
         seen.resources if seen else (),
@@ -244,7 +245,7 @@ def _do(commands: tuple[Command, ...], state: ClusterState) -> None:
 def _set_fencing_timeout(now: QdevicePlanInputs, *, device: bool) -> None:
     """Set the fencing timeout again, because pcs clears it whenever sbd's settings change."""
     wanted = fencing.choose_timeouts(now.nodes, device=device).fencing
-    if now.watchdog_seconds and sbd.read_fencing_timeout() != wanted:
+    if now.watchdog_seconds and sbd.read_fencing_timeout(ClusterSnapshot()) != wanted:
         sbd.set_fencing_timeout(wanted)
 
 

@@ -16,6 +16,7 @@ from agent.cluster.membership_lock import lock_membership
 from agent.cluster.names import check_addresses
 from agent.cluster.pacemaker import restart
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import REQUESTED_ADDRESSES
 from agent.core.command_plan import Command, command, run_plan
@@ -91,7 +92,7 @@ def change_addresses(node: str, addresses: Sequence[str], own: str, *, dry_run: 
     own: this node's name. Raises SlipwayError; TransientError and OperatorRequiredError as
     `restart.check`.
     """
-    state, seen = status.read_cluster(own)
+    state, seen = status.read_cluster(own, ClusterSnapshot())
     members = {member.name: tuple(member.addresses) for member in state.members}
     change = NodeAddressChange(node, check_addresses(addresses), members)
     check_address_change(change)

@@ -1,6 +1,6 @@
 """The cluster's state as one object: members, quorum, fencing and HA.
 
-Only `read_cluster` does I/O.
+Only the functions whose names begin with `read` do I/O.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from agent.cluster.pacemaker.crm_mon import PacemakerView
 from agent.cluster.pacemaker.fencing import Watchdog
 from agent.cluster.pacemaker.quorum import Votes
 from agent.cluster.pacemaker.sbd import SbdState
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.view import is_device_voting
 from agent.core.errors import TransientError
 from agent.core.model import Model
@@ -127,6 +128,12 @@ def find_ha_obstacle(
         )
     if not view.quorate:
         return _no_quorum(made, view)
+    return _find_fencing_obstacle(sbd_state, watchdog)
+
+
+def _find_fencing_obstacle(
+    sbd_state: SbdState, watchdog: Watchdog | None
+) -> ProblemWithRemedy | None:
     if not sbd_state.enabled:
         return ProblemWithRemedy(what="fencing is off", todo=ENABLE)
     if watchdog is None:
@@ -290,22 +297,37 @@ def _fencing(state: FencingStatus) -> str:
     )
 
 
-def read_cluster(own: str) -> tuple[ClusterState, PacemakerView | None]:
+def read_fencing_obstacle(cluster: ClusterSnapshot) -> ProblemWithRemedy | None:
+    """Return why HA is disabled in a cluster that has quorum. Raises TransientError."""
+    return _find_fencing_obstacle(sbd.read_sbd_state(cluster), fencing.find_watchdog())
+
+
+def read_view(cluster: ClusterSnapshot) -> PacemakerView | None:
+    """Return Pacemaker's view, in which a node that runs only Corosync is offline."""
+    return cluster.view and crm_mon.mark_corosync_only_nodes_offline(cluster.view, time.time())
+
+
+def read_cluster(own: str, cluster: ClusterSnapshot) -> tuple[ClusterState, PacemakerView | None]:
     """Read the cluster's state, and return it with Pacemaker's view.
 
     Raises SlipwayError on a standalone node, and CommandFailed.
     """
     made = corosync_conf.require_corosync_conf()
-    view = crm_mon.read_pacemaker()
-    view = view and crm_mon.mark_corosync_only_nodes_offline(view, time.time())
+    view = read_view(cluster)
     lost, voting = knet.read_failed_links(), bool(made.server and view) and is_device_voting()
     state = build_cluster_state(
-        made, view, sbd.read_sbd_state(), fencing.find_watchdog(), own, lost, device_votes=voting
+        made,
+        view,
+        sbd.read_sbd_state(cluster),
+        fencing.find_watchdog(),
+        own,
+        lost,
+        device_votes=voting,
     )
     absent = describe_absent_nodes(cib.read_saved_records()) if list_offline_members(state) else ""
     advice = (*state.advice, *filter(None, [absent, describe_hostname_mismatch()]))
     fenced = crm_mon.find_recently_fenced(view, datetime.now(UTC)) if view else ()
-    extra = {"credentials": expiry.read_expiry_dates(), "advice": advice, "fenced": fenced}
+    extra = {"credentials": expiry.read_expiry_dates(cluster), "advice": advice, "fenced": fenced}
     return state.model_copy(update=extra), view
 
 

@@ -97,7 +97,7 @@ def _plan_boot(kind: GuestKind, name: str, resource: str, *, wait: bool) -> tupl
     is_own = owner.locate_guest(name, kind, ClusterSnapshot()) in ("", local_node_name())
     repair = load_driver(kind).plan_repair(name) if is_own else ()
     boot = plan_ha_state(kind, name, resource, "started")[: 1 + wait]
-    return *repair, *plan_retry(resource), *boot
+    return *repair, *plan_retry(resource, ClusterSnapshot()), *boot
 
 
 def plan_stop(kind: GuestKind, name: str, how: Shutdown = Shutdown()) -> tuple[Command, ...]:

@@ -44,7 +44,9 @@ class Registration:
             step = plan_call(leave_ha, "ha", "remove", name)
             steps.append(_with_undo(step, lambda: self._join_ha(name)))
         if self.job:
-            step = plan_call(lambda: jobs.delete_job(name), "replicate", "delete", name)
+            step = plan_call(
+                lambda: jobs.delete_job(name, ClusterSnapshot()), "replicate", "delete", name
+            )
             steps.append(_with_undo(step, lambda: self._replicate(name)))
         return tuple(steps)
 
@@ -64,10 +66,10 @@ class Registration:
 
     def _replicate(self, name: str) -> None:
         if self.job:
-            jobs.save_job(name, self.job.nodes, self.job.every)
+            jobs.save_job(name, self.job.nodes, self.job.every, ClusterSnapshot())
         # HA accepts the guest only with current replicas.
         if self.resource:
-            jobs.replicate_guest(name)
+            jobs.replicate_guest(name, ClusterSnapshot())
 
     def _join_ha(self, name: str) -> None:
         if self.resource:

@@ -7,16 +7,18 @@ from contextlib import ExitStack, contextmanager
 
 from agent.cluster.membership_lock import LOCK_RETRIES, lock_membership
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.controller import wait_for_failover
+from agent.cluster.pacemaker.corosync_conf import require_corosync_conf
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import TransientError
 from agent.core.wait import retry_with_backoff
-from agent.ha.query import require_quorate_cluster
 from agent.node.guest_lock import lock_guests
 
 
 @contextmanager
-def lock_ha_configuration(operation: str, *guests: str, skip: bool = False) -> Iterator[None]:
+def lock_ha_configuration(
+    operation: str, cluster: ClusterSnapshot, *guests: str, skip: bool = False
+) -> Iterator[None]:
     """Lock the guests on this node, and then the configuration of the whole cluster.
 
     HA changes share groups and cluster properties, and depend on the list of members. They
@@ -25,11 +27,13 @@ def lock_ha_configuration(operation: str, *guests: str, skip: bool = False) -> I
     with lock_guests(guests, operation, skip=skip), ExitStack() as stack:
 
         def acquire() -> None:
-            own = local_node_name()
-            require_quorate_cluster(own)
-            stack.enter_context(lock_membership(Cib(), own))
+            cluster.refresh()
+            cluster.require_quorum()
+            stack.enter_context(lock_membership(cluster, local_node_name()))
 
         if not skip:
+            require_corosync_conf()
             wait_for_failover()
             retry_with_backoff(acquire, TransientError, lambda _error, _wait: None, LOCK_RETRIES)
+            cluster.refresh()
         yield

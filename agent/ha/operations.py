@@ -79,9 +79,9 @@ class SetGroupRequest(GroupRequest):
 
 
 @operation("ha.list", role=Role.VIEWER, changes=False, scope=ListScope(keep_guests))
-def list_ha(_request: Request) -> HaOverview:
+def list_ha(_request: Request, cluster: ClusterSnapshot) -> HaOverview:
     """Return the HA-managed guests and the HA groups."""
-    return query.read_ha_overview(local_node_name())
+    return query.read_ha_overview(local_node_name(), cluster)
 
 
 @operation("ha.enable", role=Role.ADMINISTRATOR, changes=True)
@@ -89,7 +89,7 @@ def enable_fencing(_request: Request) -> ClusterState:
     """Enable fencing on all nodes, and return the cluster's state."""
     own = local_node_name()
     ha.enable_ha(own)
-    return status.read_cluster(own)[0]
+    return status.read_cluster(own, ClusterSnapshot())[0]
 
 
 @operation(
@@ -99,16 +99,16 @@ def enable_fencing(_request: Request) -> ClusterState:
     locate=lambda request: locate_guest(request.guest, None, ClusterSnapshot()),
     scope=GuestScope(None, "guest"),
 )
-def add_ha_guest(request: AddGuestRequest) -> Plan:
+def add_ha_guest(request: AddGuestRequest, cluster: ClusterSnapshot) -> Plan:
     """Make a guest HA-managed, after sending its definition to all nodes."""
-    with lock_ha_configuration("ha add", request.guest, skip=request.dry_run):
-        situation = query.read_ha_cluster_state(local_node_name())
+    with lock_ha_configuration("ha add", cluster, request.guest, skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name(), cluster)
         if not request.dry_run and not situation.why_off:
             sync_definitions()
-        candidate = query.read_ha_candidate(request.guest)
+        candidate = query.read_ha_candidate(request.guest, cluster)
         group = situation.groups.get(request.group or "")
         commands = plan.plan_ha_add(
-            replace(candidate, constraints=plan_admission(candidate.key, group)),
+            replace(candidate, constraints=plan_admission(candidate.key, group, cluster)),
             request.group,
             situation,
             failback=request.failback,
@@ -126,16 +126,16 @@ def add_ha_guest(request: AddGuestRequest) -> Plan:
 
 
 @operation("ha.set", role=Role.ADMINISTRATOR, changes=True, scope=GuestScope(None, "guest"))
-def change_ha_guest(request: SetGuestRequest) -> Plan:
+def change_ha_guest(request: SetGuestRequest, cluster: ClusterSnapshot) -> Plan:
     """Change the settings of an HA-managed guest. Any member can do that."""
-    with lock_ha_configuration("ha set", request.guest, skip=request.dry_run):
-        situation = query.read_ha_cluster_state(local_node_name())
-        key, _ = query.find_guest_claim(request.guest, ClusterSnapshot())
+    with lock_ha_configuration("ha set", cluster, request.guest, skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name(), cluster)
+        key, _ = query.find_guest_claim(request.guest, cluster)
         old = plan.find_ha_resource(key, situation)
         new = _apply_settings(old, request)
         commands = plan.plan_ha_change(key, new, situation)
         if request.stopped is False:
-            commands += plan_retry(old.id)
+            commands += plan_retry(old.id, cluster)
         before, after = (
             plan.select_allowed_nodes(situation.groups.get(each.group or ""), situation)
             for each in (old, new)
@@ -143,7 +143,9 @@ def change_ha_guest(request: SetGuestRequest) -> Plan:
         if added := after - before:
             check_networks_on_members(key, read_ha_network_needs(key), added)
         if new.group != old.group:
-            prepare_groups({key: situation.groups.get(new.group or "")}, dry_run=request.dry_run)
+            prepare_groups(
+                {key: situation.groups.get(new.group or "")}, cluster, dry_run=request.dry_run
+            )
         return apply_plan(commands, dry_run=request.dry_run, undo=True)
 
 
@@ -164,19 +166,19 @@ def _apply_settings(resource: HaResource, request: SetGuestRequest) -> HaResourc
     "ha.remove",
     role=Role.ADMINISTRATOR,
     changes=True,
-    locate=lambda request: query.locate_if_responding(request.guest),
+    locate=lambda request: query.locate_if_responding(request.guest, ClusterSnapshot()),
     scope=GuestScope(None, "guest"),
 )
-def remove_ha_guest(request: HaGuestRequest) -> Plan:
+def remove_ha_guest(request: HaGuestRequest, cluster: ClusterSnapshot) -> Plan:
     """Remove a guest from HA. It keeps running.
 
     A stopped guest whose node does not respond becomes a guest of the node that was asked.
     """
-    with lock_ha_configuration("ha remove", request.guest, skip=request.dry_run):
-        situation = query.read_ha_cluster_state(local_node_name())
-        key, _ = query.find_guest_claim(request.guest, ClusterSnapshot())
-        listing = query.read_ha_overview(situation.own)
-        node = next((one.node for one in listing.guests if one.name == request.guest), None)
+    with lock_ha_configuration("ha remove", cluster, request.guest, skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name(), cluster)
+        key, _ = query.find_guest_claim(request.guest, cluster)
+        place = query.read_placement(key, cluster)
+        node = place.node if place else None
         copied = definitions.read_copy_digest(key) is not None
         uuid = definitions.read_copy_uuid(key)
         removal = plan.plan_ha_remove(key, situation, node=node, copied=copied, uuid=uuid)
@@ -190,25 +192,25 @@ def remove_ha_guest(request: HaGuestRequest) -> Plan:
 
 
 @operation("ha.group.add", role=Role.ADMINISTRATOR, changes=True)
-def save_ha_group(request: SetGroupRequest) -> Plan:
+def save_ha_group(request: SetGroupRequest, cluster: ClusterSnapshot) -> Plan:
     """Create or change an HA group."""
     group = HaGroup(name=request.name, nodes=request.nodes, restricted=request.restricted)
-    with lock_ha_configuration("ha group create", skip=request.dry_run):
-        situation = query.read_ha_cluster_state(local_node_name())
+    with lock_ha_configuration("ha group create", cluster, skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name(), cluster)
         commands = plan.plan_set_group(group, situation)
         before = plan.select_allowed_nodes(situation.groups.get(group.name), situation)
         added = plan.select_allowed_nodes(group, situation) - before
         keys = [key for key, each in situation.resources.items() if each.group == group.name]
         for key in keys:
             check_networks_on_members(key, read_ha_network_needs(key), added)
-        prepare_groups(dict.fromkeys(keys, group), dry_run=request.dry_run)
+        prepare_groups(dict.fromkeys(keys, group), cluster, dry_run=request.dry_run)
         return apply_plan(commands, dry_run=request.dry_run, undo=True)
 
 
 @operation("ha.group.remove", role=Role.ADMINISTRATOR, changes=True)
-def remove_ha_group(request: GroupRequest) -> Plan:
+def remove_ha_group(request: GroupRequest, cluster: ClusterSnapshot) -> Plan:
     """Remove an HA group that has no guests."""
-    with lock_ha_configuration("ha group delete", skip=request.dry_run):
-        situation = query.read_ha_cluster_state(local_node_name())
+    with lock_ha_configuration("ha group delete", cluster, skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name(), cluster)
         commands = plan.plan_remove_group(request.name, situation)
         return apply_plan(commands, dry_run=request.dry_run, undo=True)

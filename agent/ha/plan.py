@@ -73,7 +73,8 @@ class HaClusterState:
         own: This node's name.
         why_off: The reason why HA is disabled; empty if it is enabled.
         resources: The HA-managed guests, by key.
-        disks: The members that have each guest's disks, as its owner or as a replica.
+        disks: The owner and the replicas of each guest that is replicated, or is HA-managed and has
+            local disks.
         properties: The cluster properties that are explicitly set.
         sent: The datasets of each guest's last replication.
         failures: The errors of the last replications, by guest key and target node.
@@ -147,7 +148,10 @@ def plan_ha_add(
                 code=ErrorCode.CONFLICT,
             )
     if candidate.local:
-        _check_disks(candidate.key, f": {', '.join(candidate.local)}", chosen, situation)
+        known = replace(
+            situation, disks={candidate.key: frozenset([situation.own]), **situation.disks}
+        )
+        _check_disks(candidate.key, f": {', '.join(candidate.local)}", chosen, known)
         for node in sorted(select_allowed_nodes(chosen, situation) - {situation.own}):
             _check_replica(candidate, node, situation)
     stickiness = FAILBACK_STICKINESS if failback else DEFAULT_STICKINESS

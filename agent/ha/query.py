@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from agent.cluster import status
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.crm_mon import PacemakerView
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.status import ClusterState
@@ -23,7 +23,6 @@ from agent.ha.model import (
     HaOverview,
     HaPlacement,
     build_ha_status,
-    parse_cluster_properties,
     parse_ha_groups,
     parse_ha_resources,
 )
@@ -33,7 +32,7 @@ from agent.node import config, hypervisor
 from agent.node.storage import StorageKind
 from agent.ownership import query as definitions
 from agent.ownership.ha_containers import read_owned_container
-from agent.ownership.keys import OwnershipClaim, make_guest_key, parse_claims, parse_guest_key
+from agent.ownership.keys import OwnershipClaim, make_guest_key, parse_guest_key, select_claims
 from agent.ownership.owner import is_member_responding, locate_guest
 from agent.ownership.replication_records import (
     parse_replica_nodes,
@@ -43,23 +42,23 @@ from agent.ownership.replication_records import (
 from agent.storage import registry
 
 
-def read_ha_overview(own: str) -> HaOverview:
+def read_ha_overview(own: str, cluster: ClusterSnapshot) -> HaOverview:
     """Read the HA groups and guests for display. Raises SlipwayError on a standalone node."""
-    state, view = status.read_cluster(own)
+    state, view = status.read_cluster(own, cluster)
     if view is None:
         return HaOverview(enabled=False, why_off=state.why_off, guests=(), groups=())
-    whole = ClusterSnapshot().configuration
+    whole = cluster.configuration
     return HaOverview(
         enabled=state.ha,
         why_off=state.why_off,
-        guests=build_ha_status(parse_ha_resources(whole), ClusterSnapshot().status),
+        guests=build_ha_status(parse_ha_resources(whole), cluster.status),
         groups=tuple(parse_ha_groups(whole).values()),
     )
 
 
 def require_quorate_cluster(own: str) -> tuple[ClusterState, PacemakerView]:
     """Read this node's view of the cluster. Raises SlipwayError without quorum."""
-    state, view = status.read_cluster(own)
+    state, view = status.read_cluster(own, ClusterSnapshot())
     if view is None or not view.quorate:
         unknown = "Pacemaker does not answer on this node, so the quorum is unknown"
         raise SlipwayError(
@@ -70,22 +69,24 @@ def require_quorate_cluster(own: str) -> tuple[ClusterState, PacemakerView]:
     return state, view
 
 
-def read_ha_cluster_state(own: str) -> HaClusterState:
+def read_ha_cluster_state(own: str, cluster: ClusterSnapshot) -> HaClusterState:
     """Read the state that HA changes are planned from. Raises SlipwayError, CommandFailed."""
-    state, _ = require_quorate_cluster(own)
-    whole, texts = ClusterSnapshot().configuration, Cib().texts()
-    copied = parse_replica_nodes(texts)
+    members = frozenset(node.name for node in corosync_conf.require_corosync_conf().nodes)
+    cluster.require_quorum()
+    whole, texts = cluster.configuration, cluster.texts()
+    copied, resources = parse_replica_nodes(texts), parse_ha_resources(whole)
+    local = copied.keys() | {key for key, resource in resources.items() if resource.local}
     return HaClusterState(
         own=own,
-        members=frozenset(member.name for member in state.members),
-        why_off=state.why_off,
+        members=members,
+        why_off=str(status.read_fencing_obstacle(cluster) or ""),
         groups=parse_ha_groups(whole),
-        resources=parse_ha_resources(whole),
+        resources=resources,
         disks={
             key: copied.get(key, frozenset()) | {claim.node}
-            for key, claim in parse_claims(texts).items()
+            for key, claim in select_claims(texts, local).items()
         },
-        properties=parse_cluster_properties(whole),
+        properties=cluster.properties,
         sent={key: parse_replicated_disks(texts, key) for key in copied},
         failures={
             place: done.error
@@ -97,12 +98,8 @@ def read_ha_cluster_state(own: str) -> HaClusterState:
 
 def find_guest_claim(name: str, cluster: ClusterSnapshot) -> tuple[str, OwnershipClaim]:
     """Return the key and claim of a guest. Raises SlipwayError unless exactly one has the name."""
-    claimed = parse_claims(cluster.texts())
-    found = [
-        each
-        for each in (make_guest_key("vm", name), make_guest_key("container", name))
-        if each in claimed
-    ]
+    keys = make_guest_key("vm", name), make_guest_key("container", name)
+    found = select_claims(cluster.texts(), keys)
     if not found:
         raise SlipwayError(
             f"the cluster knows no guest {name}",
@@ -115,12 +112,12 @@ def find_guest_claim(name: str, cluster: ClusterSnapshot) -> tuple[str, Ownershi
             hint="names are unique in a cluster: rename one of them",
             code=ErrorCode.CONFLICT,
         )
-    return found[0], claimed[found[0]]
+    return found.popitem()
 
 
-def locate_if_responding(name: str) -> str:
+def locate_if_responding(name: str, cluster: ClusterSnapshot) -> str:
     """Return a guest's node, or "" if that node does not respond."""
-    node = locate_guest(name, None, ClusterSnapshot())
+    node = locate_guest(name, None, cluster)
     return node if node and node != local_node_name() and is_member_responding(node) else ""
 
 
@@ -133,28 +130,25 @@ def read_placement(key: str, cluster: ClusterSnapshot) -> HaPlacement | None:
     return HaPlacement(seen.node, seen.state)
 
 
-def read_ha_candidate(name: str) -> HaCandidate:
+def read_ha_candidate(name: str, cluster: ClusterSnapshot) -> HaCandidate:
     """Inspect a guest that is to be added to HA. Raises SlipwayError if it is unknown, and
     TransientError.
     """
-    found, claim = find_guest_claim(name, ClusterSnapshot())
+    found, claim = find_guest_claim(name, cluster)
     kind, plain = parse_guest_key(found)
-    texts = definitions.read_local_definitions()
+    text = definitions.read_local_definition(found)
     if kind == "container":
-        return _read_container_candidate(found, claim, texts.get(found))
-    if found not in texts:
+        return _read_container_candidate(found, claim, text)
+    if text is None:
         return HaCandidate(found, claim, defined=False)
     # Parts that were plugged into the running VM count as well.
-    both, known_storages = (
-        texts[found],
-        hypervisor.read_definition(plain) or "",
-    ), read_storage_kinds()
+    both, known_storages = (text, hypervisor.read_definition(plain) or ""), read_storage_kinds()
     every = (disk for xml in both if xml for disk in list_vm_disks(xml, known_storages))
     disks = dict.fromkeys(disk for disk in every if disk.disk and not disk.shared)
     ties = describe_node_dependencies(
         read_vm_devices_and_settings(both), GuestOperation.FAILOVER, known_storages
     )
-    vm = Vm(texts[found])
+    vm = Vm(text)
     template = ["it is a template"] if read_metadata(vm).template else []
     return HaCandidate(
         key=found,

@@ -32,11 +32,10 @@ class DefinitionsReport(BaseModel):
     oversized: tuple[str, ...] = ()
 
 
-def read_definitions_report(own: str) -> DefinitionsReport:
+def read_definitions_report(own: str, cluster: ClusterSnapshot) -> DefinitionsReport:
     """Read the current report, which is empty while the cluster is not running."""
     found, copies = query.read_local_definitions(), query.read_copy_digests()
     try:
-        cluster = ClusterSnapshot()
         claimed = parse_claims(cluster.texts())
         managed = query.parse_ha_guests(cluster.configuration)
     except (CommandFailed, CommandTimeout):

@@ -6,8 +6,8 @@ import shlex
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.cluster.pacemaker import cib
 from agent.cluster.pacemaker.guard import run_with_quorum_check
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, command
 from agent.core.errors import CommandFailed, CommandTimeout
 from agent.core.process import run
@@ -37,7 +37,7 @@ class SbdState:
     fencing_seconds: int
 
 
-def read_sbd_state(systemd: Systemd | None = None) -> SbdState:
+def read_sbd_state(cluster: ClusterSnapshot, systemd: Systemd | None = None) -> SbdState:
     """Read sbd's current state. Raises TransientError if systemd does not respond."""
     manager = systemd or _SYSTEMD
     (unit,) = manager.units([UNIT])
@@ -45,7 +45,7 @@ def read_sbd_state(systemd: Systemd | None = None) -> SbdState:
         enabled=manager.enabled(UNIT),
         running=unit.active_state == "active",
         watchdog_seconds=_seconds(read_settings(SETTINGS).get("SBD_WATCHDOG_TIMEOUT", "")),
-        fencing_seconds=read_fencing_timeout(),
+        fencing_seconds=read_fencing_timeout(cluster),
     )
 
 
@@ -59,10 +59,10 @@ def read_settings(path: Path) -> dict[str, str]:
     }
 
 
-def read_fencing_timeout() -> int:
+def read_fencing_timeout(cluster: ClusterSnapshot) -> int:
     """The cluster's stonith-watchdog-timeout in seconds; 0 when unset, or Pacemaker is down."""
     try:
-        return _seconds(cib.read_properties().get(PROPERTY, ""))
+        return _seconds(cluster.properties.get(PROPERTY, ""))
     except (CommandFailed, CommandTimeout):
         return 0
 
@@ -81,7 +81,8 @@ def set_fencing_timeout(seconds: int) -> None:
     """Set how long the members wait for a fenced node to reset. Raises CommandFailed."""
     argv = ["pcs", "property", "set", f"{PROPERTY}={seconds}"]
     run_with_quorum_check(
-        lambda: run(argv, timeout=SET_SECONDS), lambda: read_fencing_timeout() == seconds
+        lambda: run(argv, timeout=SET_SECONDS),
+        lambda: read_fencing_timeout(ClusterSnapshot()) == seconds,
     )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import current_caller
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import IS_DRY_RUN
@@ -22,7 +23,7 @@ def check_move(key: str, node: str, *, others_follow: bool = False) -> None:
     others_follow: the caller will also move the guests that must stay together with this one.
     """
     name = parse_guest_key(key)[1]
-    state = read_state(read_rules()) if has_rules(name) else None
+    state = read_state(read_rules(), ClusterSnapshot()) if has_rules(name) else None
     # The migration itself reports these cases.
     if not state or node not in state.layout.hosts or state.layout.places.get(key, node) == node:
         return
@@ -45,7 +46,7 @@ def check_move(key: str, node: str, *, others_follow: bool = False) -> None:
         # Pacemaker would restart a guest that cannot move, and abort its backup.
         with lock_guest(other, "migration", skip=IS_DRY_RUN.get()):
             if kind == "vm":
-                migrate_guest(other, node, local_node_name(), dry_run=True)
+                migrate_guest(other, node, local_node_name(), ClusterSnapshot(), dry_run=True)
             else:
                 migrate_container(MigrateRequest(name=other, node=node, dry_run=True))
         report_note(f"{other} {'moves' if kind == 'vm' else 'is restarted'} there with {name}.")

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import read_section
 from agent.core.caller import Role, acting_as, current_caller
 from agent.core.errors import SlipwayError
@@ -33,7 +34,7 @@ class Survey:
 
 def survey_cluster() -> Survey:
     """Read the cluster. The caller decides what its user may see of it. Raises SlipwayError."""
-    state, caller, reports = read_state(read_rules()), current_caller(), {}
+    state, caller, reports = read_state(read_rules(), ClusterSnapshot()), current_caller(), {}
     with acting_as(replace(caller, role=max(caller.role, Role.VIEWER))):
         answers = router.call_in_parallel(read_node_load, Request(), state.layout.hosts)
     for node, answer in answers.items():

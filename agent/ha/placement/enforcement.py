@@ -8,7 +8,6 @@ from xml.etree.ElementTree import Element, fromstring
 
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker import controller, crm_mon, guard
-from agent.cluster.pacemaker.cib import read_section
 from agent.cluster.pacemaker.query import SECONDS, run_query
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
@@ -26,11 +25,11 @@ UPDATE_SECONDS = 120
 MAX_DELETIONS, MAX_DISCARDS = 200, 5
 
 
-def _is_concerned() -> bool:
+def _is_concerned(cluster: ClusterSnapshot) -> bool:
     """A small cluster without rules needs no constraints, and is spared the queries."""
     if not local_daemons.is_cluster_configured():
         return False
-    cib = ClusterSnapshot().configuration
+    cib = cluster.configuration
     probes = len(parse_ha_resources(cib)) * len(cib.findall("configuration/nodes/node"))
     has_own = any(map(is_own, cib.iterfind("configuration/constraints/*")))
     return has_own or probes > constraints.MANY_PROBES or bool(read_rules())
@@ -42,33 +41,36 @@ def _must_narrow(state: Placement) -> bool:
     )
 
 
-def update_constraints(targets: Mapping[str, str] = {}) -> None:
+def update_constraints(cluster: ClusterSnapshot, targets: Mapping[str, str] = {}) -> None:
     """Write the constraints, which admit some guests to their targets. Raises SlipwayError."""
-    attempt = partial(_try_update, targets)
-    if _is_concerned() and not poll_until(bool, attempt, UPDATE_SECONDS, eager=True):
+    attempt = partial(_try_update, targets, cluster)
+    cluster.refresh()
+    if _is_concerned(cluster) and not poll_until(bool, attempt, UPDATE_SECONDS, eager=True):
         raise TransientError("Pacemaker's configuration keeps changing", hint="Try again.")
 
 
-def reconcile_constraints(own: str) -> list[str]:
+def reconcile_constraints(own: str, cluster: ClusterSnapshot) -> list[str]:
     """On the designated controller, update the constraints. Return what is being waited for."""
-    if controller.read_state(own) not in controller.DESIGNATED_STATES or not _is_concerned():
+    if controller.read_state(own) not in controller.DESIGNATED_STATES or not _is_concerned(cluster):
         return []
     if not controller.is_idle(own):
         return ["Pacemaker to be idle"]
-    update_constraints()
-    if parse_candidates(read_section("constraints")) and controller.is_idle(own):
+    update_constraints(cluster)
+    if parse_candidates(cluster.get_section("constraints")) and controller.is_idle(own):
         whole = fromstring(run_query("cibadmin", "--query"))
-        for resource, node in list_needless_probes(whole, ClusterSnapshot().status)[:MAX_DISCARDS]:
+        cluster.refresh()
+        for resource, node in list_needless_probes(whole, cluster.status)[:MAX_DISCARDS]:
             argv = ["crm_resource", "--refresh", "--resource", resource, "--node", node]
             run(argv, timeout=SECONDS)
     return []
 
 
-def _try_update(targets: Mapping[str, str]) -> bool:
+def _try_update(targets: Mapping[str, str], cluster: ClusterSnapshot) -> bool:
     """Return whether the constraints were right. A write fails after any other change."""
     was_idle = controller.is_idle(designated := controller.find_designated())
-    root = fromstring(run_query("cibadmin", "--query", "--xpath", "/cib", "--no-children"))
-    state = read_state(read_rules())
+    cluster.refresh()
+    root = cluster.configuration
+    state = read_state(read_rules(), cluster)
     is_idle = was_idle and controller.is_idle(designated)
     new = plan_constraints(state, narrow=_must_narrow(state), is_idle=is_idle, targets=targets)
     present = {x.attrib["id"]: x.attrib["rsc"] for x in filter(is_own, state.constraints)}
@@ -108,11 +110,13 @@ def list_needless_probes(cib: Element, status: Element) -> list[tuple[str, str]]
     ]
 
 
-def plan_admission(key: str, group: HaGroup | None) -> tuple[Element, ...]:
+def plan_admission(
+    key: str, group: HaGroup | None, cluster: ClusterSnapshot
+) -> tuple[Element, ...]:
     """Return the constraints with which a guest is added to HA. Raises SlipwayError."""
-    if not _is_concerned():
+    if not _is_concerned(cluster):
         return ()
-    state = read_state(read_rules()).with_groups({key: group})
+    state = read_state(read_rules(), cluster).with_groups({key: group})
     _choose_target(state, key)
     new = plan_constraints(state, narrow=_must_narrow(state), targets={key: ""})
     if (probes := count_probes(state, new)) > constraints.MAX_PROBES:
@@ -127,14 +131,16 @@ def plan_admission(key: str, group: HaGroup | None) -> tuple[Element, ...]:
     return tuple(each for each in new if each.get("id") not in present)
 
 
-def prepare_groups(groups: Mapping[str, HaGroup | None], *, dry_run: bool) -> None:
+def prepare_groups(
+    groups: Mapping[str, HaGroup | None], cluster: ClusterSnapshot, *, dry_run: bool
+) -> None:
     """Make sure that these guests have a node in their new groups. Raises SlipwayError."""
-    if groups and _is_concerned():
-        state, targets = read_state(read_rules()).with_groups(groups), {}
+    if groups and _is_concerned(cluster):
+        state, targets = read_state(read_rules(), cluster).with_groups(groups), {}
         for key in groups:
             targets[key] = _choose_target(state, key)
         if not dry_run:
-            update_constraints({key: node for key, node in targets.items() if node})
+            update_constraints(cluster, {key: node for key, node in targets.items() if node})
 
 
 def _choose_target(state: Placement, key: str) -> str:

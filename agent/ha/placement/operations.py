@@ -64,15 +64,19 @@ class ListedRule(Rule):
 
 
 @operation("ha.rule.list", role=Role.VIEWER, changes=False)
-def list_rules(_request: Request) -> tuple[ListedRule, ...]:
+def list_rules(_request: Request, cluster: ClusterSnapshot) -> tuple[ListedRule, ...]:
     """List the placement rules."""
-    rules, broken = sorted(read_section(SECTION).rules.items()), _read_violations()
+    rules, broken = sorted(read_section(SECTION).rules.items()), _read_violations(cluster)
     return tuple(ListedRule(name=x, violation=broken.get(x, ""), **dict(y)) for x, y in rules)
 
 
-def _read_violations() -> dict[str, str]:
+def _read_violations(cluster: ClusterSnapshot) -> dict[str, str]:
     rules = read_rules()
-    return {x.rule: x.what for x in find_violations(read_state(rules).layout)} if rules else {}
+    return (
+        {x.rule: x.what for x in find_violations(read_state(rules, cluster).layout)}
+        if rules
+        else {}
+    )
 
 
 @operation("ha.rule.create", role=Role.ADMINISTRATOR, changes=True)
@@ -142,8 +146,8 @@ def _commit(edit: Callable[[dict[str, Rule]], object], request: RuleRequest, ver
     result = change_section(SECTION, change, dry_run=request.dry_run, summary=summary)
     if not request.dry_run and local_daemons.is_cluster_configured():
         try:
-            update_constraints()
-            if violation := _read_violations().get(request.name):
+            update_constraints(cluster := ClusterSnapshot())
+            if violation := _read_violations(cluster).get(request.name):
                 warn(f"{violation}. Migrate one of them, or run: slipway cluster balance")
         except SlipwayError as error:
             warn(f"the change is saved, but reaches Pacemaker only later: {error.message}")
@@ -156,12 +160,11 @@ def _commit(edit: Callable[[dict[str, Rule]], object], request: RuleRequest, ver
     changes=False,
     scope=ListScope(lambda _status, _visible: PlacementStatus()),
 )
-def read_placement_status(_request: Request) -> PlacementStatus:
+def read_placement_status(_request: Request, cluster: ClusterSnapshot) -> PlacementStatus:
     """Return the violated rules, and the nodes whose HA-managed guests would not fit elsewhere."""
     rules = read_rules()
     if rules or (
-        local_daemons.is_cluster_configured()
-        and parse_ha_resources(ClusterSnapshot().configuration)
+        local_daemons.is_cluster_configured() and parse_ha_resources(cluster.configuration)
     ):
-        return assess(read_state(rules))
+        return assess(read_state(rules, cluster))
     return PlacementStatus()

@@ -8,6 +8,7 @@ from typing import Any
 
 from agent.access.references import list_existing_keys, list_possible_keys
 from agent.cluster import local_daemons
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import Section, change_section, read_section
 from agent.core.files import write_if_changed
 from agent.core.hints import request_run
@@ -24,7 +25,11 @@ def _check(old: PlacementConfig, new: PlacementConfig) -> Iterator[str]:
     """A change that only loosens rules is always possible, also after nodes were removed."""
     before, rules = old.active, new.active
     bound = {x for name, rule in rules.items() for x in _list_newly_bound(before.get(name), rule)}
-    allowed = read_state({}).allowed if bound and local_daemons.is_cluster_configured() else {}
+    allowed = (
+        read_state({}, ClusterSnapshot()).allowed
+        if bound and local_daemons.is_cluster_configured()
+        else {}
+    )
     yield from (text for guests, text in find_contradictions(rules, allowed) if guests & bound)
 
 

@@ -82,10 +82,10 @@ def _join_group(guest: Tenant, group: HaGroup | None, members: tuple[str, ...]) 
     return replace(guest, barred=barred, priorities=group.nodes if group else {})
 
 
-def read_state(rules: Mapping[str, Rule]) -> Placement:
+def read_state(rules: Mapping[str, Rule], cluster: ClusterSnapshot) -> Placement:
     """Read the placement. Raises SlipwayError."""
     used = attrd.read_private_attribute(memory.OTHER_MEMORY)
-    return parse_state(ClusterSnapshot().configuration, ClusterSnapshot().status, rules, used)
+    return parse_state(cluster.configuration, cluster.status, rules, used)
 
 
 def parse_state(

@@ -46,8 +46,9 @@ from agent.ownership.keys import (
     OwnershipClaim,
     definition_copy_path,
     format_guest_key,
-    parse_claims,
+    parse_claim,
     parse_guest_key,
+    select_claims,
 )
 from agent.ownership.replication_outcomes import (
     apply_all_latest_outcomes,
@@ -125,13 +126,13 @@ class ReplicationStatus(BaseModel):
     newer: tuple[DivergedDisks, ...] = ()
 
 
-def read_replication_cluster_state(own: str) -> ReplicationClusterState:
+def read_replication_cluster_state(own: str, cluster: ClusterSnapshot) -> ReplicationClusterState:
     """Read the cluster state that jobs depend on. Raises SlipwayError without quorum."""
-    seen = ha.read_ha_cluster_state(own)
+    seen = ha.read_ha_cluster_state(own, cluster)
     return ReplicationClusterState(
         own=own,
         members=seen.members,
-        jobs=parse_replication_jobs(Cib().texts()),
+        jobs=parse_replication_jobs(cluster.texts()),
         needed={
             key: frozenset(select_allowed_nodes(seen.groups.get(one.group or ""), seen))
             for key, one in seen.resources.items()
@@ -140,28 +141,30 @@ def read_replication_cluster_state(own: str) -> ReplicationClusterState:
     )
 
 
-def read_guest_disks(name: str) -> GuestDisks:
+def read_guest_disks(name: str, cluster: ClusterSnapshot) -> GuestDisks:
     """Read a guest's disks. Raises SlipwayError if the cluster has no guest of this name."""
-    key, claim = ha.find_guest_claim(name, ClusterSnapshot())
+    key, claim = ha.find_guest_claim(name, cluster)
     kind = parse_guest_key(key)[0]
     if claim.node != local_node_name():
         return GuestDisks(key, claim)
-    text, storages = definitions.read_local_definitions().get(key), ha.read_storage_kinds()
+    text, storages = definitions.read_local_definition(key), ha.read_storage_kinds()
     if kind == "vm":
         vm = Vm(text or definition_copy_path(key).read_text())
         what = plan.classify_vm_disks(key, claim, list_vm_disks(vm.xml, storages))
         return plan.add_unreplicated_devices(replace(what, uuid=vm.uuid), vm.parts, storages)
     # An HA-managed container's own file lacks the volumes that it got on another node.
     copy = definition_copy_path(key)
-    if copy.exists() and (not text or key in parse_ha_resources(ClusterSnapshot().configuration)):
+    if copy.exists() and (not text or key in parse_ha_resources(cluster.configuration)):
         text = copy.read_text()
     text = text or ""
     return plan.add_unreplicated_devices(
-        _container_disks(key, claim, text), ContainerConfig(text).parts, storages
+        _container_disks(key, claim, text, cluster), ContainerConfig(text).parts, storages
     )
 
 
-def _container_disks(key: str, claim: OwnershipClaim, text: str) -> GuestDisks:
+def _container_disks(
+    key: str, claim: OwnershipClaim, text: str, cluster: ClusterSnapshot
+) -> GuestDisks:
     plain = parse_guest_key(key)[1]
     if record := parse_metadata(text):
         datasets, others = [], []
@@ -173,7 +176,7 @@ def _container_disks(key: str, claim: OwnershipClaim, text: str) -> GuestDisks:
         return GuestDisks(key, claim, tuple(datasets), others=tuple(others))
     # An HA-managed container's metadata stays on its first node. Elsewhere its disk is the replica.
     made_here = (container_dir(plain) / METADATA_FILE).exists()
-    if not made_here and (replica := parse_replicated_disks(Cib().texts(), key)):
+    if not made_here and (replica := parse_replicated_disks(cluster.texts(), key)):
         return GuestDisks(key, claim, replica)
     storage = (
         containers.read_container(plain).record.storage if made_here else config.load().storage
@@ -183,10 +186,12 @@ def _container_disks(key: str, claim: OwnershipClaim, text: str) -> GuestDisks:
     return GuestDisks(key, claim, others=(f"the container's files ({storage.kind})",))
 
 
-def save_job(name: str, nodes: Sequence[str], every: int, *, dry_run: bool = False) -> Plan:
+def save_job(
+    name: str, nodes: Sequence[str], every: int, cluster: ClusterSnapshot, *, dry_run: bool = False
+) -> Plan:
     """Add or change a job. Raises SlipwayError."""
-    own, shared = local_node_name(), Cib()
-    here, what = read_replication_cluster_state(own), read_guest_disks(name)
+    own = local_node_name()
+    here, what = read_replication_cluster_state(own, cluster), read_guest_disks(name, cluster)
     made = plan.plan_job(what, nodes, every, here)
     before = here.jobs.get(what.key)
     for node in sorted(set(made.targets(own)) - set(before.nodes if before else ())):
@@ -196,24 +201,24 @@ def save_job(name: str, nodes: Sequence[str], every: int, *, dry_run: bool = Fal
         units = plan.render_units({what.key: made}, {what.key: what.claim}, own)
         timers = plan.plan_systemd_timer_changes({}, units)
         return apply_plan((*timers, *_copies(what, made, own)), dry_run=True)
-    REPLICATION_JOBS[what.key].write(shared, made)
-    _delete_records(what.key, before, made, shared)
+    REPLICATION_JOBS[what.key].write(cluster, made)
+    _delete_records(what.key, before, made, cluster)
     reconcile_replication()
     return Plan()
 
 
-def delete_job(name: str, *, dry_run: bool = False) -> Plan:
+def delete_job(name: str, cluster: ClusterSnapshot, *, dry_run: bool = False) -> Plan:
     """Remove a job. Its replicas are not deleted. Raises SlipwayError."""
-    own, shared = local_node_name(), Cib()
-    key, claim = ha.find_guest_claim(name, ClusterSnapshot())
-    here = read_replication_cluster_state(own)
+    own = local_node_name()
+    key, claim = ha.find_guest_claim(name, cluster)
+    here = read_replication_cluster_state(own, cluster)
     job = plan.require_removable_job(key, here)
     if dry_run:
         units = plan.render_units({key: job}, {key: claim}, own)
         return apply_plan(plan.plan_systemd_timer_changes(units, {}), dry_run=True)
-    REPLICATION_JOBS[key].delete(shared)
-    REPLICATED_DISKS[key].delete(shared)
-    _delete_records(key, job, None, shared)
+    REPLICATION_JOBS[key].delete(cluster)
+    REPLICATED_DISKS[key].delete(cluster)
+    _delete_records(key, job, None, cluster)
     reconcile_replication()
     return Plan()
 
@@ -241,22 +246,25 @@ def _delete_records(
             select_divergence_record(key, node).delete(shared)
 
 
-def replicate_guest(name: str, *, dry_run: bool = False) -> Plan:
+def replicate_guest(name: str, cluster: ClusterSnapshot, *, dry_run: bool = False) -> Plan:
     """Replicate to every target now. Raises SlipwayError, naming the targets that failed."""
     with lock_guest(name, "replication", skip=dry_run):
-        return _run_job(name, dry_run=dry_run)
+        cluster.refresh()
+        return _run_job(name, cluster, dry_run=dry_run)
 
 
-def _run_job(name: str, *, dry_run: bool) -> Plan:
+def _run_job(name: str, cluster: ClusterSnapshot, *, dry_run: bool) -> Plan:
     own = local_node_name()
-    key, _ = ha.find_guest_claim(name, ClusterSnapshot())
+    key, _ = ha.find_guest_claim(name, cluster)
     with nullcontext() if dry_run else file_lock(TRANSFER_LOCKS / key):
-        here, what = read_replication_cluster_state(own), read_guest_disks(name)
-        job = plan.require_runnable_job(what, here, ha.read_placement(what.key, ClusterSnapshot()))
+        cluster.refresh()
+        here, what = read_replication_cluster_state(own, cluster), read_guest_disks(name, cluster)
+        job = plan.require_runnable_job(what, here, ha.read_placement(what.key, cluster))
         if dry_run:
-            for node in sorted(set(job.targets(own)) - parse_unavailable_nodes(Cib().texts())):
+            for node in sorted(set(job.targets(own)) - parse_unavailable_nodes(cluster.texts())):
                 require_replica_room(what, node)
             return apply_plan(_copies(what, job, own), dry_run=True)
+        # Transfers take long, so each step of the run reads the records anew.
         failed = _run(what, job, own, Cib())
     if failed:
         raise SlipwayError("\n".join(failed))
@@ -310,20 +318,21 @@ def _announce_disks(what: GuestDisks, own: str, shared: RecordStore) -> None:
     REPLICATED_DISKS[what.key].write(shared, record)
 
 
-def run_final_replication(key: str, shared: RecordStore = Cib()) -> None:
+def run_final_replication(key: str, cluster: ClusterSnapshot) -> None:
     """Replicate a guest that has just stopped, before it starts on another node.
 
     Pacemaker waits for this, and meanwhile shows the guest on no node. Raises SlipwayError.
     """
-    if key not in parse_replication_jobs(shared.texts()):
+    if key not in parse_replication_jobs(cluster.texts()):
         return
-    own = local_node_name()
+    own, shared = local_node_name(), Cib()
     _mark_unfinished(key, own, shared)
     with file_lock(TRANSFER_LOCKS / key):
         # A run that began before the stop may have reported its success meanwhile.
         _mark_unfinished(key, own, shared)
-        what = read_guest_disks(parse_guest_key(key)[1])
-        job = plan.require_runnable_job(what, read_replication_cluster_state(own))
+        cluster.refresh()
+        what = read_guest_disks(parse_guest_key(key)[1], cluster)
+        job = plan.require_runnable_job(what, read_replication_cluster_state(own, cluster))
         failed = _run(what, job, own, shared, final=True)
     if failed:
         raise SlipwayError("\n".join(failed))
@@ -345,7 +354,7 @@ def has_replicated(
 def _mark_unfinished(key: str, own: str, shared: RecordStore) -> None:
     """Record a failure in advance: the resource agent kills a run that takes too long."""
     texts = shared.texts()
-    job, claim = parse_replication_jobs(texts).get(key), parse_claims(texts).get(key)
+    job, claim = parse_replication_jobs(texts).get(key), parse_claim(texts, key)
     if job is None or claim is None or claim.node != own:
         return
     for node in set(job.targets(own)) - parse_unavailable_nodes(texts):
@@ -355,20 +364,21 @@ def _mark_unfinished(key: str, own: str, shared: RecordStore) -> None:
             select_outcome_record(key, node).write(shared, failed)
 
 
-def keep_diverged_disks(key: str, node: str, shared: RecordStore = Cib()) -> None:
+def keep_diverged_disks(key: str, node: str, cluster: ClusterSnapshot) -> None:
     """Have a member preserve its newer data before a live migration overwrites its disks.
 
     Raises SlipwayError.
     """
-    if node not in list_diverged_nodes(shared.texts(), key):
+    if node not in list_diverged_nodes(cluster.texts(), key):
         return
     own = local_node_name()
     with file_lock(TRANSFER_LOCKS / key):
-        what = read_guest_disks(parse_guest_key(key)[1])
-        plan.require_runnable_job(what, read_replication_cluster_state(own))
+        cluster.refresh()
+        what = read_guest_disks(parse_guest_key(key)[1], cluster)
+        plan.require_runnable_job(what, read_replication_cluster_state(own, cluster))
         # The member accepts the request only for disks that this node has announced.
-        _announce_disks(what, own, shared)
-        _keep_newer(what, node, shared)
+        _announce_disks(what, own, cluster)
+        _keep_newer(what, node, cluster)
 
 
 def _keep_newer(what: GuestDisks, node: str, shared: RecordStore) -> None:
@@ -413,14 +423,15 @@ def _replicate(what: GuestDisks, node: str, own: str, shared: RecordStore, *, fi
     return ""
 
 
-def read_replication_status(shared: RecordStore = Cib()) -> ReplicationStatus:
+def read_replication_status(shared: RecordStore) -> ReplicationStatus:
     """Return the status of every replica in the cluster."""
     texts = apply_all_latest_outcomes(shared.texts())
-    owners, known = parse_claims(texts), parse_replication_outcomes(texts)
+    jobs = parse_replication_jobs(texts)
+    owners, known = select_claims(texts, jobs), parse_replication_outcomes(texts)
     return ReplicationStatus(
         jobs=tuple(
             _row(key, job, owners[key].node, target, known.get((key, target)))
-            for key, job in sorted(parse_replication_jobs(texts).items())
+            for key, job in sorted(jobs.items())
             if key in owners
             for target in job.targets(owners[key].node)
         ),

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from agent.access.scopes import ListScope, Visibility
-from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, Request, operation
@@ -55,52 +54,56 @@ def _keep_replicas(found: ReplicationStatus, visible: Visibility) -> object:
 
 
 @operation("replicate.list", role=Role.VIEWER, changes=False, scope=ListScope(_keep_replicas))
-def list_replicas(_request: Request) -> ReplicationStatus:
+def list_replicas(_request: Request, cluster: ClusterSnapshot) -> ReplicationStatus:
     """Return the status of every replica in the cluster."""
-    return jobs.read_replication_status()
+    return jobs.read_replication_status(cluster)
 
 
 @operation("replicate.add", role=Role.ADMINISTRATOR, changes=True, locate=_locate)
-def add_replication_job(request: AddJobRequest) -> Plan:
+def add_replication_job(request: AddJobRequest, cluster: ClusterSnapshot) -> Plan:
     """Create or change a job."""
     with lock_guest(request.guest, "replicate create", skip=request.dry_run):
-        return jobs.save_job(request.guest, request.nodes, request.every, dry_run=request.dry_run)
+        cluster.refresh()
+        return jobs.save_job(
+            request.guest, request.nodes, request.every, cluster, dry_run=request.dry_run
+        )
 
 
 @operation(
     "replicate.remove",
     role=Role.ADMINISTRATOR,
     changes=True,
-    locate=lambda request: locate_if_responding(request.guest),
+    locate=lambda request: locate_if_responding(request.guest, ClusterSnapshot()),
 )
-def remove_replication_job(request: JobRequest) -> Plan:
+def remove_replication_job(request: JobRequest, cluster: ClusterSnapshot) -> Plan:
     """Remove a job. This changes only records, so it also works while the guest's node is down."""
     with lock_guest(request.guest, "replicate delete", skip=request.dry_run):
-        return jobs.delete_job(request.guest, dry_run=request.dry_run)
+        cluster.refresh()
+        return jobs.delete_job(request.guest, cluster, dry_run=request.dry_run)
 
 
 @operation("replicate.run", role=Role.ADMINISTRATOR, changes=True, task=True, locate=_locate)
-def run_replication_job(request: JobRequest) -> Plan:
+def run_replication_job(request: JobRequest, cluster: ClusterSnapshot) -> Plan:
     """Replicate a guest to all of its targets now."""
-    return jobs.replicate_guest(request.guest, dry_run=request.dry_run)
+    return jobs.replicate_guest(request.guest, cluster, dry_run=request.dry_run)
 
 
 @operation("replicate.run-scheduled", role=Role.ROOT, changes=True)
-def run_scheduled_job(request: JobRequest) -> Plan:
+def run_scheduled_job(request: JobRequest, cluster: ClusterSnapshot) -> Plan:
     """Replicate for this node's timer. It fails if the guest has moved to another node."""
-    return jobs.replicate_guest(request.guest, dry_run=request.dry_run)
+    return jobs.replicate_guest(request.guest, cluster, dry_run=request.dry_run)
 
 
 @operation("replicate.finish", role=Role.ROOT, changes=True)
-def finish_replication(request: HookRequest) -> None:
+def finish_replication(request: HookRequest, cluster: ClusterSnapshot) -> None:
     """Replicate a guest that Pacemaker has just stopped."""
-    jobs.run_final_replication(request.key)
+    jobs.run_final_replication(request.key, cluster)
 
 
 @operation("replicate.align", role=Role.ROOT, changes=True)
-def align_replica(request: HookRequest) -> None:
+def align_replica(request: HookRequest, cluster: ClusterSnapshot) -> None:
     """Bring the disks of a replica to the same instant."""
-    roll_back_to_common_snapshot(parse_replicated_disks(Cib().texts(), request.key))
+    roll_back_to_common_snapshot(parse_replicated_disks(cluster.texts(), request.key))
 
 
 @operation("replicate.set-aside", role=Role.ROOT, changes=True)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from agent.access.references import find_guest_key
-from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.corosync_conf import require_corosync_conf
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import Change, change_section, read_section
@@ -20,7 +19,6 @@ from agent.ha.placement.operations import read_placement_status
 from agent.ha.placement.planner import Rating
 from agent.ha.placement.section import SECTION
 from agent.ha.placement.status import PlacementStatus, find_violations
-from agent.ha.query import require_quorate_cluster
 from agent.ownership.keys import parse_guest_key
 from agent.ownership.owner import locate_guest
 from agent.runtime.dispatch import router
@@ -61,16 +59,20 @@ class PlacementReport(PlacementStatus):
     fixed: str = ""
 
 
-def _survey() -> Survey:
-    require_quorate_cluster(local_node_name())
+def _survey(cluster: ClusterSnapshot) -> Survey:
+    require_corosync_conf()
+    cluster.require_quorum()
     return survey_cluster()
 
 
 @operation("cluster.placement", role=Role.VIEWER, changes=False)
-def explain_placement(request: PlacementRequest) -> PlacementReport:
+def explain_placement(request: PlacementRequest, cluster: ClusterSnapshot) -> PlacementReport:
     """Return the members' load and spare capacity, and how each of them suits a guest."""
-    survey = _survey()
-    status, automatic = dict(read_placement_status(Request())), read_section(SECTION).balance
+    survey = _survey(cluster)
+    status, automatic = (
+        dict(read_placement_status(Request(), cluster)),
+        read_section(SECTION).balance,
+    )
     layout, fixed = survey.layout, ""
     notes = {name: host.closed for name, host in sorted(layout.hosts.items())}
     if request.guest:
@@ -101,11 +103,11 @@ def _explain(rating: Rating, own: str) -> str:
 
 
 @operation("cluster.balance", role=Role.ADMINISTRATOR, changes=True, task=True)
-def balance_cluster(request: ChangeRequest) -> Plan:
+def balance_cluster(request: ChangeRequest, cluster: ClusterSnapshot) -> Plan:
     """Show the live migrations that restore the placement rules and even out the load, and run
     them one after another. Only running VMs on shared storage move.
     """
-    layout = _survey().layout
+    layout = _survey(cluster).layout
     before = max(map(layout.compute_load, layout.hosts))
     moves = plan_balance(layout)
     after = max(map(layout.compute_load, layout.hosts))
@@ -122,7 +124,8 @@ def balance_cluster(request: ChangeRequest) -> Plan:
     for number, move in enumerate(moves, 1):
         raise_if_cancelled()
         migration = make_request(move)
-        if locate_guest(migration.guest, "vm", ClusterSnapshot()) != move.source:
+        cluster.refresh()
+        if locate_guest(migration.guest, "vm", cluster) != move.source:
             message = f"{migration.guest} has left {move.source} meanwhile"
             raise SlipwayError(message, hint="Repeat the command.", code=ErrorCode.CONFLICT)
         report_note(f"Migration {number} of {len(moves)}: {migration.guest} to {move.target}")

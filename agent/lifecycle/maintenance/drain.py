@@ -16,6 +16,7 @@ from pathlib import Path
 from agent.cluster import package_holds
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import HOME_NODES, SHUTDOWNS
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError, TransientError
@@ -121,7 +122,7 @@ def run_maintenance(own: str, shared: RecordStore = Cib()) -> None:
                 wait_until_node_serves(home)
         for one, home in _returning(shared.texts(), own).items():
             # The claim may lag behind Pacemaker. Only the node that has the guest sends it.
-            if home != own or query.is_on_node(one, own):
+            if home != own or query.is_on_node(one, own, ClusterSnapshot()):
                 _send_home(one, home, own, shared)
         return
     if state.state == "empty":
@@ -158,7 +159,7 @@ def _leave(own: str, end: float, vms: set[str], shared: RecordStore) -> None:
     """Move guests until `end`, and add each VM to `vms` when its migration begins."""
     try:
         SHUTDOWNS[own].write(shared, int(time.time()))
-        for row in query.read_drain_plan(own).rows:
+        for row in query.read_drain_plan(own, ClusterSnapshot()).rows:
             if time.monotonic() >= end:
                 return
             try:
@@ -167,7 +168,7 @@ def _leave(own: str, end: float, vms: set[str], shared: RecordStore) -> None:
                 _give(row, own, shared, shutdown.RESUME_DIR)
             except SlipwayError as error:
                 log.warning("%s %s is shut down: %s", row.kind, row.name, error)
-        update_constraints()
+        update_constraints(ClusterSnapshot())
         forget_migrations()
     except SlipwayError as error:
         log.warning("cannot drain the node, so its guests are shut down: %s", error)
@@ -193,14 +194,14 @@ def _give(
 
 def _move(one: str, node: str, own: str, shared: RecordStore, stopped: Path) -> None:
     # Pacemaker may have moved it together with another guest.
-    if has_rules(parse_guest_key(one)[1]) and query.is_on_node(one, node):
+    if has_rules(parse_guest_key(one)[1]) and query.is_on_node(one, node, ClusterSnapshot()):
         return
     check_move(one, node, others_follow=True)
     if parse_guest_key(one)[0] == "vm":
-        migrate_guest(parse_guest_key(one)[1], node, own)
+        migrate_guest(parse_guest_key(one)[1], node, own, ClusterSnapshot())
         return
     with lock_guest(parse_guest_key(one)[1], "maintenance"):
-        members = read_migration_members(own)
+        members = read_migration_members(own, ClusterSnapshot())
         if node not in query.select_target_nodes(
             own, members.nodes, parse_unavailable_nodes(shared.texts())
         ):
@@ -209,7 +210,7 @@ def _move(one: str, node: str, own: str, shared: RecordStore, stopped: Path) -> 
 
 
 def _empty(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
-    made = query.read_drain_plan(own)
+    made = query.read_drain_plan(own, ClusterSnapshot())
     check_drain_plan(made)
     # These guests were running before a reboot, and cannot start during maintenance.
     shutdown.move_resume_markers(shutdown.RESUME_DIR, STOPPED_GUESTS_DIR)
@@ -233,7 +234,7 @@ def _empty(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
                 seconds, STOPPED_GUESTS_DIR, only={_key(row)}, spared=shutdown.SPARED_BY_DRAINS
             )
     # Pacemaker must know where the other guests of its guests' rules are now.
-    update_constraints()
+    update_constraints(ClusterSnapshot())
     forget_migrations()
     pcs.standby_node(own)
     if own not in parse_maintenance_records(shared.texts()):
@@ -241,7 +242,12 @@ def _empty(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
         pcs.unstandby_node(own)
         return
     what = "Pacemaker to move its guests"
-    wait_until(lambda: not query.list_local_ha_guests(own), HA_DRAIN_TIMEOUT_SECONDS, what, pause=2)
+    wait_until(
+        lambda: not query.list_local_ha_guests(own, ClusterSnapshot()),
+        HA_DRAIN_TIMEOUT_SECONDS,
+        what,
+        pause=2,
+    )
     # Another node may have failed, or entered maintenance, since the request.
     wait_until_node_may_stop(own)
     check_node_may_stop(own)
@@ -276,7 +282,7 @@ def _send_home(one: str, home: str, own: str, shared: RecordStore) -> None:
 
     def go() -> None:
         # Pacemaker may already have moved the guest.
-        if not query.is_on_node(one, home):
+        if not query.is_on_node(one, home, ClusterSnapshot()):
             _move(one, home, own, shared, STOPPED_GUESTS_DIR)
 
     def log_retry(error: SlipwayError, wait: float) -> None:

@@ -93,10 +93,10 @@ def _keep_rows(found: DrainPlan, visible: Visibility) -> object:
 
 
 @operation("maintenance.status", role=Role.VIEWER, changes=False, scope=ListScope(_keep_moved))
-def read_maintenance_status(_request: Request) -> MaintenanceStatus:
+def read_maintenance_status(_request: Request, cluster: ClusterSnapshot) -> MaintenanceStatus:
     """Return the nodes in maintenance, and the guests that will return to them."""
     corosync_conf.require_corosync_conf()
-    texts, now = Cib().texts(), int(time.time())
+    texts, now = cluster.texts(), int(time.time())
     return MaintenanceStatus(
         nodes={
             name: NodeMaintenance(state=one.state, since=one.time, stay=one.stay, why=one.why)
@@ -114,9 +114,9 @@ def read_maintenance_status(_request: Request) -> MaintenanceStatus:
     locate=lambda request: request.node and _check_member(request.node),
     scope=ListScope(_keep_rows),
 )
-def read_drain_table(_request: DrainPlanRequest) -> DrainPlan:
+def read_drain_table(_request: DrainPlanRequest, cluster: ClusterSnapshot) -> DrainPlan:
     """Return what a drain would do with each guest of the node."""
-    return read_drain_plan(local_node_name())
+    return read_drain_plan(local_node_name(), cluster)
 
 
 @operation("maintenance.on", role=Role.ADMINISTRATOR, changes=True)
@@ -170,11 +170,11 @@ def turn_maintenance_off(request: NodeRequest) -> None:
 
 
 @operation("maintenance.rule", role=Role.ADMINISTRATOR, changes=True)
-def save_drain_rule(request: RuleRequest) -> None:
+def save_drain_rule(request: RuleRequest, cluster: ClusterSnapshot) -> None:
     """Store whether draining migrates or stops a guest."""
     corosync_conf.require_corosync_conf()
-    key, _ = find_guest_claim(request.guest, ClusterSnapshot())
-    DRAIN_RULES[key].write(Cib(), request.rule)
+    key, _ = find_guest_claim(request.guest, cluster)
+    DRAIN_RULES[key].write(cluster, request.rule)
 
 
 @operation("maintenance.work", role=Role.ROOT, changes=True)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
 
-from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
@@ -37,10 +36,10 @@ from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.storage.space import StorageFullError
 
 
-def list_local_ha_guests(own: str) -> frozenset[str]:
+def list_local_ha_guests(own: str, cluster: ClusterSnapshot) -> frozenset[str]:
     """Return the keys of the guests that Pacemaker runs on this node. Raises CommandFailed."""
-    found = parse_ha_resources(ClusterSnapshot().configuration)
-    seen = zip(found, build_ha_status(found, ClusterSnapshot().status), strict=True)
+    found = parse_ha_resources(cluster.configuration)
+    seen = zip(found, build_ha_status(found, cluster.status), strict=True)
     return frozenset(key for key, one in seen if one.node == own)
 
 
@@ -56,21 +55,20 @@ def select_target_nodes(
     )
 
 
-def is_on_node(key: str, node: str) -> bool:
+def is_on_node(key: str, node: str, cluster: ClusterSnapshot) -> bool:
     """Return whether a guest is on a node, according to Pacemaker or otherwise to its claim."""
-    place = ha.read_placement(key, ClusterSnapshot())
+    place = ha.read_placement(key, cluster)
     return (
-        (place and place.node)
-        or ha.find_guest_claim(parse_guest_key(key)[1], ClusterSnapshot())[1].node
+        (place and place.node) or ha.find_guest_claim(parse_guest_key(key)[1], cluster)[1].node
     ) == node
 
 
-def read_drain_plan(own: str) -> DrainPlan:
+def read_drain_plan(own: str, cluster: ClusterSnapshot) -> DrainPlan:
     """Return the plan for draining this node now. Raises SlipwayError without quorum."""
-    texts, members = Cib().texts(), read_migration_members(own)
+    texts, members = cluster.texts(), read_migration_members(own, cluster)
     free = select_target_nodes(own, members.nodes, parse_unavailable_nodes(texts))
     managed, stops, replicated = (
-        list_local_ha_guests(own),
+        list_local_ha_guests(own, cluster),
         parse_guests_to_stop_on_drain(texts),
         parse_replica_nodes(texts),
     )
@@ -83,7 +81,7 @@ def read_drain_plan(own: str) -> DrainPlan:
     targets = {node: _target(node) for node in free}
     full = _find_refusing(free, check_target_room) if managed or others else {}
     vms = {key for key in others if parse_guest_key(key)[0] == "vm"}
-    guests = {key: _read_guest(key) for key in (managed | vms) - stops}
+    guests = {key: _read_guest(key, cluster) for key in (managed | vms) - stops}
     needs = {key: list_copy_needs(x) for key, x in guests.items() if isinstance(x, MigratingGuest)}
     rooms = _find_tight(free, [need for each in needs.values() for need in each])
     needs = needs if rooms else {}
@@ -91,7 +89,9 @@ def read_drain_plan(own: str) -> DrainPlan:
     insecure = _find_refusing(free, check_encryption) if copying else {}
     residents = []
     for key in managed:
-        lacking = full | _lacking_replica_room(key, replicated.get(key, frozenset()) & {*free})
+        lacking = full | _lacking_replica_room(
+            key, replicated.get(key, frozenset()) & {*free}, cluster
+        )
         lacking |= insecure if key in copying else {}
         copies = needs.get(key, ())
         barred = _tied(guests[key], members, targets, lacking, copies) if key in guests else {}
@@ -106,14 +106,14 @@ def read_drain_plan(own: str) -> DrainPlan:
             networks = list_network_needs(key, definitions.read_local_definition(key) or "")
             copied = copied.difference(_lacking_networks(key, networks, targets))
             replicas = copied & replicated.get(key, frozenset()) & {*free}
-            copied = copied.difference(_lacking_replica_room(key, replicas))
+            copied = copied.difference(_lacking_replica_room(key, replicas, cluster))
         residents.append(GuestToDrain(key, False, key in stops, barred, copied, needs.get(key, ())))
     return plan_drain(own, residents, free, survey_cluster().layout if residents else None, rooms)
 
 
-def _read_guest(key: str) -> MigratingGuest | ProblemWithRemedy:
+def _read_guest(key: str, cluster: ClusterSnapshot) -> MigratingGuest | ProblemWithRemedy:
     try:
-        return read_migrating_guest(parse_guest_key(key)[1])
+        return read_migrating_guest(parse_guest_key(key)[1], cluster)
     except SlipwayError as error:
         return describe_error_with_remedy(error)
 
@@ -130,13 +130,15 @@ def _find_tight(nodes: Collection[str], needs: Collection[Need]) -> dict[str, Ro
     return found
 
 
-def _lacking_replica_room(key: str, nodes: Collection[str]) -> dict[str, ProblemWithRemedy]:
+def _lacking_replica_room(
+    key: str, nodes: Collection[str], cluster: ClusterSnapshot
+) -> dict[str, ProblemWithRemedy]:
     """Return the members that have no room for a container's latest changes."""
     kind, name = parse_guest_key(key)
     found = {}
     for node in nodes if kind == "container" else ():
         try:
-            require_replica_room(read_guest_disks(name), node)
+            require_replica_room(read_guest_disks(name, cluster), node)
         except SlipwayError as error:
             # Any other failure is left to the move, which replicates before it stops the container.
             if isinstance(error, StorageFullError):
@@ -213,7 +215,7 @@ def _is_shared(key: str) -> bool:
 
 def _has_local_mounts(key: str) -> bool:
     """Return whether a container would lack a mount or a device where its replica is."""
-    parts = ContainerConfig(definitions.read_local_definitions().get(key, "")).parts
+    parts = ContainerConfig(definitions.read_local_definition(key) or "").parts
     return bool(describe_node_dependencies(parts, GuestOperation.FAILOVER, ha.read_storage_kinds()))
 
 

@@ -149,7 +149,7 @@ def detach_guests(seen: GuestStateBeforeLeave, shared: RecordStore) -> None:
     for key in select_ha_guests_leaving(seen):
         node, copied = seen.places[key], key in seen.state.copies
         uuid = definitions_query.read_copy_uuid(key)
-        situation = ha.read_ha_cluster_state(seen.state.own)
+        situation = ha.read_ha_cluster_state(seen.state.own, ClusterSnapshot())
         removal = ha_plan.plan_ha_remove(key, situation, node=node, copied=copied, uuid=uuid)
         refresh_copy_before_ha_removal(key)
         run_plan(removal.begin)
@@ -157,7 +157,7 @@ def detach_guests(seen: GuestStateBeforeLeave, shared: RecordStore) -> None:
     # Standby keeps Pacemaker from moving other guests to this node.
     pcs.standby_node(seen.state.own)
     for key in set(select_guests_leaving(seen)) & seen.jobs.keys():
-        replication_jobs.delete_job(parse_guest_key(key)[1])
+        replication_jobs.delete_job(parse_guest_key(key)[1], ClusterSnapshot())
     for key, job in plan_remaining_replication_jobs(seen).items():
         REPLICATION_JOBS[key].write(shared, job)
         select_outcome_record(key, seen.state.own).delete(shared)

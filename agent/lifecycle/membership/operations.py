@@ -12,6 +12,7 @@ from agent.cluster.membership_lock import retry_while_locked
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import cib, corosync_conf, pcs
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.registry import REMOVED_NODES
 from agent.cluster.trust.records import TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
@@ -100,20 +101,20 @@ def _drop_guests(state: ClusterStatus, _visible: Visibility) -> ClusterStatus:
 
 
 @operation("cluster.status", role=Role.VIEWER, changes=False, scope=ListScope(_drop_guests))
-def read_cluster_status(_request: Request) -> ClusterStatus:
+def read_cluster_status(_request: Request, cluster: ClusterSnapshot) -> ClusterStatus:
     """Return the state of the cluster as this node sees it."""
     own = local_node_name()
-    state = status.read_cluster(own)[0]
+    state = status.read_cluster(own, cluster)[0]
     known = list_known_secrets(cib.read_saved_records(), state.quorum.server)
     return ClusterStatus(
-        **dict(state, guests=report.read_definitions_report(own)), known_secrets=known
+        **dict(state, guests=report.read_definitions_report(own, cluster)), known_secrets=known
     )
 
 
 @operation("cluster.processor", role=Role.VIEWER, changes=False)
 def read_common_cpu(_request: Request) -> CommonCpu:
     """Return the best CPU model that all online nodes support."""
-    state, _ = status.read_cluster(local_node_name())
+    state, _ = status.read_cluster(local_node_name(), ClusterSnapshot())
     online = [member.name for member in state.members if member.state == "online"]
     offers = cpu_model.read_domain_capabilities(online)
     option = cpu_model.format_cpu_option(cpu_model.compute_baseline_cpu(offers))
@@ -130,7 +131,7 @@ def remove_member(request: RemoveMemberRequest) -> None:
 
 
 def _check_and_remove(request: RemoveMemberRequest) -> None:
-    state, _ = status.read_cluster(local_node_name())
+    state, _ = status.read_cluster(local_node_name(), ClusterSnapshot())
     ceph.check_node_may_be_removed(
         request.node, off=request.off, accept_data_loss=request.accept_data_loss
     )
@@ -199,7 +200,9 @@ def leave_cluster(request: ChangeRequest) -> None:
         joining.retry_until_done(lambda: _stop_waiting_for_membership(folder))
     elif local_daemons.is_cluster_configured():
         own, shared = local_node_name(), Cib()
-        leave.check_can_leave(own, status.read_cluster(own)[0], TrustRecords(shared.texts()))
+        leave.check_can_leave(
+            own, status.read_cluster(own, ClusterSnapshot())[0], TrustRecords(shared.texts())
+        )
         departure = guests.read_guest_state_before_leave()
         report_output(guests.format_leave_plan(departure))
         guests.check_guests_can_leave(departure)

@@ -14,6 +14,7 @@ from agent.access.scopes import SHARED
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.records import Transaction
 from agent.core.caller import Role
@@ -135,9 +136,11 @@ def begin_upgrade(request: StartRequest) -> tuple[str, ...]:
 
 
 @operation("upgrade.status", role=Role.VIEWER, changes=False, scope=SHARED)
-def read_upgrade_status(_request: Request) -> UpgradeStatus:
+def read_upgrade_status(_request: Request, cluster: ClusterSnapshot) -> UpgradeStatus:
     """Read the progress of each node."""
-    texts = steps.open_upgrade_store().texts()
+    texts = (
+        cluster if local_daemons.is_cluster_configured() else steps.open_upgrade_store()
+    ).texts()
     plan = parse_upgrade_plan(texts)
     if plan is None:
         return UpgradeStatus()

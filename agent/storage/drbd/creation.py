@@ -12,6 +12,7 @@ from uuid import uuid4
 from pydantic import IPvAnyAddress, IPvAnyNetwork
 
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.status import ENABLE, ClusterState, read_cluster
 from agent.configuration import change_section, read_section
 from agent.configuration.store import list_member_names
@@ -122,7 +123,7 @@ def _add_mirror(name: str, sides: Sequence[Side], rate: int, *, dry_run: bool = 
 
 
 def _require_fencing() -> ClusterState:
-    state, _ = read_cluster(local_node_name())
+    state, _ = read_cluster(local_node_name(), ClusterSnapshot())
     if not state.ha:
         why = state.obstacle
         message = f"a mirror needs fencing, but {why.what if why else state.why_off}"

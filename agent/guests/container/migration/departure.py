@@ -20,6 +20,7 @@ from pydantic import Field, SecretStr
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role, acting_as, current_caller
 from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import Command, plan_call, plan_described_call, run_plan
@@ -98,7 +99,7 @@ def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> P
         container = stack.enter_context(
             lock_container(request.name, "migrate", skip=request.dry_run)
         )
-        members, texts = read_migration_members(own), Cib().texts()
+        members, texts = read_migration_members(own, ClusterSnapshot()), Cib().texts()
         check_target_node(request.node, members)
         job = parse_replication_jobs(texts).get(container.key)
         replicas = job.nodes if job else None
@@ -119,7 +120,7 @@ def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> P
         )
         record = router.call(target.check_arrival, check, request.node)
         if job:
-            require_replica_room(read_guest_disks(request.name), request.node)
+            require_replica_room(read_guest_disks(request.name, ClusterSnapshot()), request.node)
         room = require_room(request.node, list_needs(copied, record))
         keys = {disk.disk.id: stack.enter_context(make_session_key()) for disk in copied}
         route = find_route("migration", request.node) if copied else Route()
@@ -136,7 +137,9 @@ def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> P
             Shutdown(timeout=request.timeout, kill=request.force_after_timeout),
         )
         if resource := container.read_ha_resource():
-            ha_move = plan_ha_move(read_migrating_guest(request.name), resource, move.node, members)
+            ha_move = plan_ha_move(
+                read_migrating_guest(request.name, ClusterSnapshot()), resource, move.node, members
+            )
             steps = (*move.plan_replication(final=False), replace(ha_move, final=True))
             return apply_plan(steps, dry_run=request.dry_run)
         if request.dry_run:
@@ -261,7 +264,7 @@ class _Move:
 
     def _replicate(self, final: bool) -> None:
         key, name = self.container.key, self.container.name
-        replicate: Callable[[], object] = partial(replicate_guest, name)
+        replicate: Callable[[], object] = partial(replicate_guest, name, ClusterSnapshot())
         if final:
             replicate = partial(run_final_replication, key)
         if not has_replicated(key, self.node, Cib(), replicate):

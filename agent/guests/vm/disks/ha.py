@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from dataclasses import replace
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import Command, plan_call
 from agent.core.errors import ErrorCode, SlipwayError
@@ -83,10 +84,10 @@ def _plan_replicate(name: str) -> Command:
     """HA accepts the VM only with current replicas. A job without disks would always fail."""
 
     def replicate() -> None:
-        if jobs.read_guest_disks(name).datasets:
-            jobs.replicate_guest(name)
+        if jobs.read_guest_disks(name, ClusterSnapshot()).datasets:
+            jobs.replicate_guest(name, ClusterSnapshot())
         else:
-            jobs.delete_job(name)
+            jobs.delete_job(name, ClusterSnapshot())
             report_note(f"{name} has no local disks any more, so its replication job is removed.")
 
     return plan_call(replicate, "replicate", "run", name)

@@ -9,6 +9,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 
 from agent.cluster.network import libvirt
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.cancellation import raise_if_cancelled, uninterruptible
 from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed, SlipwayError, TransientError
@@ -46,12 +47,17 @@ from agent.storage.space import StorageFullError
 ABORT_SECONDS = 60.0
 
 
-def migrate_guest(name: str, node: str, own: str, *, dry_run: bool = False) -> Plan:
+def migrate_guest(
+    name: str, node: str, own: str, cluster: ClusterSnapshot, *, dry_run: bool = False
+) -> Plan:
     """Migrate a guest of this node, or an HA-managed one. Raises SlipwayError."""
     with lock_guest(name, "migration", skip=dry_run):
         if not dry_run:
             settle_departures(make_guest_key("vm", name))
-        here, what = read_migration_members(own), read_migrating_guest(name, may_fail=True)
+        cluster.refresh()
+        here, what = read_migration_members(own, cluster), read_migrating_guest(
+            name, cluster, may_fail=True
+        )
         check_migration(what, node, here)
         # Pacemaker would restart the VM if libvirt on the target cannot accept it.
         is_vm = parse_guest_key(what.key)[0] == "vm"

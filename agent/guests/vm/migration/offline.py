@@ -14,6 +14,7 @@ from pathlib import Path
 
 from agent.cluster.network.libvirt import member_uri
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, command, plan_call, plan_described_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition, require_absent, require_output
@@ -75,7 +76,10 @@ def plan_replication(name: str, node: str) -> Command:
 
     def replicate() -> None:
         if not has_replicated(
-            make_guest_key("vm", name), node, Cib(), partial(replicate_guest, name)
+            make_guest_key("vm", name),
+            node,
+            Cib(),
+            partial(replicate_guest, name, ClusterSnapshot()),
         ):
             raise SlipwayError(
                 f"the replica of {name} on {node} could not be brought up to date",

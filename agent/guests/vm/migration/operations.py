@@ -35,12 +35,9 @@ class MigrateRequest(ChangeRequest):
 
 def _locate(request: MigrateRequest) -> str:
     """If an HA-managed VM's node does not respond, this node asks Pacemaker to move the VM."""
-    node = locate_guest(request.guest, None, ClusterSnapshot())
-    is_managed = (
-        bool(node)
-        and read_placement(make_guest_key("vm", request.guest), ClusterSnapshot()) is not None
-    )
-    return locate_if_responding(request.guest) if is_managed else node
+    node = locate_guest(request.guest, None, cluster := ClusterSnapshot())
+    is_managed = node and read_placement(make_guest_key("vm", request.guest), cluster)
+    return locate_if_responding(request.guest, cluster) if is_managed else node
 
 
 @operation(
@@ -51,7 +48,9 @@ def _locate(request: MigrateRequest) -> str:
     locate=_locate,
     scope=GuestScope(None, "guest"),
 )
-def migrate_vm(request: MigrateRequest) -> Plan:
+def migrate_vm(request: MigrateRequest, cluster: ClusterSnapshot) -> Plan:
     """Migrate a VM to another node."""
     check_move(make_guest_key("vm", request.guest), request.node)
-    return migrate_guest(request.guest, request.node, local_node_name(), dry_run=request.dry_run)
+    return migrate_guest(
+        request.guest, request.node, local_node_name(), cluster, dry_run=request.dry_run
+    )

@@ -9,6 +9,7 @@ from functools import partial
 
 from agent.cluster.network.libvirt import member_uri
 from agent.cluster.pacemaker.crm_mon import NodeState
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import Command, command, destructive_command, plan_call
 from agent.core.errors import ErrorCode, SlipwayError
@@ -312,7 +313,7 @@ def plan_ha_move(
     _check_ha(moving, resource, node, cluster)
 
     def admit(move: Callable[[], object]) -> object:
-        update_constraints({moving.key: node})
+        update_constraints(ClusterSnapshot(), {moving.key: node})
         forget_migrations()
         note = Note(key=moving.key, kind="ha-move", identity=resource.id, node=node)
         note.save()

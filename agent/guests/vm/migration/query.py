@@ -8,9 +8,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from agent.cluster import status
 from agent.cluster.names import local_node_name
 from agent.cluster.network import libvirt
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.process import run
@@ -44,22 +45,26 @@ JOB_QUERY_SECONDS = 10.0
 _TRIED_KINDS = (DeviceKind.HUGEPAGES, DeviceKind.PINNING)
 
 
-def read_migration_members(own: str) -> MigrationMembers:
+def read_migration_members(own: str, cluster: ClusterSnapshot) -> MigrationMembers:
     """Read the members and their states. Raises SlipwayError without quorum."""
-    state, view = ha.require_quorate_cluster(own)
-    members = frozenset(member.name for member in state.members)
+    members = frozenset(node.name for node in corosync_conf.require_corosync_conf().nodes)
+    cluster.require_quorum()
+    if (view := status.read_view(cluster)) is None:
+        raise TransientError("Pacemaker does not answer", hint="slipway cluster status")
     return MigrationMembers(own, members, {node.name: node for node in view.nodes})
 
 
-def read_migrating_guest(name: str, *, may_fail: bool = False) -> MigratingGuest:
+def read_migrating_guest(
+    name: str, cluster: ClusterSnapshot, *, may_fail: bool = False
+) -> MigratingGuest:
     """Inspect a guest that is to be migrated. Raises SlipwayError if the name is unknown."""
-    key, claim = ha.find_guest_claim(name, ClusterSnapshot())
-    whole, texts = ClusterSnapshot().configuration, Cib().texts()
+    key, claim = ha.find_guest_claim(name, cluster)
+    whole, texts = cluster.configuration, cluster.texts()
     job, diverged = parse_replication_jobs(texts).get(key), list_diverged_nodes(texts, key)
     resource = parse_ha_resources(whole).get(key)
     keeps = frozenset(job.nodes) if job else frozenset()
     if resource is not None:
-        (seen,) = build_ha_status({key: resource}, ClusterSnapshot().status)
+        (seen,) = build_ha_status({key: resource}, cluster.status)
         group = parse_ha_groups(whole).get(resource.group or "")
         # After a move, Pacemaker's status is updated earlier than the claim.
         claim = replace(claim, node=seen.node or claim.node)
@@ -78,7 +83,7 @@ def read_migrating_guest(name: str, *, may_fail: bool = False) -> MigratingGuest
             networks=read_ha_network_needs(key),
             diverged=diverged,
         )
-    stored = definitions.read_local_definitions().get(key)
+    stored = definitions.read_local_definition(key)
     if parse_guest_key(key)[0] == "container" or stored is None:
         return MigratingGuest(key, claim)
     # What migrates is the running VM; the stored definition is for its next start there.

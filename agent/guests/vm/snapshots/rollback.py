@@ -8,6 +8,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from agent.access.node_access import check_rollback
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, plan_call, plan_described_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
@@ -64,7 +65,7 @@ def roll_back(vm: VmState, request: RollbackRequest) -> Plan:
         revert += (_plan_replicate(vm),)
     plan = (*power.plan_power_off(vm), *_plan_revert(vm, snapshot, saved, state, revert))
     if vm.resource and (starts or memory):
-        plan += plan_retry(vm.resource)
+        plan += plan_retry(vm.resource, ClusterSnapshot())
     if memory is None:
         start = (power.plan_start(vm),) if starts else ()
         return apply_plan((*plan, *start), dry_run=request.dry_run)
@@ -138,7 +139,7 @@ def _plan_replicate(vm: VmState) -> Command:
 
     def replicate() -> None:
         try:
-            run_final_replication(vm.key)
+            run_final_replication(vm.key, ClusterSnapshot())
         except SlipwayError as error:
             warn(f"a start of {vm.name} on another node would undo the rollback: {error}")
 

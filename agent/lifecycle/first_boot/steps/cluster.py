@@ -15,6 +15,7 @@ from agent.cluster.kit_quorum import stop_waiting_for_absent_nodes
 from agent.cluster.network.links import read_local_addresses, resolve_link_addresses
 from agent.cluster.pacemaker import corosync_conf, fencing, sbd
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.trust import server_certificate
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.trust.token import JoinToken, TokenRecord
@@ -94,15 +95,15 @@ class ClusterStep(Step):
         try:
             wait_until(self._come_online, local_daemons.ONLINE_SECONDS, "the cluster", pause=1)
         except TransientError:
-            state, _ = status.read_cluster(name)
+            state, _ = status.read_cluster(name, ClusterSnapshot())
             raise status.ha_not_ready_error(
                 "the node is not online in the cluster", state
             ) from None
         self.systemd.prove(units.SERVICES)
         peer_config.refresh_peer_config(self.systemd)
         self._add_to_kit()
-        state, _ = status.read_cluster(name)
-        if sbd.read_sbd_state(self.systemd).enabled and not state.ha:
+        state, _ = status.read_cluster(name, cluster := ClusterSnapshot())
+        if sbd.read_sbd_state(cluster, self.systemd).enabled and not state.ha:
             raise status.ha_not_ready_error("HA is disabled", state)
         return "; ".join(state.advice)
 
