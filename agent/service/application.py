@@ -29,6 +29,7 @@ from agent.runtime.dispatch.protocol import Call, Reply
 from agent.service.consoles import serve_console
 from agent.service.identity import LocalPeer, MemberPeer, identify_caller
 from agent.service.relay import Duplex, relay_streams
+from agent.service.reports import serve_report
 from agent.service.uploads import serve_upload
 from agent.service.worker import start_worker, stream_from_worker
 
@@ -85,16 +86,12 @@ def make_application(
 
     def report(subject: ReportSubject) -> Callable[[Request], Awaitable[Response]]:
         async def respond(request: Request) -> Response:
-            chunks = stream_from_worker(
-                lambda send: send(read_report(subject)), request.is_disconnected, must_finish=False
-            )
-            document = b"".join([chunk async for chunk in chunks]).strip()
-            status = HTTPStatus.OK if document else HTTPStatus.INTERNAL_SERVER_ERROR
-            return Response(document, status, media_type="application/json")
+            read = partial(read_report, subject)
+            return StreamResponse(partial(serve_report, read, request.scope["state"][PEER]))
 
         return respond
 
-    reports = [Route(f"/{subject}", report(subject)) for subject in SUBJECTS]
+    reports = [Route(protocol.REPORT_ROUTE.format(subject=x), report(x)) for x in SUBJECTS]
     calls = [Route(x, call, methods=["POST"]) for x in (protocol.ROUTE, *STREAMS)]
     return Starlette(routes=[*calls, *reports])
 

@@ -47,11 +47,16 @@ def _read_peer_groups(connection: socket.socket) -> list[int]:
     return [] if ctypes.CDLL(None).getsockopt(*arguments) else groups[: size.value // 4]
 
 
+def is_member(peer: LocalPeer | MemberPeer | None) -> bool:
+    """Return whether a peer has the key of one of the cluster's members. Raises SlipwayError."""
+    return isinstance(peer, MemberPeer) and peer.node in corosync_conf.list_node_names()
+
+
 def identify_caller(peer: LocalPeer | MemberPeer, forwarded: Caller | None) -> Caller:
     """Return the caller. Only members may forward an identity. Raises SlipwayError."""
     if isinstance(peer, LocalPeer):
         return identify_user(find_user_name(peer.uid), peer.uid, peer.groups)
-    if not forwarded or peer.node not in corosync_conf.list_node_names():
+    if not forwarded or not is_member(peer):
         raise SlipwayError(
             "only a member of the cluster may forward a request, and it must name the caller",
             code=ErrorCode.FORBIDDEN,

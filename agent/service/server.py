@@ -1,7 +1,7 @@
 """The node's service on uvicorn: its sockets, the identity of each connection, and limits.
 
-systemd passes the Unix socket and the loopback port for status reports. The service itself listens
-for other members, but only while the node is one.
+systemd passes the Unix socket, and the loopback port at which the previous release gets reports.
+The service itself listens for other members, but only while the node is one.
 """
 
 from __future__ import annotations
@@ -86,9 +86,11 @@ class IdentifyingProtocol(HttpProtocol):
         self.flow.resume_reading()
         if self._lost.is_set():
             self._reader.feed_eof()
-        elif isinstance(self._client, MemberPeer):
-            detect_dead_peer(self.transport.get_extra_info("socket"))
-            # The member limits each of its users. Their consoles must not block its other calls.
+        elif isinstance(self._client, MemberPeer) or self._client == 0:
+            if isinstance(self._client, MemberPeer):
+                detect_dead_peer(self.transport.get_extra_info("socket"))
+            # Members and root act for users, who have limits of their own. Their consoles and
+            # reports must not block other calls.
             self._counts[self._client] -= 1
             self._client = TAKE_OVER
             self._counts[self._client] += 1

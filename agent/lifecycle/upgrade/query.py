@@ -23,9 +23,10 @@ from agent.lifecycle.upgrade.releases import NodeVersionAndKey
 from agent.lifecycle.upgrade.rollback import detect_root_volume
 from agent.lifecycle.upgrade.root_snapshots import SNAPSHOT_NAME, LvmRoot, RootVolume
 from agent.monitoring.health.model import HealthReport
-from agent.monitoring.overview.client import OverviewPoller, fetch
+from agent.monitoring.overview.client import OverviewPoller
 from agent.monitoring.overview.model import Overview
 from agent.monitoring.overview.problems import get_section_value
+from agent.monitoring.overview.transport import fetch
 from agent.node import config, secure_boot
 from agent.node.boot.esp import find_esp, mount_esp
 from agent.node.encryption.status import check_encryption

@@ -9,18 +9,12 @@ from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
 from typing import Any
 
-import requests
-from pydantic import ValidationError
-
-from agent.core import ports
-from agent.core.http_session import create_session
 from agent.monitoring.overview.model import NodeReport, Overview, ReportSection, ReportSubject
 from agent.monitoring.overview.problems import find_problems, is_standalone
+from agent.monitoring.overview.transport import fetch
 from agent.node import ceph as node_ceph
 from agent.storage.ceph import node_files
 
-# The server collects for at most 30 seconds. The tunnel to a dead node times out after 5.
-REQUEST_TIMEOUT = 35.0
 # The minimum interval between two updates of the dashboard.
 MIN_UPDATE_INTERVAL = 0.5
 # The key suffix of a node's backup report, which is polled separately because it may be slow.
@@ -28,20 +22,6 @@ BACKUP_KEY_SUFFIX = " backups"
 # The key of Ceph's report, which is slow without its monitors. It joins the cluster's report.
 CEPH_KEY = " ceph"
 FetchFunction = Callable[[str, ReportSubject], NodeReport]
-
-
-def fetch(host: str, subject: ReportSubject) -> NodeReport:
-    """Request a report from the node at `host`. A failure is returned in the report's `error`."""
-    url = f"http://{ports.format_endpoint(host, ports.OVERVIEW)}/{subject}"
-    with create_session(REQUEST_TIMEOUT) as session:
-        try:
-            response = session.get(url)
-            response.raise_for_status()
-            return NodeReport.model_validate_json(response.content)
-        except requests.Timeout:
-            return NodeReport(error=f"does not respond within {REQUEST_TIMEOUT:g} seconds")
-        except (requests.RequestException, ValidationError):
-            return NodeReport(error="does not respond")
 
 
 def has_ceph_files() -> bool:

@@ -7,8 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from agent.cluster.names import local_node_name
-from agent.monitoring.overview.client import OverviewPoller, fetch
+from agent.monitoring.overview.client import OverviewPoller
 from agent.monitoring.overview.model import NodeReport
+from agent.monitoring.overview.transport import fetch
 
 
 def fetch_events() -> dict[str, NodeReport]:

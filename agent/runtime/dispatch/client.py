@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Iterator, Sequence
-from contextlib import closing, suppress
-from http.client import HTTPConnection, HTTPException
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager, suppress
+from http.client import HTTPConnection, HTTPException, HTTPResponse
 
 from pydantic import ValidationError
 
@@ -41,14 +41,17 @@ def connect_locally() -> socket.socket:
 
 
 def connect_to_member(
-    node: str, addresses: Sequence[str], folder: ClusterStateDir = ClusterStateDir()
+    node: str,
+    addresses: Sequence[str],
+    folder: ClusterStateDir = ClusterStateDir(),
+    handshake_seconds: float = SILENCE_SECONDS,
 ) -> socket.socket:
     """Connect to a member's service over the first link that works. Raises ServiceUnreachable."""
     context, reason = make_tls_context(folder, server=False), ""
     for address in addresses:
         try:
             with socket.create_connection((address, ports.OPERATIONS), CONNECT_SECONDS) as plain:
-                plain.settimeout(SILENCE_SECONDS)
+                plain.settimeout(handshake_seconds)
                 connection = context.wrap_socket(plain, server_hostname=node)
         except OSError as error:
             reason = error.strerror or str(error)
@@ -61,6 +64,22 @@ def connect_to_member(
         f"the service of {node} does not respond: {reason}",
         hint=f"Check the node with `slipway cluster status`, or run the command on {node}.",
     )
+
+
+@contextmanager
+def open_document(
+    connection: socket.socket, path: str, seconds: float, headers: Mapping[str, str] | None = None
+) -> Iterator[HTTPResponse]:
+    """Send a GET, and yield the response. The connection is closed.
+
+    Raises TimeoutError after `seconds` of silence, OSError or HTTPException.
+    """
+    with connection, closing(HTTPConnection("slipway")) as http:
+        connection.settimeout(seconds)
+        http.sock = connection
+        http.request("GET", path, headers=headers or {})
+        with http.getresponse() as response:
+            yield response
 
 
 def send_call(connection: socket.socket, name: str, call: Call) -> Reply:

@@ -20,6 +20,8 @@ ROUTE = "/v1/operations/{name}"
 CONSOLE_ROUTE = "/v1/console"
 # After its first Reply, the client sends a file; see agent.service.uploads.
 UPLOAD_ROUTE = "/v1/upload"
+# A GET returns a status report to root or a member; see agent.service.reports.
+REPORT_ROUTE = "/{subject}"
 MAX_CALL_BYTES = 2**20
 KEEPALIVE_SECONDS = 5.0
 

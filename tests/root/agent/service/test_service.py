@@ -158,7 +158,7 @@ def test_the_loopback_port_serves_reports_and_no_operations():
     with requests.Session() as session:
         session.trust_env = False
         base = f"http://127.0.0.1:{ports.OVERVIEW}"
-        assert session.get(f"{base}/node").json() == "node"
+        assert session.get(f"{base}/node").json() == {"parts": {"node": {}}}
         body = Call(caller=ALICE).model_dump_json()
         assert session.post(f"{base}/v1/operations/sample.whoami", body).status_code == 403
 

@@ -80,5 +80,5 @@ def serve(*descriptors):
 
     load_operations("agent.monitoring.activity")
     operations = load_operations("agent.runtime.tasks.operations")
-    application = make_application(operations, lambda subject: f'"{subject}"'.encode())
+    application = make_application(operations, lambda x: b'{"parts": {"%s": {}}}' % x.encode())
     NodeServer(application).run([socket.socket(fileno=each) for each in descriptors])
