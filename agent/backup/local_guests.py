@@ -12,10 +12,10 @@ from xml.etree import ElementTree
 
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
-from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.query import run_query
+from agent.cluster.paths import COPIES
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError
 from agent.core.process import run

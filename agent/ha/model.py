@@ -14,9 +14,9 @@ from xml.etree.ElementTree import Element
 
 from pydantic import SerializerFunctionWrapHandler, model_serializer
 
-from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import parse_nvpairs
+from agent.cluster.paths import COPIES
 from agent.core.model import Model
 from agent.ownership.keys import JSON_GUEST_KINDS, JsonGuestKind, parse_guest_key
 

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from agent.cluster.network.csync2 import COPIES
+from agent.cluster.paths import COPIES
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.guest_model import firmware

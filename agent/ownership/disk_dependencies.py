@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import cache, cached_property
 from pathlib import Path
 
-from agent.cluster.network.csync2 import COPIES
+from agent.cluster.paths import COPIES
 from agent.core.errors import SlipwayError
 from agent.guest_model.disk_locations import is_storage_used_by_vm
 from agent.guest_model.images import read_backing_chain

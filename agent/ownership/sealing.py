@@ -18,7 +18,7 @@ from pathlib import Path
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from agent.cluster.network.csync2 import SHARED_SECRET
+from agent.cluster.paths import SHARED_SECRET
 from agent.ownership.dictionary import DICTIONARY
 from agent.ownership.keys import OwnershipClaim, hash_definition
 

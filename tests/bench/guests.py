@@ -21,8 +21,8 @@ from functools import partial
 from pathlib import Path
 from uuid import NAMESPACE_DNS, uuid5
 
-from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker.cib import SAVED
+from agent.cluster.paths import COPIES
 from agent.ownership.keys import hash_definition
 from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from tests.bench import ha

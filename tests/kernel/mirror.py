@@ -3,7 +3,7 @@
 import socket
 from pathlib import Path
 
-from agent.cluster.network.csync2 import SHARED_SECRET
+from agent.cluster.paths import SHARED_SECRET
 from agent.core.wait import wait_until
 from agent.service.reconcile.storages import reconcile_guest_devices
 from agent.storage import connection, registry

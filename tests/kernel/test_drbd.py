@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from agent.cluster.network.csync2 import SHARED_SECRET
+from agent.cluster.paths import SHARED_SECRET
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request

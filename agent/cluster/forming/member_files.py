@@ -8,9 +8,9 @@ import time
 from pathlib import Path
 
 from agent.cluster.kit import ClusterKit
-from agent.cluster.network.csync2 import SHARED_SECRET
 from agent.cluster.pacemaker import corosync_conf, fencing, pcs, sbd
 from agent.cluster.pacemaker.corosync_conf import CorosyncConf, CorosyncNode, LinkAddress
+from agent.cluster.paths import SHARED_SECRET
 from agent.core import ports
 from agent.core.files import write_atomically
 from agent.core.process import run

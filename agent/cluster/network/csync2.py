@@ -13,17 +13,15 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from agent.cluster.network.tunnel import tunnel_hostname
+from agent.cluster.paths import COPIES, SHARED_SECRET
 from agent.core.files import write_if_changed
 from agent.core.process import run
 from agent.core.template import render
 
 FOLDER = Path("/etc/slipway/csync2")
-# The only directory to which csync2 writes.
-COPIES = Path("/var/lib/slipway/definitions")
 # csync2@.service uses the receiving configuration.
 SENDING, RECEIVING = FOLDER / "send", FOLDER / "receive"
 SECRET = FOLDER / "key"
-SHARED_SECRET = Path("/etc/corosync/authkey")
 SECONDS = 300
 
 

@@ -8,9 +8,9 @@ from pathlib import Path
 from uuid import UUID, uuid4
 
 from agent.cluster.names import local_node_name
-from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.paths import COPIES
 from agent.core.command_plan import (
     Command,
     command,

@@ -17,7 +17,7 @@ from typing import Annotated
 from cryptography.fernet import Fernet, InvalidToken
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field, ValidationError
 
-from agent.cluster.network.csync2 import SHARED_SECRET
+from agent.cluster.paths import SHARED_SECRET
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import ALERT_SETTINGS
 from agent.core.errors import ErrorCode, SlipwayError

@@ -10,7 +10,7 @@ import hashlib
 import hmac
 
 from agent.cluster.names import local_node_name
-from agent.cluster.network.csync2 import SHARED_SECRET
+from agent.cluster.paths import SHARED_SECRET
 from agent.core import ports
 from agent.core.files import write_atomically, write_if_changed
 from agent.node.config import ROLLBACK_SNAPSHOT_MARKER

@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from agent.cluster.network import csync2
-from agent.cluster.network.csync2 import COPIES
+from agent.cluster.paths import COPIES
 from agent.core.errors import SlipwayError
 from agent.ownership import query, report
 from agent.ownership.keys import (
