@@ -47,13 +47,17 @@ class PathWatcher:
 
     def read_changes(self) -> set[Path]:
         """Return those of the paths that have changed since the last call. Does not wait."""
+        changed = self.read_changed_entries()
+        return changed.union(each.parent for each in changed).intersection(self._paths)
+
+    def read_changed_entries(self) -> set[Path]:
+        """Like `read_changes`, but return the entries of a directory if only they have changed."""
         touched = set(self._read_events())
         # A directory above a path has appeared or gone, or the path itself.
         moved = {path for path in self._paths if touched & {path, *path.parents}}
         if moved:
             self._add_watches()
-        visible = {each.parent for each in touched if not each.name.startswith(".")}
-        return moved | visible.intersection(self._paths)
+        return moved | {x for x in touched if x.parent in self._paths and x.name[:1] != "."}
 
     def _add_watches(self) -> None:
         for path in self._paths:

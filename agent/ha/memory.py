@@ -13,13 +13,14 @@ from xml.etree.ElementTree import Element, SubElement
 
 from agent.cluster import floating_ip
 from agent.cluster.pacemaker import attrd
-from agent.cluster.pacemaker.cib import parse_nvpairs, read_configuration
+from agent.cluster.pacemaker.cib import parse_nvpairs
 from agent.cluster.pacemaker.guard import (
     QUORATE_CIB,
     add_property,
     modify_cib,
     run_with_quorum_check,
 )
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.host import read_ram_bytes
 from agent.core.operation import Request
@@ -42,11 +43,12 @@ STRATEGY = "placement-strategy"
 AUTOSET_OPTIONS = tuple(f"autoset_utilization_{x}" for x in ("cpu", "host_memory", "hv_memory"))
 
 
-def reconcile_memory(own: str) -> None:
+def reconcile_memory(own: str, cluster: ClusterSnapshot) -> None:
     """Record this node's RAM and the memory of its guests. Raises SlipwayError."""
-    cib, guests, ram = read_configuration(), _read_sizes(list_ha_markers()), read_ram_bytes()
+    cib, guests, ram = cluster.configuration, _read_sizes(list_ha_markers()), read_ram_bytes()
     if (change := plan_memory_update(cib, own, ram, guests)) is not None:
         run_with_quorum_check(lambda: modify_cib(*change))
+        cluster.refresh()
     if managed := parse_ha_resources(cib).keys():
         others = _read_sizes(read_active_guests(list_local_keys(Request())).keys() - managed)
         attrd.write_private_attribute(OTHER_MEMORY, own, str(sum(others.values())))

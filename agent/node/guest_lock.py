@@ -114,6 +114,12 @@ def list_holders() -> dict[str, tuple[str, int]]:
     return holders
 
 
+def seems_locked(name: str) -> bool:
+    """Return whether a guest's lock has a holder, which may have been killed. It takes no lock."""
+    with _open_lock(name, FOLDER) as file:
+        return bool(_read_holder(file)[0])
+
+
 def _share_lock(file: TextIO, name: str) -> None:
     if not _try_lock(file, fcntl.LOCK_SH):
         token, holder = _read_holder(file)

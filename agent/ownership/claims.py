@@ -6,16 +6,15 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from agent.cluster.store.backend import RecordStore
+from agent.cluster.store.digests import CLAIM_CHARACTERS
 from agent.cluster.store.records import Transaction
 from agent.cluster.store.registry import GUEST_CLAIMS
 from agent.core.errors import TransientError
-from agent.ownership.keys import CLAIMS, OwnershipClaim, format_guest_key, parse_claims
+from agent.ownership.keys import CLAIMS, OwnershipClaim, format_guest_key, parse_claim
 from agent.ownership.numbered_claims import list_numbered_generations, select_numbered_claim
 
 # The guests in one write. Each has up to two conditions, whose number and size the CIB limits.
 BATCH = 50
-# The beginning of a record, with its owner and revision, identifies it.
-IDENTIFYING_CHARACTERS = 160
 
 
 class ClaimConflictError(TransientError):
@@ -48,7 +47,7 @@ def write_claim(shared: RecordStore, guest: str, claim: OwnershipClaim) -> None:
     The claim's generation must be the next one. Raises ClaimConflictError if it is not.
     """
     seen = shared.texts()
-    if (before := parse_claims(seen).get(guest)) is not None:
+    if (before := parse_claim(seen, guest)) is not None:
         if claim.generation <= before.generation:
             raise ClaimConflictError([guest])
         sealed = before.sealed if before.digests == claim.digests else ""
@@ -69,7 +68,7 @@ def _add(
 ) -> None:
     record = CLAIMS[key]
     if text := GUEST_CLAIMS[key].read(seen):
-        transaction.require_prefix(record, text[:IDENTIFYING_CHARACTERS])
+        transaction.require_prefix(record, text[:CLAIM_CHARACTERS])
     else:
         transaction.require_unchanged(record, seen)
     if numbered:

@@ -133,8 +133,7 @@ def parse_claim(texts: Mapping[str, str], key: str) -> OwnershipClaim | None:
     claim = CLAIMS[key].read(texts)
     if claim is not None and not claim.mirrored:
         return claim
-    prefix = CLAIMS[key].name
-    return parse_claims({name: texts[name] for name in texts if name.startswith(prefix)}).get(key)
+    return parse_claims(CLAIMS.select(texts, key)).get(key)
 
 
 def select_claims(texts: Mapping[str, str], keys: Iterable[str]) -> dict[str, OwnershipClaim]:

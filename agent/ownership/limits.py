@@ -27,11 +27,10 @@ LIMITS = (
 
 def _measure_definitions(texts: Mapping[str, str]) -> dict[str, int]:
     """Return the size of each claim's sealed definition, its last field, without parsing it."""
-    prefix = CLAIMS.prefix
     return {
-        name.removeprefix(prefix): len(text) - text.rfind(":") - 1
-        for name, text in texts.items()
-        if name.startswith(prefix) and "__" not in name
+        name.removeprefix(CLAIMS.prefix): len(text) - text.rfind(":") - 1
+        for name, text in CLAIMS.select(texts).items()
+        if "__" not in name
     }
 
 
@@ -40,6 +39,8 @@ def select_fitting(sealed: Mapping[str, str], texts: Mapping[str, str]) -> set[s
 
     Guests whose previous definition is stored have priority over new ones.
     """
+    if not sealed:
+        return set()
     sizes = {key: size for key, size in _measure_definitions(texts).items() if size}
     total, fitting = sum(sizes.values()), set()
     for key in sorted(sealed, key=lambda key: (key not in sizes, key)):

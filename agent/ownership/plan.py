@@ -206,6 +206,19 @@ def is_safe_if_outdated(state: DefinitionsState) -> bool:
     )
 
 
+def is_in_line(state: DefinitionsState) -> bool:
+    """Return whether the files agree with the claims, in a state that knows no active guests.
+
+    What happens to a definition of another node's guest, or of an HA-managed one, depends on them.
+    """
+    return not (
+        select_copies_to_refresh(state)
+        or plan_sync(state)
+        or find_ownership_conflicts(state)
+        or state.definitions.keys() & state.managed
+    )
+
+
 def _is_owned(state: DefinitionsState, key: str) -> bool:
     return key in state.claims and state.claims[key].node == state.own
 

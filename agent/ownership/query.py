@@ -225,7 +225,7 @@ def read_definitions_state(
     The files are read before the CIB, because a copy is never older than the claim that it came
     with. That holds only for a snapshot that has not been read yet.
     """
-    found, copied, noted = _read_files(keys)
+    found, copied, noted = read_files(keys)
     members, online = _read_members(keys, cluster)
     texts = cluster.texts()
     claimed = parse_claims(texts) if keys is None else select_claims(texts, keys)
@@ -239,10 +239,11 @@ def read_definitions_state(
     departed = {note.key for note in list_notes() if note.kind == "departure"} - claimed.keys()
     defined = {name: defined[name] for name in defined.keys() - left - departed}
     own = local_node_name()
-    owned = {key for key, claim in claimed.items() if claim.node == own}
-    # It does not matter whether a guest runs that is defined here, and that no other node claims.
-    plain = defined.keys() - (claimed.keys() - owned) - by_pacemaker - noted - waiting
-    asked = {*defined, *claimed, *copied} - (set() if keys is None else plain)
+    asked = {*defined, *claimed, *copied}
+    if keys is not None:
+        # An ordinary guest that is defined only on its owner needs no query of its hypervisor.
+        foreign = {key for key, claim in claimed.items() if claim.node != own}
+        asked -= (defined.keys() ^ foreign) - by_pacemaker - noted - waiting
     active = {key: runs for key, runs in read_active_guests(asked).items() if key in asked}
     running = frozenset(name for name, runs in active.items() if runs)
     return DefinitionsState(
@@ -265,7 +266,7 @@ def read_definitions_state(
     )
 
 
-def _read_files(
+def read_files(
     keys: Collection[str] | None,
 ) -> tuple[dict[str, str], dict[str, str], frozenset[str]]:
     """Return the local definitions, the digests of the copies, and the HA markers."""

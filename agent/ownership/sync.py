@@ -139,14 +139,13 @@ class SyncExecutor:
         the copy, and would otherwise keep the guest listed as missing.
         """
         if keys:
-            texts = run_with_quorum_check(self._read_current_records)
+            cluster = self.shared if isinstance(self.shared, ClusterSnapshot) else None
+            ring = cluster.get_prepared_ring() if cluster else None
+            if cluster:
+                cluster.refresh()
+            texts = run_with_quorum_check(self.shared.texts, prepared_ring=ring)
             if claimed := select_claims(texts, keys):
                 raise ClaimConflictError(claimed)
-
-    def _read_current_records(self) -> dict[str, str]:
-        if isinstance(self.shared, ClusterSnapshot):
-            self.shared.refresh()
-        return self.shared.texts()
 
     def _commit(self, actions: Sequence[WriteClaim | DeleteClaim], seen: Mapping[str, str]) -> None:
         written = {each.guest: each.claim for each in actions if isinstance(each, WriteClaim)}

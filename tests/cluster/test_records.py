@@ -98,6 +98,7 @@ def test_a_transaction_reaches_the_other_member(lab, first):
     assert json.loads(lab.nodes[2].run(python(TRANSACTION)).stdout) == [True, False]
     probes = {name: text for name, text in records(first).items() if name.startswith("probe-")}
     assert probes == {"probe-a": "2:a", "probe-c": "c"}
+    first.run(["slipway", "reconcile", "run", "records"])
     assert "slipway-probe-b" not in first.run(["cibadmin", "--query"]).stdout
 
 

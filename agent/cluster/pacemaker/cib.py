@@ -22,7 +22,7 @@ PREFIX = "slipway-"
 SAVED = Path("/var/lib/pacemaker/cib/cib.xml")
 CRM_CONFIG = f"{guard.QUORATE_CIB}/configuration/crm_config"
 # `cibadmin --modify` cannot remove elements. A transaction therefore deletes a record by giving its
-# property this name, which no release reads. The property is purged afterwards.
+# property this name, which no release reads. The reconciler `records` purges it later.
 TOMBSTONE = "deleted-slipway-record"
 # The conditions are one argument of cibadmin, which Linux limits to 128 KiB, and each of them is a
 # search through all records.
@@ -159,14 +159,11 @@ class Cib:
             current = Cib().texts()
             return all(current.get(name) == text for name, text in changes.items())
 
-        committed = guard.run_with_quorum_check(
+        return guard.run_with_quorum_check(
             lambda: guard.modify_cib(xpath, update, check=not conditions),
             is_committed,
             self.get_prepared_ring(),
         )
-        if committed and None in changes.values():
-            _purge_tombstones()
-        return committed
 
     def create(self, name: str, text: str) -> bool:
         """Create a record. Returns False, and changes nothing, if the name exists.
@@ -203,8 +200,8 @@ class Cib:
         return None
 
 
-def _purge_tombstones() -> None:
-    """Remove deleted records. After a failure, the next transaction that deletes one does it."""
+def purge_tombstones() -> None:
+    """Remove what transactions have left of deleted records. A failure is ignored."""
     xpath = f"{CRM_CONFIG}/cluster_property_set[nvpair/@name='{TOMBSTONE}']"
     argv = ["cibadmin", "--delete-all", "--force", "--xpath", xpath]
     with suppress(SlipwayError):

@@ -126,6 +126,11 @@ class RecordFamily(Generic[T]):
         """Return the keys of all records, including damaged ones."""
         return [name.removeprefix(self.prefix) for name in texts if name.startswith(self.prefix)]
 
+    def select(self, texts: Mapping[str, str], beginning: str = "") -> dict[str, str]:
+        """Return the part of a snapshot with the records whose keys have this beginning."""
+        prefix = self.prefix + beginning
+        return {name: text for name, text in texts.items() if name.startswith(prefix)}
+
     def read_all(self, texts: Mapping[str, str]) -> dict[str, T]:
         """Return all undamaged values by key. To read one record, use `family[key].read`."""
         values = ((key, self[key].read(texts)) for key in self.list_keys(texts))

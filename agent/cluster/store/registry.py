@@ -17,11 +17,13 @@ T = TypeVar("T")
 
 
 class Watcher(StrEnum):
-    """A reconciler that runs on every member when one of its records changes."""
+    """A concern that every member reconciles when one of its records changes."""
 
     CERTIFICATES = "certificates"
     TOKENS = "tokens"
     GUESTS = "guests"
+    REPLICATION = "replication"
+    MAINTENANCE = "maintenance"
     TOTP = "totp"
     CONFIGURATION = "configuration"
     CEPH = "ceph"
@@ -130,7 +132,7 @@ GUEST_NUMBERS = _declare("numbers", TEXT)
 KEPT_SETTINGS = _declare_family("kept-", TEXT)
 
 # replica-KEY: a replication job.
-REPLICATION_JOBS = _declare_family("replica-", TEXT, Watcher.GUESTS)
+REPLICATION_JOBS = _declare_family("replica-", TEXT, Watcher.REPLICATION)
 # replicated-KEY__NODE: the result of replication to one target, while the job exists.
 REPLICATION_OUTCOMES = _declare_family("replicated-", TEXT, is_volatile=True)
 # disks-KEY: the source and its datasets, from the first run until the job is removed.
@@ -138,9 +140,9 @@ REPLICATED_DISKS = _declare_family("disks-", TEXT)
 # ahead-KEY__NODE: the node's newer disks after a failover, until they are deleted.
 DIVERGENCES = _declare_family("ahead-", TEXT)
 # ssh-NODE: the node's public keys, while it takes part in a replication job.
-REPLICATION_KEYS = _declare_family("ssh-", TEXT, Watcher.GUESTS)
+REPLICATION_KEYS = _declare_family("ssh-", TEXT, Watcher.REPLICATION)
 # transfers-NODE: the node's addresses on the networks for migration and replication.
-TRANSFER_ADDRESSES = _declare_family("transfers-", ADDRESSES, Watcher.TOKENS, Watcher.GUESTS)
+TRANSFER_ADDRESSES = _declare_family("transfers-", ADDRESSES, Watcher.TOKENS, Watcher.REPLICATION)
 # addresses-NODE: the node's addresses besides those of its cluster links, if it has any.
 FURTHER_ADDRESSES = _declare_family("addresses-", ADDRESSES, Watcher.TOKENS)
 # hardware-NODE: the serial number and UUID of a node that has a BMC, as JSON.
@@ -176,19 +178,19 @@ BACKUP_CERTIFICATE = _declare("backup-certificate", PEM)
 API_SPELLINGS = _declare_family("spelling-", TEXT)
 
 # maintenance-NODE: the state of the drain, from `slipway maintenance on` to `off`.
-MAINTENANCE = _declare_family("maintenance-", TEXT, Watcher.GUESTS, Watcher.CEPH)
+MAINTENANCE = _declare_family("maintenance-", TEXT, Watcher.MAINTENANCE, Watcher.CEPH)
 # leaving-NODE: the time of the node's shutdown, until its next boot.
-SHUTDOWNS = _declare_family("leaving-", NUMBER, Watcher.GUESTS)
+SHUTDOWNS = _declare_family("leaving-", NUMBER, Watcher.MAINTENANCE)
 # moved-KEY: a drained guest's home node, until the guest has returned.
-HOME_NODES = _declare_family("moved-", TEXT, Watcher.GUESTS)
+HOME_NODES = _declare_family("moved-", TEXT, Watcher.MAINTENANCE)
 # rule-KEY: whether a drain stops or moves the guest.
 DRAIN_RULES = _declare_family("rule-", TEXT)
 # The migrations that automatic balancing has begun in the last days.
 BALANCED = _declare("balanced", TEXT)
 
 # The plan of the last upgrade, and upgrade-NODE: each node's progress.
-UPGRADE_PLAN = _declare("upgrade", TEXT, Watcher.GUESTS)
-UPGRADE_PROGRESS = _declare_family("upgrade-", TEXT, Watcher.GUESTS)
+UPGRADE_PLAN = _declare("upgrade", TEXT, Watcher.MAINTENANCE)
+UPGRADE_PROGRESS = _declare_family("upgrade-", TEXT, Watcher.MAINTENANCE)
 
 # totp-DIGEST: which TOTP secret and recovery codes of an account are valid, but not their values.
 SECOND_FACTORS = _declare_family("totp-", TEXT, Watcher.TOTP)

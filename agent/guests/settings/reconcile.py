@@ -5,15 +5,18 @@ from __future__ import annotations
 import logging
 import time
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import ExitStack
+from pathlib import Path
 
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.guests.settings import attachment, kept, known
 from agent.node.guest_lock import GuestBusy, lock_guest
+from agent.ownership.changes import select_keys_of_files
 from agent.ownership.identity import GuestId, identify, parse_identity, read_own_definitions
 from agent.ownership.keys import hash_definition
 from agent.ownership.names import is_on_this_node
+from agent.ownership.query import HA_MARKER_DIR, read_local_definition
 
 MAX_RETRY_SECONDS = 7 * 86400
 
@@ -22,11 +25,31 @@ log = logging.getLogger(__name__)
 
 def reconcile_identities() -> list[str]:
     """Return what it waits for. Raises SlipwayError if a guest lacks one of its settings."""
-    before, now, keys = known.read_known(), known.Known(), defaultdict(list)
-    for key, text in read_own_definitions().items():
+    return _reconcile(known.read_known(), read_own_definitions(), known.Known())
+
+
+def update_identities(changed: Collection[Path]) -> list[str]:
+    """Like `reconcile_identities`, after a change of these files of libvirt."""
+    keys, before = select_keys_of_files(changed), known.read_known()
+    # An HA-managed guest is known by its copy.
+    if keys is None or any((HA_MARKER_DIR / key).exists() for key in keys):
+        return reconcile_identities()
+    found = {key: text for key in keys if (text := read_local_definition(key)) is not None}
+    identities = {key: parse_identity(key, text) for key, text in found.items()}
+    if identities == {key: before[key][1] for key in keys & before.keys()}:
+        return []
+    return _reconcile(before, found, {key: before[key] for key in before.keys() - keys})
+
+
+def _reconcile(
+    before: known.Known, definitions: Mapping[str, str], unchanged: known.Known
+) -> list[str]:
+    now, keys = dict(unchanged), defaultdict(list)
+    for key, text in definitions.items():
         digest, seen = hash_definition(text), before.get(key, ("", ""))
         now[key] = seen if seen[0] == digest else (digest, parse_identity(key, text))
-        keys[now[key][1]].append(key)
+    for key, (_, identity) in now.items():
+        keys[identity].append(key)
     guests = {x: GuestId(found[0], x) for x, found in keys.items() if x and len(found) == 1}
     renamed = {
         GuestId(key, identity): guests[identity]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from agent.core.caller import Role
@@ -92,8 +93,19 @@ def update_addresses(name: str) -> None:
 
 def reconcile_addresses() -> list[str]:
     """Update all definitions, because libvirt, Cockpit and virsh start VMs without Slipway."""
+    return _update_definitions(LIBVIRT_DEFINITIONS_DIR.glob("*.xml"))
+
+
+def update_changed_addresses(changed: Collection[Path]) -> list[str]:
+    """Like `reconcile_addresses`, after a change of these files."""
+    if any(path.parent != LIBVIRT_DEFINITIONS_DIR for path in changed):
+        return reconcile_addresses()
+    return _update_definitions(x for x in changed if x.suffix == ".xml" and x.exists())
+
+
+def _update_definitions(paths: Iterable[Path]) -> list[str]:
     problems = []
-    for name in sorted(path.stem for path in LIBVIRT_DEFINITIONS_DIR.glob("*.xml")):
+    for name in sorted(path.stem for path in paths):
         try:
             if has_other_addresses(name):
                 with lock_guest(name, "mapping"):

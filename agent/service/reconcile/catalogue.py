@@ -28,9 +28,9 @@ from agent.core.process import run
 from agent.guest_model import mappings
 from agent.guest_model.lxc.model import LXC_DIR
 from agent.guests.container.privacy import SUBGID
-from agent.guests.settings.reconcile import reconcile_identities
+from agent.guests.settings.reconcile import reconcile_identities, update_identities
 from agent.guests.vm import usb
-from agent.guests.vm.host_devices import reconcile_addresses
+from agent.guests.vm.host_devices import reconcile_addresses, update_changed_addresses
 from agent.ha.placement.section import BALANCING
 from agent.lifecycle.balancing import automatic as balancing
 from agent.lifecycle.upgrade import rollback
@@ -44,11 +44,11 @@ from agent.node.hypervisor import RUNNING_VMS
 from agent.node.systemd import Systemd
 from agent.ownership import query as definitions
 from agent.ownership import unfinished
-from agent.service.reconcile.guests import reconcile_guests
+from agent.service.reconcile.guests import RECORDS, reconcile_guests, update_guests
 from agent.service.reconcile.mirrors import reconcile_mirrors
-from agent.service.reconcile.model import Reconciler, Repair
+from agent.service.reconcile.model import Reconciler, Repair, Update
 from agent.service.reconcile.private_files import reconcile_private_files
-from agent.service.reconcile.records import reconcile_records
+from agent.service.reconcile.records import reconcile_records, update_records
 from agent.service.reconcile.storages import reconcile_discard, reconcile_guest_devices
 from agent.service.reconcile.unfinished import reconcile_unfinished
 from agent.storage import guest_devices, registry
@@ -87,11 +87,18 @@ def _guard_consoles() -> None:
 
 
 def _for_members(
-    name: str, repair: Repair, watcher: Watcher, *inputs: Path, **times: float
+    name: str,
+    repair: Repair,
+    watcher: Watcher,
+    *inputs: Path,
+    update: Update | None = None,
+    **times: float,
 ) -> Reconciler:
     digests = get_digests_path(watcher)
     needs, unit = (*IN_SERVICE, MEMBER), f"slipway-{name}.service"
-    return Reconciler(name, repair, (digests, *inputs), needs, (digests,), unit, **times)
+    return Reconciler(
+        name, repair, (digests, *inputs), needs, (digests,), unit, update=update, **times
+    )
 
 
 RECONCILERS = (
@@ -103,6 +110,7 @@ RECONCILERS = (
         unit="slipway-records.service",
         period=30,
         retry=5,
+        update=update_records,
     ),
     Reconciler(
         "members",
@@ -124,6 +132,8 @@ RECONCILERS = (
         reconcile_guests,
         Watcher.GUESTS,
         *(definitions.LIBVIRT_DEFINITIONS_DIR, LXC_DIR, csync2.COPIES),
+        *(csync2.SHARED_SECRET, *RECORDS),
+        update=update_guests,
     ),
     _for_members(
         "second-factors", _reconcile_second_factors, Watcher.TOTP, second_factor.FOLDER, retry=5
@@ -196,6 +206,7 @@ RECONCILERS = (
         after=(configuration.RUNTIME / "status.json",),
         period=60,
         retry=5,
+        update=update_identities,
     ),
     Reconciler(
         "accounts",
@@ -226,6 +237,7 @@ RECONCILERS = (
         needs=(mappings.IN_USE,),
         period=3600,
         retry=60,
+        update=update_changed_addresses,
     ),
     Reconciler(
         "balance",

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from agent.core.model import LenientModel
 
 Repair = Callable[[], Sequence[str] | None]
+Update = Callable[[Collection[Path]], Sequence[str] | None]
 
 
 @dataclass(frozen=True)
@@ -23,6 +24,8 @@ class Reconciler:
         unit: The unit that runs it once, and under whose name it logs.
         period, retry, timeout: The seconds until the next run after a success, the same after
             any other result, and the seconds after which a run is killed.
+        update: Like `repair`, for only these changed inputs and entries of input directories. It
+            runs instead of `repair` on a hint, if the last run has succeeded.
     """
 
     name: str
@@ -34,6 +37,7 @@ class Reconciler:
     period: float = 120
     retry: float = 15
     timeout: float = 900
+    update: Update | None = None
 
     @property
     def is_needed(self) -> bool:

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from agent.access.scopes import ListScope
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.digests import get_digests_path, read_digests
 from agent.cluster.store.registry import Watcher
 from agent.configuration import node
@@ -18,7 +19,7 @@ from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.node import config
-from agent.ownership.sync import sync_definitions
+from agent.ownership.sync import synchronize
 from agent.service.reconcile.catalogue import MEMBER, RECONCILERS
 from agent.service.reconcile.guests import apply_guest_records
 from agent.service.reconcile.model import Difference
@@ -98,14 +99,14 @@ def _find_old_revision() -> Iterator[Difference]:
 
 
 @operation("guest.sync", role=Role.ROOT, changes=True)
-def reconcile_node(_request: Request) -> None:
+def reconcile_node(_request: Request, cluster: ClusterSnapshot) -> None:
     """Synchronize definitions, then apply the cluster's records to this node.
 
     A resource agent calls this, so it does not wait for the reconciler's own run.
     """
     try:
-        sync_definitions()
+        synchronize(None, cluster)
     except TransientError as error:
         log.info("%s", error.message)
         return
-    apply_guest_records()
+    apply_guest_records(cluster)

@@ -4,15 +4,20 @@ from __future__ import annotations
 
 import json
 import time
+from collections.abc import Collection
+from pathlib import Path
 from xml.etree import ElementTree
 
 from agent.cluster.pacemaker import cib
+from agent.cluster.pacemaker.guard import RING_PROPERTY
 from agent.cluster.store.digests import get_digests_path, select_digests
 from agent.cluster.store.registry import SAVE_REQUEST, Watcher
 from agent.core.errors import CommandFailed, TransientError
 from agent.core.files import check_free_space, write_if_changed
 from agent.core.process import run
 from agent.core.wait import poll_until
+from agent.ownership.changes import make_ha_digests
+from agent.ownership.query import parse_ha_guests
 
 SAVING_SECONDS = 5
 
@@ -23,13 +28,24 @@ def reconcile_records() -> list[str]:
         live = cib.parse_version(cib.read_root())
         saved = cib.read_saved()
         is_behind = saved is None or cib.parse_version(saved) < live
-        _save_digests(cib.read_configuration() if saved is None or is_behind else saved)
+        root = cib.read_configuration() if saved is None or is_behind else saved
     except CommandFailed:
         return ["Pacemaker to run"]
+    _save_digests(root)
     if is_behind and not _wait_until_saved(live):
         _resume_saving()
         if not _wait_until_saved(live):
             raise TransientError(f"Pacemaker has not saved the CIB in {cib.SAVED}")
+    if root.find(f"configuration/crm_config/*/nvpair[@name='{cib.TOMBSTONE}']") is not None:
+        cib.purge_tombstones()
+    return []
+
+
+def update_records(_changed: Collection[Path]) -> list[str]:
+    """Update the digests from the file that Pacemaker has just saved, without querying it."""
+    if (saved := cib.read_saved(cib.SAVED)) is None:
+        return reconcile_records()
+    _save_digests(saved)
     return []
 
 
@@ -59,8 +75,8 @@ def _save_digests(root: ElementTree.Element) -> None:
     # The properties are not checked, so that a later release's records still cause hints.
     pairs = cib.parse_nvpairs(root, "configuration/crm_config/cluster_property_set")
     texts = {name.removeprefix(cib.PREFIX): text for name, text in pairs.items()}
-    managed = (x.get("value", "") for x in root.iterfind(".//primitive//nvpair[@name='config']"))
+    # Another membership may have another CIB, and other members that are online.
+    of_guests = make_ha_digests(parse_ha_guests(root)) | {"ring": pairs.get(RING_PROPERTY, "")}
     for watcher in Watcher:
-        digests = select_digests(watcher, texts)
-        digests |= dict.fromkeys(managed, "") if watcher is Watcher.GUESTS else {}
+        digests = select_digests(watcher, texts) | (of_guests if watcher is Watcher.GUESTS else {})
         write_if_changed(get_digests_path(watcher), json.dumps(digests, sort_keys=True))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -20,8 +20,11 @@ UNFINISHED = "its run has not finished"
 MAX_REASON_CHARACTERS = 400
 
 
-def run_once(reconciler: Reconciler) -> Sequence[str]:
-    """Return what the reconciler waits for. Raises what it raises. Runs do not overlap."""
+def run_once(reconciler: Reconciler, changed: Collection[Path] = ()) -> Sequence[str]:
+    """Return what the reconciler waits for. Raises what it raises. Runs do not overlap.
+
+    changed: the inputs to which the run may be limited.
+    """
     note = _get_note_path(reconciler)
     if not reconciler.is_needed:
         note.unlink(missing_ok=True)
@@ -32,7 +35,8 @@ def run_once(reconciler: Reconciler) -> Sequence[str]:
     running = hints.RUNNING.set(reconciler.name)
     try:
         with file_lock(hints.FOLDER / f"{reconciler.name}.lock"):
-            waiting = reconciler.repair() or ()
+            update = reconciler.update if changed else None
+            waiting = (update(changed) if update else reconciler.repair()) or ()
     except Exception as error:
         write_atomically(note, f"{since} {_describe(error)}")
         if isinstance(error, TransientError):

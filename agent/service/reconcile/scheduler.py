@@ -6,14 +6,13 @@ Each run is a process of its own, so one that hangs delays no other.
 from __future__ import annotations
 
 import logging
-import math
 import os
 import signal
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
-from functools import partial
+from dataclasses import dataclass, field
+from functools import cached_property, partial
 from pathlib import Path
 
 from systemd.journal import JournalHandler
@@ -37,41 +36,65 @@ log = logging.getLogger(__name__)
 
 @dataclass
 class _Schedule:
-    """`due` is the time of the next run, or the deadline of the running process `pid`."""
+    """The times of one reconciler.
+
+    Attributes:
+        due: The time of the next run, or the deadline of the running process `pid`.
+        repair_due: The time from which a run compares everything.
+        changed: The inputs that have changed since the last run began.
+        is_update: The running process handles only changed inputs.
+    """
 
     reconciler: Reconciler
     due: float = 0
+    repair_due: float = 0
+    changed: set[Path] = field(default_factory=set)
+    is_update: bool = False
     pid: int = 0
-    has_hint: bool = False
     repeats: int = 0
     failures: int = 0
 
-    @property
+    @cached_property
     def paths(self) -> set[Path]:
-        own = self.reconciler
-        return {*own.inputs, *own.needs, hints.get_hint_path(own.name)}
+        return {*self.reconciler.inputs, *self._general_paths}
+
+    @property
+    def _general_paths(self) -> set[Path]:
+        return {*self.reconciler.needs, hints.get_hint_path(self.reconciler.name)}
 
     @property
     def may_start(self) -> bool:
         after = self.reconciler.after
         return self.reconciler.is_needed and (not after or any(x.exists() for x in after))
 
-    def note_hint(self, now: float) -> None:
-        if self.pid:
-            self.has_hint = True
-        else:
-            pause = BUSY_PAUSE_SECONDS if self.repeats > EAGER_RUNS else SETTLE_SECONDS
-            self.due = min(self.due, now + pause)
+    def note_changes(self, changed: Collection[Path], now: float) -> None:
+        if own := {each for each in changed if each in self.paths or each.parent in self.paths}:
+            self.changed |= own
+            self._hurry(now)
+
+    def take_changes(self, now: float) -> set[Path]:
+        """Return the inputs to which the next run is limited; none if it compares everything."""
+        changed, self.changed = self.changed, set()
+        is_specific = bool(changed) and not changed & self._general_paths
+        self.is_update = is_specific and now < self.repair_due and bool(self.reconciler.update)
+        return changed if self.is_update else set()
 
     def note_exit(self, status: int, now: float) -> None:
         own = self.reconciler
         self.failures = 0 if status in (0, WAITING) else min(self.failures + 1, 16)
-        retry = own.retry * 2 ** max(self.failures - 1, 0) if status else math.inf
-        self.pid, self.due = 0, now + min(retry, own.period)
-        self.repeats = self.repeats + 1 if self.has_hint else 0
-        if self.has_hint:
-            self.has_hint = False
-            self.note_hint(now)
+        if status:
+            retry = own.retry * 2 ** max(self.failures - 1, 0)
+            self.repair_due, self.due = 0, now + min(retry, own.period)
+        else:
+            self.due = self.repair_due = self.repair_due if self.is_update else now + own.period
+        self.pid, self.repeats = 0, self.repeats + 1 if self.changed else 0
+        if self.changed:
+            self._hurry(now)
+
+    def _hurry(self, now: float) -> None:
+        if not self.pid:
+            pause = BUSY_PAUSE_SECONDS if self.repeats > EAGER_RUNS else SETTLE_SECONDS
+            self.due = min(self.due, now + pause)
 
 
 class Scheduler:
@@ -90,10 +113,9 @@ class Scheduler:
 
     def run_due(self) -> float:
         """Start and kill what is due, and return the seconds until something is due again."""
-        changed, now = self._watcher.read_changes(), self._clock()
+        changed, now = self._watcher.read_changed_entries(), self._clock()
         for each in self._schedules:
-            if changed and changed & each.paths:
-                each.note_hint(now)
+            each.note_changes(changed, now)
             if each.due <= now:
                 self._advance(each, now)
         return max(min(each.due for each in self._schedules) - now, 0)
@@ -114,10 +136,14 @@ class Scheduler:
         schedule.due = now + reconciler.period
         if schedule.pid:
             _signal_run(schedule.pid, signal.SIGKILL)
-        elif schedule.may_start:
+            return
+        changed = schedule.take_changes(now)
+        if schedule.may_start:
             with suppress(OSError):
-                schedule.pid = start_child(partial(_run, reconciler))
+                schedule.pid = start_child(partial(_run, reconciler, changed))
                 schedule.due = now + reconciler.timeout
+        if not schedule.pid:
+            schedule.repair_due = 0
 
 
 def _signal_run(pid: int, number: int) -> None:
@@ -134,11 +160,11 @@ def log_as_unit(unit: str) -> None:
     logging.basicConfig(level=logging.INFO, format="%(message)s", handlers=[handler], force=True)
 
 
-def _run(reconciler: Reconciler) -> int:
+def _run(reconciler: Reconciler, changed: Collection[Path]) -> int:
     log_as_unit(reconciler.unit or "slipway-api.service")
     has_failed = read_difference(reconciler) is not None
     try:
-        waiting = run_once(reconciler)
+        waiting = run_once(reconciler, changed)
     except (SlipwayError, OSError) as error:
         log.error("%s", error)
         return FAILED

@@ -7,7 +7,6 @@ from agent.core.files import write_atomically
 from agent.ownership import query, running
 from agent.ownership.keys import OwnershipClaim, definition_copy_path
 from agent.ownership.plan import DefinitionsState
-from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.guest_model.samples import VMS
 from tests.unit.agent.own_node import own_folders
 
@@ -40,8 +39,8 @@ def test_the_copy_gets_the_overlay_of_an_external_snapshot(monkeypatch):
     domain = connect("test:///default").createXML(DOMAIN.format("/nas/db.overlay"))
     write_atomically(definition_copy_path("vm-db"), DOMAIN.format("/nas/db.qcow2"))
     try:
-        assert running.save_and_sync_ha_vm_state(state("vm-db", runs=True), Memory())
-        assert not running.save_and_sync_ha_vm_state(state("vm-db", runs=True), Memory())
+        assert running.save_ha_vm_state(state("vm-db", runs=True))
+        assert not running.save_ha_vm_state(state("vm-db", runs=True))
     finally:
         domain.destroy()
     assert "/nas/db.overlay" in definition_copy_path("vm-db").read_text()
@@ -57,17 +56,14 @@ def test_libvirt_is_queried_only_for_a_vm_that_has_changed(monkeypatch):
     for expected in (1, 2):
         write_atomically(running.LIBVIRT_STATUS / "db.xml", str(expected))
         for _ in range(3):
-            running.save_and_sync_ha_vm_state(state("vm-db", runs=True), Memory())
+            running.save_ha_vm_state(state("vm-db", runs=True))
         assert len(queried) == expected
 
 
 @pytest.mark.parametrize(("owner", "changed"), [("node1", True), ("node2", False)])
 def test_the_owner_makes_a_copy_of_an_earlier_release_keep_its_tpm(owner, changed):
     write_atomically(definition_copy_path("vm-windows11"), VMS["windows11"].xml)
-    assert (
-        running.save_and_sync_ha_vm_state(state("vm-windows11", owner, runs=False), Memory())
-        is changed
-    )
+    assert bool(running.save_ha_vm_state(state("vm-windows11", owner, runs=False))) is changed
     assert ("persistent_state" in definition_copy_path("vm-windows11").read_text()) is changed
 
 

@@ -4,6 +4,7 @@ import base64
 import hashlib
 import random
 from dataclasses import replace
+from types import SimpleNamespace
 from xml.etree.ElementTree import Element
 
 import pytest
@@ -103,13 +104,13 @@ def test_many_guests_take_few_writes_and_the_limit_is_enforced(shared):
     limits.check_guest_limit(shared=shared)
     claims = publish(shared, texts)
     assert shared.commits == 21 and claims.keys() == texts.keys()
-    assert query.select_oversized("node2", claims) == {"container-1000"}
+    assert query.select_oversized("node2", claims, shared.texts()) == {"container-1000"}
     with pytest.raises(SlipwayError, match="the cluster is full.*1000 guests"):
         limits.check_guest_limit(shared=shared)
     limits.check_guest_limit("container-0001", shared)
     assert publish(shared, {"container-0001": TEXT * 2})["container-0001"].sealed
-    del claims["container-0002"]
-    assert not query.select_oversized("node2", claims)
+    del shared.kept["guest-container-0002"]
+    assert not query.select_oversized("node2", claims, shared.texts())
 
 
 def test_the_total_size_is_limited():
@@ -123,8 +124,8 @@ def test_a_definition_that_grows_too_large_is_reported_and_outdates_the_copies(s
     large = TEXT + random.Random(1).randbytes(limits.MAX_DEFINITION_BYTES).hex()
     claim = publish(shared, {KEY: large})[KEY]
     assert (claim.digests, claim.sealed) == ((hash_definition(large),), "")
-    monkeypatch.setattr(report, "Cib", lambda: shared)
-    monkeypatch.setattr(query, "list_ha_guests", frozenset)
+    cluster = SimpleNamespace(texts=shared.texts, configuration=Element("cib"))
+    monkeypatch.setattr(report, "ClusterSnapshot", lambda: cluster)
     (line,) = report.format_definitions_report(report.read_definitions_report("node2"))
     assert "container mail: starts on no other member" in line and "32 KiB" in line
 

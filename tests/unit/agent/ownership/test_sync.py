@@ -8,10 +8,12 @@ from contextlib import nullcontext
 from dataclasses import replace
 from itertools import repeat
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from agent.cluster.pacemaker import guard
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import TransientError
 from agent.ownership import archive, query, sync
 from agent.ownership.keys import OwnershipClaim, hash_definition, parse_claims
@@ -20,6 +22,7 @@ from agent.ownership.plan import (
     DefinitionsState,
     DeleteClaim,
     DeleteCopy,
+    UndefineVm,
     WriteClaim,
 )
 from agent.ownership.sync import SyncExecutor
@@ -96,10 +99,14 @@ def test_an_unclaimed_copy_is_deleted_only_if_the_majority_agrees(executor, monk
 
 
 def synchronize(executor, monkeypatch, states):
-    monkeypatch.setattr(query, "read_definitions_state", lambda _: next(states))
-    monkeypatch.setattr(sync, "Cib", lambda: executor.shared)
-    monkeypatch.setattr(SyncExecutor, "do", lambda _self, _action: None)
+    monkeypatch.setattr(query, "read_definitions_state", lambda *_: next(states))
+    monkeypatch.setattr(ClusterSnapshot, "texts", lambda _: executor.shared.texts())
+    for name in ("commit", "delete"):
+        monkeypatch.setattr(ClusterSnapshot, name, getattr(executor.shared, name))
+    monkeypatch.setattr(SyncExecutor, "do", lambda _self, action: done.append(action))
+    done = []
     sync.sync_definitions()
+    return done
 
 
 def test_a_member_announces_itself_to_0_4_0_and_withdraws_its_request(executor, monkeypatch):
@@ -120,17 +127,16 @@ def test_it_ends_when_definitions_change_all_the_time(executor, monkeypatch):
 
 def test_it_ends_while_a_vm_that_must_be_undefined_is_locked(executor, monkeypatch):
     everyone, web = frozenset({"node1", "node2"}), frozenset({WEB})
-    claims, tried = {WEB: OwnershipClaim("node2", ("1",))}, []
+    claims = {WEB: OwnershipClaim("node2", ("1",))}
     state = DefinitionsState("node1", everyone, everyone, claims=claims, same=web, managed=web)
-    monkeypatch.setattr(query, "read_definitions_state", lambda _: state)
-    monkeypatch.setattr(sync, "Cib", lambda: executor.shared)
-    monkeypatch.setattr(sync, "_update_copies", lambda state, _shared: state)
-    monkeypatch.setattr(SyncExecutor, "_undefine", lambda _self, key: tried.append(key))
-    sync.sync_definitions()
-    assert tried == [WEB]
+    monkeypatch.setattr(sync, "_update_copies", lambda state, *_: state)
+    assert synchronize(executor, monkeypatch, repeat(state)) == [UndefineVm(WEB)]
 
 
 def test_without_quorum_it_waits(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(query, "read_definitions_state", lambda _: None)
+    conf = SimpleNamespace(nodes=[SimpleNamespace(name="node1")])
+    monkeypatch.setattr(query.corosync_conf, "read_corosync_conf", lambda: conf)
+    monkeypatch.setattr(query, "read_files", lambda _: ({}, {}, frozenset()))
+    monkeypatch.setattr(ClusterSnapshot, "view", SimpleNamespace(quorate=False))
     with pytest.raises(TransientError, match="no cluster with quorum"):
         sync.sync_definitions()

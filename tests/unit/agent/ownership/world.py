@@ -20,6 +20,7 @@ from agent.ownership.plan import (
     WriteClaim,
     find_stale_copies,
     is_final,
+    is_in_line,
     plan_sync,
     select_copies_to_refresh,
 )
@@ -31,6 +32,16 @@ WEB = "vm-web"
 def digest(text: str) -> str:
     """A digest that a claim can hold."""
     return f"{text:0>64}"
+
+
+def restrict(state: DefinitionsState, key: str) -> DefinitionsState:
+    """The state of one guest."""
+    tables = {
+        name: {x: value for x, value in getattr(state, name).items() if x == key}
+        for name in ("definitions", "copies", "claims")
+    }
+    sets = ("same", "active", "running", "managed", "refused", "left", "noted", "stored")
+    return replace(state, **tables, **{name: getattr(state, name) & {key} for name in sets})
 
 
 @dataclass
@@ -84,6 +95,7 @@ class World:
     def run(self, name: str, at_most: int = 1000) -> int:
         """Do what is planned for a member, or only the first actions; gives how many."""
         state = self.state(name)
+        self.check_single_guests(state)
         outdated = select_copies_to_refresh(state)
         self.nodes[name].copies |= {guest: state.claims[guest].digests[0] for guest in outdated}
         state = self.state(name)
@@ -93,6 +105,17 @@ class World:
         if actions == planned and is_final(state, planned):
             assert plan_sync(self.state(name)) == ()
         return len(outdated) + len(actions)
+
+    def check_single_guests(self, state: DefinitionsState) -> None:
+        """The plan for one guest is its part of the plan for all, and is not skipped in error."""
+        whole = plan_sync(state)
+        for key in {*state.definitions, *state.copies, *state.claims, *state.noted}:
+            single = restrict(state, key)
+            assert plan_sync(single) == tuple(each for each in whole if each.guest == key)
+            unknown = frozenset[str]()
+            if is_in_line(replace(single, active=unknown, running=unknown, same=unknown)):
+                # A guest that has arrived without a definition is left to the full comparison.
+                assert not plan_sync(single) or key in single.active - single.definitions.keys()
 
     def do(self, name: str, action: SyncAction) -> None:
         """One action of a member."""

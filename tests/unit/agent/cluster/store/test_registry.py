@@ -35,7 +35,8 @@ def test_no_record_belongs_to_two_types():
 def test_a_watchers_digests_change_only_with_its_records():
     texts = {"guest-vm-web": "node1:" + "1" * 64, "config-head": "7", "upgrade": "a", "kit": "b"}
     digests = select_digests(Watcher.GUESTS, texts)
-    assert set(digests) == {"guest-vm-web", "upgrade"}
+    assert set(digests) == {"guest-vm-web"}
+    assert set(select_digests(Watcher.MAINTENANCE, texts)) == {"upgrade"}
     assert select_digests(Watcher.GUESTS, texts | {"config-head": "8"}) == digests
     assert select_digests(Watcher.GUESTS, texts | {"guest-vm-web": "node1:" + "2" * 64}) != digests
     assert select_digests(Watcher.CONFIGURATION, texts) == {"config-head": "7"}

@@ -102,6 +102,33 @@ def test_a_change_during_a_run_causes_another(node, tmp_path):
     assert derived.read_text() == "new"
 
 
+def test_a_hint_limits_the_run_to_what_has_changed(node, tmp_path):
+    watched, seen = tmp_path / "watched", tmp_path / "seen"
+    watched.mkdir()
+
+    def update(changed):
+        seen.write_text(" ".join(sorted(path.name for path in changed)))
+        return ["quorum"] if watched / "bad" in changed else []
+
+    def change(*names, after=0):
+        node.advance(after)
+        for name in names:
+            (watched / name).write_text("")
+        node.advance(0.1)
+        return node.count("a"), seen.read_text()
+
+    node.start(node.make("a", inputs=(watched,), update=update, period=100))
+    assert change("x", "y") == (1, "x y")
+    assert change("z", after=90) == (1, "z")
+    # Hints do not postpone the periodic comparison.
+    assert change(after=11) == (2, "z")
+    assert change("bad") == (2, "bad")
+    assert change("x") == (3, "bad")
+    assert change("y") == (3, "y")
+    hints.request_run("a")
+    assert change("x") == (4, "y")
+
+
 def test_one_that_hangs_delays_no_other_and_is_killed(node):
     node.start(node.make("slow", lambda: time.sleep(600), timeout=50), node.make("b", period=10))
     for seconds in (0, 11, 11):

@@ -1,0 +1,125 @@
+"""A change of one guest is published with one write, and members handle only that guest."""
+
+import pytest
+
+from agent.cluster.pacemaker import cib, guard
+from agent.cluster.snapshot import ClusterSnapshot
+from agent.cluster.store.digests import get_digests_path
+from agent.cluster.store.registry import KEY_ROTATION, REPLICATION_KEYS, Watcher
+from agent.core.errors import TransientError
+from agent.core.files import write_atomically
+from agent.node import hypervisor
+from agent.ownership import query
+from agent.ownership.claims import commit_claims
+from agent.ownership.keys import OwnershipClaim, definition_copy_path, hash_definition, parse_claim
+from agent.ownership.publishing import publish
+from agent.ownership.sealing import DefinitionCipher
+from agent.service.reconcile import guests, records
+from tests.root.agent.counted_member import counted_member
+
+DOMAIN = """<domain type='qemu'><name>{}</name><memory unit='MiB'>64</memory>
+<os><type>hvm</type></os></domain>"""
+CLAIMS = get_digests_path(Watcher.GUESTS)
+
+
+@pytest.fixture(scope="module")
+def started(tmp_path_factory):
+    with counted_member(tmp_path_factory.mktemp("member")) as made:
+        yield made
+
+
+@pytest.fixture
+def member(started, monkeypatch):
+    monkeypatch.setattr(guests, "start_maintenance_if_needed", lambda *_: None)
+    for _ in range(2):
+        records.reconcile_records()
+        guests.reconcile_guests()
+    started.programs.clear()
+    return started
+
+
+def define(name):
+    with hypervisor.connect(hypervisor.SYSTEM_URI) as connection:
+        connection.defineXML(DOMAIN.format(name))
+    return query.LIBVIRT_DEFINITIONS_DIR / f"{name}.xml"
+
+
+def read_claim(key):
+    return parse_claim(ClusterSnapshot().texts(), key)
+
+
+def change_elsewhere(key, text, generation=1):
+    sealed = DefinitionCipher().seal(key, text)
+    claim = OwnershipClaim("node2", (hash_definition(text),), generation, sealed)
+    commit_claims(cluster := ClusterSnapshot(), cluster.texts(), {key: claim})
+
+
+def list_programs(member, work):
+    member.programs.clear()
+    work()
+    return [argv[1] if argv[0] == "cibadmin" else argv[0] for argv in member.programs]
+
+
+def notice(*paths):
+    records.update_records(())
+    guests.update_guests(paths or [CLAIMS])
+
+
+def test_a_creation_and_a_deletion_take_one_write_each_and_touch_no_other_guest(member):
+    path, cluster = define("one"), ClusterSnapshot()
+    define("other")
+    cluster.texts()
+    for expected in (["node1"], []):
+        programs = list_programs(member, lambda: publish(["vm-one"], cluster))
+        assert [each for each in programs if each != "corosync-quorumtool"] == ["--modify"]
+        assert [each.node for each in [read_claim("vm-one")] if each] == expected
+        assert definition_copy_path("vm-one").exists() is bool(expected)
+        # The node that has published has nothing left to do.
+        assert list_programs(member, lambda: notice(CLAIMS, path)) == []
+        path.unlink(missing_ok=True)
+    assert read_claim("vm-other") is None
+    records.reconcile_records()
+    assert cib.TOMBSTONE not in cib.read_properties()
+
+
+def test_another_members_change_takes_one_query(member):
+    copy = definition_copy_path("vm-far")
+    change_elsewhere("vm-far", "<domain/>")
+    assert list_programs(member, notice) == ["--query", "corosync-quorumtool"]
+    assert copy.read_text() == "<domain/>"
+    assert list_programs(member, lambda: notice(copy)) == []
+    copy.write_text("damaged")
+    notice(copy)
+    assert copy.read_text() == "<domain/>"
+    commit_claims(cluster := ClusterSnapshot(), cluster.texts(), {"vm-far": None})
+    notice()
+    assert not copy.exists()
+
+
+def test_a_hint_publishes_its_guest_and_a_new_key_all(member):
+    define("missed")
+    notice(define("hinted"))
+    REPLICATION_KEYS["node2"].write(ClusterSnapshot(), "key")
+    notice(guests.REPLICATION)
+    assert read_claim("vm-hinted") and not read_claim("vm-missed")
+    KEY_ROTATION.write(ClusterSnapshot(), 1)
+    notice()
+    assert read_claim("vm-missed")
+
+
+def test_an_old_snapshot_does_not_revert_a_copy(member):
+    change_elsewhere("vm-old", "<domain>1</domain>")
+    (cluster := ClusterSnapshot()).texts()
+    change_elsewhere("vm-old", "<domain>2</domain>", 2)
+    notice()
+    publish(["vm-old"], cluster)
+    assert definition_copy_path("vm-old").read_text() == "<domain>2</domain>"
+
+
+def test_nothing_changes_without_quorum(member, monkeypatch):
+    write_atomically(definition_copy_path("vm-alone"), "<domain/>")
+    monkeypatch.setattr(guard, "read_membership", lambda: guard.Membership(5, quorate=False))
+    monkeypatch.setattr(ClusterSnapshot, "view", None)
+    with pytest.raises(TransientError, match="no cluster with quorum"):
+        publish(["vm-alone"], ClusterSnapshot())
+    assert definition_copy_path("vm-alone").exists()
