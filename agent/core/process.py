@@ -176,6 +176,10 @@ class Program:
         """Write a short text to its standard input. Raises OSError."""
         cast(IO[bytes], self._process.stdin).write(text.encode())
 
+    def fileno(self) -> int:
+        """Return the descriptor of its standard output, for `select`."""
+        return cast(IO[bytes], self._process.stdout).fileno()
+
     def read(self, length: int) -> bytes:
         """Return up to this many bytes of its standard output; none at the end."""
         return cast(IO[bytes], self._process.stdout).read(length)

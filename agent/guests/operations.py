@@ -194,15 +194,15 @@ def record_stopped_vm(request: VmXmlRequest) -> None:
 
 
 @operation("guest.publish", role=Role.ROOT, changes=True)
-def publish_vm_state(request: PublishRequest) -> None:
+def publish_vm_state(request: PublishRequest, cluster: ClusterSnapshot) -> None:
     """Send what an HA-managed VM has changed to the other members."""
-    handover.save_and_publish_vm_state(request.resource)
+    handover.save_and_publish_vm_state(request.resource, cluster)
 
 
 @operation("guest.prepare-migration", role=Role.ROOT, changes=True)
 def prepare_ha_migration(request: MigrationOptionsRequest) -> tuple[str, ...]:
     """Prepare both nodes for Pacemaker's migration of a VM, and return the options to use."""
-    keep_diverged_disks(request.resource, request.node)
+    keep_diverged_disks(request.resource, request.node, ClusterSnapshot())
     channel = prepare_channel(request.node, tunnelled=TUNNELLED in request.options)
     return adapt_options(request.options, request.node, channel)
 

@@ -10,21 +10,24 @@ from pydantic import Field
 from agent.access.scopes import GuestScope, ListScope, keep_guests
 from agent.cluster import ha, status
 from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker.cib import parse_version
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.status import ClusterState
 from agent.core.caller import Role
+from agent.core.command_plan import Command
 from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
 from agent.core.request_fields import OPEN, Open, Option
 from agent.ha import handover, plan, query
 from agent.ha.failed_starts import plan_retry
-from agent.ha.lock import lock_ha_configuration
+from agent.ha.lock import change_in_one_write, lock_ha_configuration
 from agent.ha.model import HaGroup, HaOverview, HaResource
 from agent.ha.placement.enforcement import plan_admission, prepare_groups
 from agent.network.guest_networks.members import check_networks_on_members, read_ha_network_needs
 from agent.network.guest_networks.needs import list_network_needs
 from agent.ownership import query as definitions
+from agent.ownership.keys import SUFFIXES, make_guest_key
 from agent.ownership.owner import locate_guest
-from agent.ownership.sync import sync_definitions
+from agent.ownership.publishing import publish
 
 Restarts = Annotated[int, Field(ge=0, le=1000)]
 
@@ -101,28 +104,45 @@ def enable_fencing(_request: Request) -> ClusterState:
 )
 def add_ha_guest(request: AddGuestRequest, cluster: ClusterSnapshot) -> Plan:
     """Make a guest HA-managed, after sending its definition to all nodes."""
-    with lock_ha_configuration("ha add", cluster, request.guest, skip=request.dry_run):
-        situation = query.read_ha_cluster_state(local_node_name(), cluster)
-        if not request.dry_run and not situation.why_off:
-            sync_definitions()
-        candidate = query.read_ha_candidate(request.guest, cluster)
-        group = situation.groups.get(request.group or "")
-        commands = plan.plan_ha_add(
-            replace(candidate, constraints=plan_admission(candidate.key, group, cluster)),
-            request.group,
-            situation,
-            failback=request.failback,
-            stopped=request.stopped,
-            max_restarts=request.max_restarts,
-        )
-        if not request.ignore_networks:
-            text = definitions.read_local_definition(candidate.key) or ""
-            nodes = plan.select_allowed_nodes(group, situation)
-            needs = list_network_needs(candidate.key, text)
-            check_networks_on_members(candidate.key, needs, nodes - {situation.own})
-        if not request.dry_run:
-            handover.send_firmware_to_members(candidate.key)
-        return apply_plan(commands, dry_run=request.dry_run, undo=True)
+    if request.dry_run:
+        return apply_plan(_plan_addition(request, False, cluster)[1], dry_run=True)
+
+    def add(is_conditional: bool) -> Plan:
+        records = cluster.texts()
+        publish((make_guest_key(kind, request.guest) for kind in SUFFIXES), cluster)
+        key, commands = _plan_addition(request, is_conditional, cluster)
+        handover.send_firmware_to_members(key, cluster)
+        if is_conditional and cluster.texts() != records:
+            # These writes have changed the version.
+            cluster.refresh()
+            key, commands = _plan_addition(request, is_conditional, cluster)
+        return apply_plan(commands, undo=True)
+
+    return change_in_one_write("ha add", request.guest, add, cluster)
+
+
+def _plan_addition(
+    request: AddGuestRequest, is_conditional: bool, cluster: ClusterSnapshot
+) -> tuple[str, tuple[Command, ...]]:
+    """Return the guest's key and the plan."""
+    situation = query.read_ha_cluster_state(local_node_name(), cluster)
+    version = parse_version(cluster.configuration) if is_conditional else None
+    candidate = query.read_ha_candidate(request.guest, cluster)
+    key, group = candidate.key, situation.groups.get(request.group or "")
+    commands = plan.plan_ha_add(
+        replace(candidate, constraints=plan_admission(key, group, cluster)),
+        request.group,
+        situation,
+        failback=request.failback,
+        stopped=request.stopped,
+        max_restarts=request.max_restarts,
+        version=version,
+    )
+    if not request.ignore_networks:
+        needs = list_network_needs(key, definitions.read_local_definition(key) or "")
+        nodes = plan.select_allowed_nodes(group, situation)
+        check_networks_on_members(key, needs, nodes - {situation.own})
+    return key, commands
 
 
 @operation("ha.set", role=Role.ADMINISTRATOR, changes=True, scope=GuestScope(None, "guest"))
@@ -183,7 +203,7 @@ def remove_ha_guest(request: HaGuestRequest, cluster: ClusterSnapshot) -> Plan:
         uuid = definitions.read_copy_uuid(key)
         removal = plan.plan_ha_remove(key, situation, node=node, copied=copied, uuid=uuid)
         if not request.dry_run:
-            handover.refresh_copy_before_ha_removal(key)
+            handover.refresh_copy_before_ha_removal(key, cluster)
         begun = apply_plan(removal.begin, dry_run=request.dry_run, undo=True)
         if not request.dry_run:
             # With the marker, the reconciler would restore a definition that is deleted next.

@@ -8,11 +8,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import Any
 from xml.etree.ElementTree import Element
 
-from agent.cluster.pacemaker.guard import plan_cib_write
+from agent.cluster.pacemaker.guard import plan_cib_write, plan_target_role
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.file_calls import delete_files
+from agent.core.library_call import LibraryCall
 from agent.core.preconditions import require_absent
 from agent.guest_model.lxc.model import CONFIG_FILE, METADATA_FILE, container_dir
 from agent.ha import resource_xml
@@ -28,6 +31,7 @@ from agent.ha.model import (
 from agent.ha.node_dependencies import HINT as TIES_HINT
 from agent.ha.transaction import make_resource_exists_check, plan_cib_transaction
 from agent.node.hypervisor import KEEP_FIRMWARE, choose_vm_identifier
+from agent.node.vm_calls import call_libvirt
 from agent.ownership.keys import (
     OwnershipClaim,
     definition_copy_path,
@@ -129,8 +133,12 @@ def plan_ha_add(
     failback: bool,
     stopped: bool = False,
     max_restarts: int | None = None,
+    version: tuple[int, int] | None = None,
 ) -> tuple[Command, ...]:
-    """Plan adding a guest to HA. Pacemaker keeps it running, or with `stopped` stopped."""
+    """Plan adding a guest to HA. Pacemaker keeps it running, or with `stopped` stopped.
+
+    version: that of the configuration which `situation` describes, if the caller has no lock.
+    """
     if situation.why_off:
         raise SlipwayError(
             f"HA is off: {situation.why_off}",
@@ -163,9 +171,10 @@ def plan_ha_add(
         _build_resource(candidate, meta),
         (*of_group, *candidate.constraints),
         {k: v for k, v in DEFAULT_CLUSTER_PROPERTIES.items() if k not in situation.properties},
+        version,
     )
     kind, name = parse_guest_key(candidate.key)
-    undefine = command(*_make_undefine_argv(name, candidate.uuid))
+    undefine = Command(undefine_keeping_firmware(name, candidate.uuid))
     # Pacemaker also undefines the VM when it starts the VM here.
     gone = require_absent(
         "test",
@@ -183,8 +192,17 @@ def plan_ha_add(
     )
 
 
-def _make_undefine_argv(name: str, uuid: str) -> tuple[str, ...]:
-    return "virsh", "undefine", choose_vm_identifier(name, uuid), *KEEP_FIRMWARE
+def undefine_keeping_firmware(name: str, uuid: str) -> LibraryCall:
+    """Undefine a VM that continues under Pacemaker, or on another node."""
+    argv = "virsh", "undefine", choose_vm_identifier(name, uuid), *KEEP_FIRMWARE
+
+    def undefine(connection: Any) -> None:
+        import libvirt
+
+        flags = libvirt.VIR_DOMAIN_UNDEFINE_KEEP_NVRAM | libvirt.VIR_DOMAIN_UNDEFINE_KEEP_TPM
+        connection.lookupByName(name).undefineFlags(flags)
+
+    return call_libvirt(argv, undefine)
 
 
 def find_ha_resource(key: str, situation: HaClusterState) -> HaResource:
@@ -202,6 +220,8 @@ def plan_ha_change(key: str, new: HaResource, situation: HaClusterState) -> tupl
     """Plan new settings for an HA-managed guest. It moves if its new group requires that."""
     old = find_ha_resource(key, situation)
     _check_failback(new.failback, new.group)
+    if new != old and replace(new, wanted=old.wanted) == old:
+        return (plan_target_role(old.id, started=new.wanted == "started"),)
     changes: list[tuple[str, ...]] = []
     if new.group != old.group:
         chosen = None if new.group is None else _group(new.group, situation)
@@ -238,7 +258,7 @@ def _check_failback(failback: bool, group: str | None) -> None:
 def _plan_undefine_container(key: str) -> Command:
     """These files would stay behind when the container moves, and outlive its deletion."""
     folder = container_dir(parse_guest_key(key)[1])
-    forget = command("rm", "--force", folder / CONFIG_FILE, folder / METADATA_FILE)
+    forget = Command(delete_files(folder / CONFIG_FILE, folder / METADATA_FILE))
     return replace(forget, preconditions=(make_resource_exists_check(key),))
 
 
@@ -429,8 +449,11 @@ def plan_ha_remove(
 
 def plan_define_from_copy(key: str, uuid: str = "") -> tuple[Command, ...]:
     """Return the commands that define a VM in libvirt from its copy."""
-    undo = _make_undefine_argv(parse_guest_key(key)[1], uuid)
-    return (command("virsh", "define", definition_copy_path(key), undo=undo),)
+    copy = definition_copy_path(key)
+    define = call_libvirt(
+        ("virsh", "define", str(copy)), lambda connection: connection.defineXML(copy.read_text())
+    )
+    return (Command(define, undo=undefine_keeping_firmware(parse_guest_key(key)[1], uuid)),)
 
 
 def _restore_container(key: str) -> tuple[Command, ...]:

@@ -6,7 +6,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
+from agent.cluster.pacemaker.cib import PREFIX
 from agent.cluster.pacemaker.guard import QUORATE_CIB, add_pcs_fallback, plan_cib_write
+from agent.cluster.store.registry import MEMBERSHIP_LOCK
 from agent.core.command_plan import Command
 from agent.ha.model import HaGroup
 
@@ -44,9 +46,15 @@ def build_constraints(key: str, group: HaGroup) -> list[Element]:
 
 
 def plan_create_resource(
-    primitive: Element, constraints: Iterable[Element], properties: Mapping[str, str]
+    primitive: Element,
+    constraints: Iterable[Element],
+    properties: Mapping[str, str],
+    version: tuple[int, int] | None = None,
 ) -> Command:
-    """Plan one write that adds all of these. It fails if a resource has that ID already."""
+    """Plan one write that adds all of these. It fails if a resource has that ID already.
+
+    With a version, it also fails if the configuration has another one, or is locked.
+    """
     update = Element("configuration")
     if properties:
         options = _build_set("cluster_property_set", OPTIONS_ID, properties)
@@ -55,6 +63,9 @@ def plan_create_resource(
     SubElement(update, "constraints").extend(constraints)
     indent(update)
     xpath = f"{QUORATE_CIB}/configuration[not(resources//*[@id='{primitive.get('id')}'])]"
+    if version:
+        xpath += f"[../@admin_epoch={version[0]} and ../@epoch={version[1]}]"
+        xpath += f"[not(crm_config/*/nvpair[@name='{PREFIX}{MEMBERSHIP_LOCK.name}'])]"
     write = plan_cib_write("cibadmin", "--modify", "--xml-pipe", "--xpath", xpath)
     return replace(write, input=tostring(update, encoding="unicode"))
 

@@ -151,7 +151,7 @@ def detach_guests(seen: GuestStateBeforeLeave, shared: RecordStore) -> None:
         uuid = definitions_query.read_copy_uuid(key)
         situation = ha.read_ha_cluster_state(seen.state.own, ClusterSnapshot())
         removal = ha_plan.plan_ha_remove(key, situation, node=node, copied=copied, uuid=uuid)
-        refresh_copy_before_ha_removal(key)
+        refresh_copy_before_ha_removal(key, ClusterSnapshot())
         run_plan(removal.begin)
         run_plan(removal.finish, undo=False)
     # Standby keeps Pacemaker from moving other guests to this node.

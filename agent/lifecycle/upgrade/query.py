@@ -11,6 +11,7 @@ from pathlib import Path
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.view import read_members
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
@@ -80,7 +81,7 @@ def run_checks_on_all_nodes(own: str) -> Iterator[FailedCheck]:
 
 def _check_guests(node: str, own: str, address: str) -> Iterator[FailedCheck]:
     if node == own:
-        yield from checks.check_guests_can_be_drained(read_drain_plan(own))
+        yield from checks.check_guests_can_be_drained(read_drain_plan(own, ClusterSnapshot()))
         return
     answer = fetch(address, "maintenance")
     part = answer.parts.get("table")

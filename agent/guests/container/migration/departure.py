@@ -266,7 +266,7 @@ class _Move:
         key, name = self.container.key, self.container.name
         replicate: Callable[[], object] = partial(replicate_guest, name, ClusterSnapshot())
         if final:
-            replicate = partial(run_final_replication, key)
+            replicate = partial(run_final_replication, key, ClusterSnapshot())
         if not has_replicated(key, self.node, Cib(), replicate):
             # The container still runs after the first replication, so that may be tried again.
             error = SlipwayError if final else TransientError

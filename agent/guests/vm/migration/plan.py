@@ -26,11 +26,11 @@ from agent.ha.migration_history import forget_migrations, has_migration_failed
 from agent.ha.model import HaGroup, HaResource
 from agent.ha.node_dependencies import HINT as TIES_HINT
 from agent.ha.placement.enforcement import update_constraints
-from agent.ha.plan import MIGRATION_URI, build_migrate_options
+from agent.ha.plan import MIGRATION_URI, build_migrate_options, undefine_keeping_firmware
 from agent.ha.transfers.model import Route
 from agent.ha.transfers.room import Room
 from agent.network.guest_networks.needs import NetworkNeed, NodeNetworks, check_network_needs
-from agent.node.hypervisor import KEEP_FIRMWARE, Volume, choose_vm_identifier
+from agent.node.hypervisor import Volume, choose_vm_identifier
 from agent.ownership.keys import OwnershipClaim, format_guest_key, parse_guest_key
 from agent.ownership.start_guard import transfer_claim
 from agent.ownership.unfinished import Note
@@ -296,7 +296,7 @@ def plan_migration(
                 if moving.autostart
                 else ()
             ),
-            command("virsh", "undefine", domain, *KEEP_FIRMWARE),
+            Command(undefine_keeping_firmware(name, moving.uuid)),
         ),
         forget=_delete_local_disks(moving, local, cluster.own),
     )
