@@ -21,7 +21,7 @@ from agent.guests.model import GuestPowerState
 from agent.node.guest_lock import lock_guest
 from agent.ownership import owner
 from agent.ownership.keys import GuestKind, make_guest_key
-from agent.ownership.sync import sync_definitions
+from agent.ownership.publishing import publish
 
 
 @dataclass(frozen=True)
@@ -54,10 +54,12 @@ class Driver(ABC):
         """Return the guest's state, without reading its storage, which may be what has failed."""
 
     @abstractmethod
-    def lock(self, name: str, verb: str, *, skip: bool) -> AbstractContextManager[object]:
-        """Lock a guest that this node may change."""
+    def lock(
+        self, name: str, verb: str, cluster: ClusterSnapshot, *, skip: bool
+    ) -> AbstractContextManager[object]:
+        """Lock a guest that this node may change, and refresh the snapshot."""
 
-    def plan_repair(self, _name: str) -> Sequence[Command]:
+    def plan_repair(self, _name: str, _cluster: ClusterSnapshot) -> Sequence[Command]:
         """Plan to undo what an interrupted change has left, or refuse the guest's start."""
         return ()
 
@@ -78,7 +80,7 @@ class Driver(ABC):
         """Plan to have an active guest shut down."""
 
     @abstractmethod
-    def plan_suspension(self, name: str, *, suspended: bool) -> Command:
+    def plan_suspension(self, name: str, cluster: ClusterSnapshot, *, suspended: bool) -> Command:
         """Plan to pause a guest, or to let it continue."""
 
     def is_renaming(self, _name: str, _new: str) -> bool:
@@ -86,11 +88,15 @@ class Driver(ABC):
         return False
 
     @abstractmethod
-    def plan_rename(self, name: str, new: str, *, dry_run: bool) -> Sequence[Command]:
+    def plan_rename(
+        self, name: str, new: str, cluster: ClusterSnapshot, *, dry_run: bool
+    ) -> Sequence[Command]:
         """Plan to rename a stopped guest. The plan runs after the guest has left HA."""
 
     @abstractmethod
-    def plan_deletion(self, name: str, *, dry_run: bool) -> Sequence[Command]:
+    def plan_deletion(
+        self, name: str, cluster: ClusterSnapshot, *, dry_run: bool
+    ) -> Sequence[Command]:
         """Plan to delete a stopped guest. The plan runs after the guest has left HA."""
 
 
@@ -115,39 +121,53 @@ StateT = TypeVar("StateT", bound=_State)
 
 @contextmanager
 def lock_owned_guest(
-    kind: GuestKind, name: str, operation: str, read: Callable[[str], StateT], *, skip: bool
+    kind: GuestKind,
+    name: str,
+    operation: str,
+    read: Callable[[str], StateT],
+    cluster: ClusterSnapshot,
+    *,
+    skip: bool,
 ) -> Iterator[StateT]:
-    """Lock and read a guest. Raises SlipwayError unless this node owns it."""
+    """Lock a guest, refresh the snapshot, and read the guest.
+
+    Raises SlipwayError unless this node owns it.
+    """
     with lock_guest(name, operation, skip=skip):
+        cluster.refresh()
         try:
-            owner.check_owned_locally(kind, name, ClusterSnapshot())
+            owner.check_owned_locally(kind, name, cluster)
         except SlipwayError:
             # The claim follows a guest that Pacemaker has moved only at the next synchronization.
-            if not _read_unless_moved(kind, name, read).is_run_by_ha:
+            if not _read_unless_moved(kind, name, read, cluster).is_run_by_ha:
                 raise
             if not skip:
-                sync_definitions()
-                owner.check_owned_locally(kind, name, ClusterSnapshot())
+                publish([make_guest_key(kind, name)], cluster)
+                owner.check_owned_locally(kind, name, cluster)
         # Only the owner's copy is known to be the newest, so it is read after the check.
-        guest = _read_unless_moved(kind, name, read)
-        check_runs_nowhere_else(kind, name, guest)
+        guest = _read_unless_moved(kind, name, read, cluster)
+        check_runs_nowhere_else(kind, name, guest, cluster)
         yield guest
 
 
-def check_runs_nowhere_else(kind: GuestKind, name: str, guest: _State) -> None:
+def check_runs_nowhere_else(
+    kind: GuestKind, name: str, guest: _State, cluster: ClusterSnapshot
+) -> None:
     """Raise SlipwayError if a guest that looks stopped is run by Pacemaker on another node."""
     if guest.resource and not guest.is_run_by_ha:
         key = make_guest_key(kind, name)
-        _check_not_elsewhere(name, owner.read_active_nodes([key], ClusterSnapshot()).get(key, ""))
+        _check_not_elsewhere(name, owner.read_active_nodes([key], cluster).get(key, ""))
 
 
-def _read_unless_moved(kind: GuestKind, name: str, read: Callable[[str], StateT]) -> StateT:
+def _read_unless_moved(
+    kind: GuestKind, name: str, read: Callable[[str], StateT], cluster: ClusterSnapshot
+) -> StateT:
     """The lock's previous holder may have been a migration."""
     try:
         return read(name)
     except SlipwayError as error:
         if error.code == ErrorCode.NOT_FOUND:
-            _check_not_elsewhere(name, owner.locate_guest(name, kind, ClusterSnapshot()))
+            _check_not_elsewhere(name, owner.locate_guest(name, kind, cluster))
         raise
 
 

@@ -66,7 +66,7 @@ def stop(kind: GuestKind | None, name: str, how: Shutdown, *, dry_run: bool) -> 
 def suspend(kind: GuestKind, name: str, *, suspended: bool, dry_run: bool) -> Plan:
     """Pause a guest, or let it continue. Raises SlipwayError."""
     with lock_guest(name, f"{kind} {'suspend' if suspended else 'resume'}", skip=dry_run):
-        step = load_driver(kind).plan_suspension(name, suspended=suspended)
+        step = load_driver(kind).plan_suspension(name, ClusterSnapshot(), suspended=suspended)
         return apply_plan([step], dry_run=dry_run)
 
 
@@ -87,7 +87,7 @@ def plan_local_start(kind: GuestKind, name: str) -> tuple[Command, ...]:
             code=ErrorCode.CONFLICT,
         )
     driver = load_driver(kind)
-    return *driver.plan_repair(name), *driver.plan_start(name)
+    return *driver.plan_repair(name, ClusterSnapshot()), *driver.plan_start(name)
 
 
 def _plan_boot(kind: GuestKind, name: str, resource: str, *, wait: bool) -> tuple[Command, ...]:
@@ -95,7 +95,7 @@ def _plan_boot(kind: GuestKind, name: str, resource: str, *, wait: bool) -> tupl
         return plan_local_start(kind, name)
     # This node may only be instructing Pacemaker, because the guest's own node is offline.
     is_own = owner.locate_guest(name, kind, ClusterSnapshot()) in ("", local_node_name())
-    repair = load_driver(kind).plan_repair(name) if is_own else ()
+    repair = load_driver(kind).plan_repair(name, ClusterSnapshot()) if is_own else ()
     boot = plan_ha_state(kind, name, resource, "started")[: 1 + wait]
     return *repair, *plan_retry(resource, ClusterSnapshot()), *boot
 

@@ -20,8 +20,9 @@ from agent.ha.model import HaResource, parse_ha_resources
 from agent.ha.replication import jobs
 from agent.ownership.handler import Handler
 from agent.ownership.identity import GuestId
+from agent.ownership.keys import parse_guest_key
+from agent.ownership.publishing import publish
 from agent.ownership.replication_records import ReplicationJob, parse_replication_jobs
-from agent.ownership.sync import sync_definitions
 
 
 @dataclass(frozen=True)
@@ -31,22 +32,27 @@ class Registration:
     resource: HaResource | None = None
     job: ReplicationJob | None = None
 
-    def plan_removal(self, name: str) -> tuple[Command, ...]:
+    def plan_removal(self, key: str, cluster: ClusterSnapshot) -> tuple[Command, ...]:
         """Plan to make the guest an ordinary one of this node. Undo registers it again."""
+        name = parse_guest_key(key)[1]
 
         def leave_ha() -> None:
-            ha.remove_ha_guest(ha.HaGuestRequest(guest=name))
+            cluster.refresh()
+            ha.remove_ha_guest(ha.HaGuestRequest(guest=name), cluster)
+            cluster.refresh()
             # This deletes the HA marker, with which a deleted definition would be restored.
-            sync_definitions()
+            publish([key], cluster)
+
+        def end_replication() -> None:
+            jobs.delete_job(name, cluster)
+            cluster.refresh()
 
         steps = []
         if self.resource:
             step = plan_call(leave_ha, "ha", "remove", name)
             steps.append(_with_undo(step, lambda: self._join_ha(name)))
         if self.job:
-            step = plan_call(
-                lambda: jobs.delete_job(name, ClusterSnapshot()), "replicate", "delete", name
-            )
+            step = plan_call(end_replication, "replicate", "delete", name)
             steps.append(_with_undo(step, lambda: self._replicate(name)))
         return tuple(steps)
 
@@ -100,23 +106,24 @@ def _with_undo(step: Command, restore: Callable[[], None]) -> Command:
 _JSON = TypeAdapter(Registration)
 
 
-def find_registration(key: str) -> Registration:
+def find_registration(key: str, cluster: ClusterSnapshot) -> Registration:
     """Read a guest's registration. Raises SlipwayError."""
     if not local_daemons.is_cluster_configured():
         return Registration()
-    resource = parse_ha_resources(ClusterSnapshot().configuration).get(key)
-    return Registration(resource, parse_replication_jobs(Cib().texts()).get(key))
+    resource = parse_ha_resources(cluster.configuration).get(key)
+    return Registration(resource, parse_replication_jobs(cluster.texts()).get(key))
 
 
 def _read(guest: GuestId) -> Any:
-    found = find_registration(guest.key)
+    found = find_registration(guest.key, ClusterSnapshot())
     return None if found == Registration() else _JSON.dump_python(found, mode="json")
 
 
 def _attach(guest: GuestId, value: Any) -> None:
-    wanted, found = _JSON.validate_python(value), find_registration(guest.key)
+    cluster = ClusterSnapshot()
+    wanted, found = _JSON.validate_python(value), find_registration(guest.key, cluster)
     if not found.resource and (wanted.resource or not found.job):
-        sync_definitions()
+        publish([guest.key], cluster)
         run_plan(wanted.plan_restoration(guest.name), undo=False)
 
 

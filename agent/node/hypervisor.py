@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, Literal, TypeVar
 from xml.etree import ElementTree
 
 from agent.core.errors import OperatorRequiredError, TransientError
 from agent.core.operation import call_after_operation
 from agent.node.storage import MOUNTS, Directory, GuestStorage, pool_xml
+
+T = TypeVar("T")
 
 # libvirt keeps a file here for each running VM, and replaces it when the VM changes.
 RUNNING_VMS = Path("/run/libvirt/qemu")
@@ -165,9 +167,30 @@ def read_definition(name: str, uri: str = SYSTEM_URI, *, stored: bool = False) -
     import libvirt
 
     flags = libvirt.VIR_DOMAIN_XML_INACTIVE | libvirt.VIR_DOMAIN_XML_SECURE if stored else 0
+    return _query_vm(name, lambda domain: str(domain.XMLDesc(flags)), uri)
+
+
+def read_vm_status(name: str) -> VmStatus | None:
+    """Return one VM's state; None if libvirt does not know the VM. Raises TransientError."""
+    return _query_vm(name, _describe_domain)
+
+
+def is_active(name: str) -> bool:
+    """Return whether a VM is running or paused. Raises TransientError."""
+    return bool(_query_vm(name, lambda domain: domain.isActive()))
+
+
+def is_persistent(name: str) -> bool:
+    """Return whether libvirt keeps a VM when it is stopped. Raises TransientError."""
+    return bool(_query_vm(name, lambda domain: domain.isPersistent()))
+
+
+def _query_vm(name: str, query: Callable[[Any], T], uri: str = SYSTEM_URI) -> T | None:
+    import libvirt
+
     with connect(uri) as connection:
         try:
-            return str(connection.lookupByName(name).XMLDesc(flags))
+            return query(connection.lookupByName(name))
         except libvirt.libvirtError as error:
             if error.get_error_code() == libvirt.VIR_ERR_NO_DOMAIN:
                 return None
@@ -335,9 +358,7 @@ def read_snapshot_definitions(name: str) -> list[str]:
 
     Raises TransientError.
     """
-    with connect(SYSTEM_URI) as connection:
-        domains = (each for each in connection.listAllDomains() if each.name() == name)
-        return [x.getXMLDesc(0) for domain in domains for x in domain.listAllSnapshots()]
+    return _query_vm(name, lambda vm: [x.getXMLDesc(0) for x in vm.listAllSnapshots()]) or []
 
 
 def _starts_with_node(domain: Any) -> bool:

@@ -7,7 +7,7 @@ from typing import Any
 
 from agent.core.errors import TransientError
 from agent.core.library_call import LibraryCall, LibraryError
-from agent.node.hypervisor import SYSTEM_URI, VIRSH, connect, make_vm_argv
+from agent.node.hypervisor import SYSTEM_URI, UNDEFINE_OPTIONS, VIRSH, connect, make_vm_argv
 
 
 def call_libvirt(argv: tuple[str, ...], function: Callable[[Any], object]) -> LibraryCall:
@@ -34,3 +34,20 @@ def define_vm(xml: str) -> LibraryCall:
     """Define a VM. Give the step the XML without its secrets as input, for dry runs."""
     argv = (*VIRSH, "define", "/dev/stdin")
     return call_libvirt(argv, lambda connection: connection.defineXML(xml))
+
+
+def undefine_vm(uuid: str) -> LibraryCall:
+    """Undefine a VM with its saved memory and libvirt's snapshots. Its firmware state stays."""
+
+    def undefine(connection: Any) -> None:
+        import libvirt
+
+        connection.lookupByUUIDString(uuid).undefineFlags(
+            libvirt.VIR_DOMAIN_UNDEFINE_MANAGED_SAVE
+            | libvirt.VIR_DOMAIN_UNDEFINE_SNAPSHOTS_METADATA
+            | libvirt.VIR_DOMAIN_UNDEFINE_CHECKPOINTS_METADATA
+            | libvirt.VIR_DOMAIN_UNDEFINE_KEEP_NVRAM
+            | libvirt.VIR_DOMAIN_UNDEFINE_KEEP_TPM
+        )
+
+    return call_libvirt((*VIRSH, "undefine", "--domain", uuid, *UNDEFINE_OPTIONS), undefine)

@@ -16,6 +16,7 @@ from agent.backup.model import Backup
 from agent.backup.replacement.disks import explain_kept, plan_report, select_replaced
 from agent.backup.restore.containers import restore_container
 from agent.backup.restore.model import RestoreChanges
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, plan_call
 from agent.core.errors import SlipwayError
 from agent.core.operation import Plan, apply_plan
@@ -49,7 +50,7 @@ def replace_container(backup: Backup, name: str, changes: RestoreChanges, *, dry
             verify_checksums(backup.path)
         return apply_plan(steps, dry_run=dry_run, undo=True)
 
-    with lock_container(name, "replace", skip=dry_run) as container:
+    with lock_container(name, "replace", ClusterSnapshot(), skip=dry_run) as container:
         renaming.check_not_renaming(name)
         check_unprotected(name, container.config)
         plan.check_stopped(container.seen)
@@ -91,7 +92,7 @@ def _plan_replacement(
     yield plan_announce(container)
     if not before.is_shared:
         yield from disks.plan_mark_shared(container, after)
-    if find_registration(container.key).job:
+    if find_registration(container.key, ClusterSnapshot()).job:
         yield plan_call(partial(_replicate, name), "replicate", "run", name)
 
 

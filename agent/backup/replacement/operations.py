@@ -133,7 +133,9 @@ def replace_guest(request: ReplaceRequest) -> Plan:
             raise SlipwayError(f"{guest.name} has changed meanwhile", code=ErrorCode.CONFLICT)
         defaults = attachment.list_pool_settings(pool) if pool != (pool_of(key) or None) else {}
         renaming = (
-            rename_guest(guest.kind, old.name, name, dry_run=True) if name != old.name else None
+            rename_guest(guest.kind, old.name, name, ClusterSnapshot(), dry_run=True)
+            if name != old.name
+            else None
         )
         plan = _replace(source, guest, request)
         if dry_run:
@@ -142,7 +144,7 @@ def replace_guest(request: ReplaceRequest) -> Plan:
             provide_tag_networks(key)
             attachment.attach(identify(key), defaults)
             if renaming:
-                rename_guest(guest.kind, old.name, name, dry_run=False)
+                rename_guest(guest.kind, old.name, name, ClusterSnapshot(), dry_run=False)
     return plan
 
 

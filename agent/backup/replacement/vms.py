@@ -13,6 +13,7 @@ from agent.backup.replacement.disks import explain_kept, plan_report, select_rep
 from agent.backup.restore.model import RestoreChanges
 from agent.backup.restore.source import Source
 from agent.backup.restore.vms import VmRestore, prepare_vm
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, plan_described_call
 from agent.core.errors import SlipwayError
 from agent.core.operation import Plan, apply_plan
@@ -27,7 +28,7 @@ from agent.guest_model.volume_record import read_volume_record, update_volume_re
 from agent.guests.metadata import check_unprotected
 from agent.guests.settings import events
 from agent.guests.vm import removal
-from agent.guests.vm.definition import VmState, lock_vm, plan_definition_change, read_vm
+from agent.guests.vm.definition import VmState, lock_vm, plan_definition_change, reread_vm
 from agent.guests.vm.disks import checks, ownership
 from agent.guests.vm.disks.changes import apply_with_new_volumes
 from agent.guests.vm.disks.ha import apply_disk_change, check_can_gain
@@ -47,10 +48,10 @@ from agent.storage.volumes.query import read_storages
 
 def replace_vm(source: Source, name: str, changes: RestoreChanges, *, dry_run: bool) -> Plan:
     """Give a stopped VM the disks and the definition in a backup. Raises SlipwayError, OSError."""
-    with lock_vm(name, "backup replace", skip=dry_run):
+    with lock_vm(name, "backup replace", ClusterSnapshot(), skip=dry_run) as vm:
         if not dry_run:
-            settle_departures(read_vm(name).key)
-        vm = read_vm(name)
+            settle_departures(vm.key)
+        vm = reread_vm(vm)
         _check_replaceable(vm)
         saved = _read_saved_disks(source, vm.name)
         replaced = _find_replaced(saved, vm)
@@ -169,7 +170,7 @@ class _Switch:
 
     def _prepare(self) -> None:
         """Cockpit and virsh take no lock. After a power cut, the notes finish the deletion."""
-        _check_replaceable(read_vm(self._vm.name))
+        _check_replaceable(reread_vm(self._vm))
         for volume in filter(ownership.is_managed, self._doomed):
             if seen := volume.inspect():
                 note_volume(self._vm.name, volume, seen.identity)

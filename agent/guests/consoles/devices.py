@@ -15,11 +15,12 @@ from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from functools import partial
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.process import ENVIRONMENT
 from agent.guest_model.hardware import list_display_types
 from agent.guests.consoles.model import ConsoleRequest
 from agent.guests.container.sessions import make_attach_argv
-from agent.guests.vm.definition import read_vm
+from agent.guests.vm.definition import inspect_vm
 from agent.node import vm_consoles
 
 CHUNK_BYTES = 2**16
@@ -53,7 +54,7 @@ def open_console(request: ConsoleRequest) -> AbstractContextManager[Console]:
 
 @contextmanager
 def _open_screen(name: str) -> Iterator[Console]:
-    vm = read_vm(name)
+    vm = inspect_vm(name, ClusterSnapshot())
     index = list_display_types(vm.running or vm.stored).index("vnc")
     with socket.socket(fileno=vm_consoles.open_display(name, index)) as display:
         display.setblocking(True)

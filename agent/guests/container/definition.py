@@ -109,10 +109,12 @@ def read_container(name: str) -> Container:
 
 
 @contextmanager
-def lock_container(name: str, operation: str, *, skip: bool = False) -> Iterator[Container]:
+def lock_container(
+    name: str, operation: str, cluster: ClusterSnapshot, *, skip: bool = False
+) -> Iterator[Container]:
     """Lock and read a container. Raises SlipwayError unless this node may change it."""
     verb = f"container {operation}"
-    with lock_owned_guest("container", name, verb, read_container, skip=skip) as found:
+    with lock_owned_guest("container", name, verb, read_container, cluster, skip=skip) as found:
         yield found
 
 
@@ -194,4 +196,6 @@ def plan_change(
 
 def plan_announce(container: Container) -> Command:
     """Plan to send the stored configuration to the other members. Nothing is undone after it."""
-    return plan_publish_change("container", container.name, managed=bool(container.resource))
+    return plan_publish_change(
+        "container", container.name, ClusterSnapshot(), managed=bool(container.resource)
+    )

@@ -14,6 +14,7 @@ from agent.access.scopes import CONTAINER
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.guard import plan_pcs_cib_write
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.command_plan import Command
 from agent.core.errors import ContainerError, ErrorCode
@@ -90,7 +91,9 @@ class AttachRequest(DiskRequest):
 )
 def add_disk(request: AddDiskRequest) -> Plan:
     """Add an empty volume. A running container mounts it at its next start."""
-    with lock_container(request.name, "disk add", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "disk add", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         record = container.seen.record
         disk = make_volume(record, request)
         check_can_follow(container, disk)
@@ -116,7 +119,9 @@ def add_disk(request: AddDiskRequest) -> Plan:
 )
 def resize_disk(request: ResizeRequest) -> Plan:
     """Enlarge a disk and its file system, also while the container runs."""
-    with lock_container(request.name, "disk resize", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "disk resize", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         if not container.seen.is_active:
             container = prepare_offline_change(container, dry_run=request.dry_run)
         state = _find_disk(container, request.disk)
@@ -146,7 +151,9 @@ def resize_disk(request: ResizeRequest) -> Plan:
 )
 def trim_disks(request: ContainerRequest) -> Plan:
     """Return the space of a container's deleted files to its storages, also while it runs."""
-    with lock_container(request.name, "disk trim", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "disk trim", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         if not container.seen.is_active:
             container = prepare_offline_change(container, dry_run=request.dry_run)
         disks = container.seen.list_attached(container.volumes)
@@ -163,7 +170,9 @@ def trim_disks(request: ContainerRequest) -> Plan:
 )
 def move_disk(request: MoveRequest) -> Plan:
     """Copy a stopped container's disk to another storage, and then delete the old disk."""
-    with lock_container(request.name, "disk move", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "disk move", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         container = prepare_offline_change(container, dry_run=request.dry_run)
         old, record = _find_disk(container, request.disk), container.seen.record
         storage = query.choose_storage(config.load(), request.storage)
@@ -197,7 +206,9 @@ def move_disk(request: MoveRequest) -> Plan:
 )
 def change_disk(request: SetDiskRequest) -> Plan:
     """Exclude a volume from backups, or include it again."""
-    with lock_container(request.name, "disk set", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "disk set", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         state = _find_disk(container, request.disk)
         if state.disk.path == ROOT_PATH and not request.backup:
             raise ContainerError("the root disk cannot be excluded from backups")
@@ -215,7 +226,9 @@ def change_disk(request: SetDiskRequest) -> Plan:
 )
 def detach_disk(request: DiskRequest) -> Plan:
     """Detach a volume from a stopped container. It keeps its data, and stays the container's."""
-    with lock_container(request.name, "disk detach", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "disk detach", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         container = prepare_offline_change(container, dry_run=request.dry_run)
         state = _find_disk(container, request.disk)
         if state.disk.path == ROOT_PATH:
@@ -233,7 +246,9 @@ def detach_disk(request: DiskRequest) -> Plan:
 )
 def attach_disk(request: AttachRequest) -> Plan:
     """Attach a detached disk. A running container mounts it at its next start."""
-    with lock_container(request.name, "disk attach", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "disk attach", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         state = _find_detached(container, request.disk)
         if not state.exists:
             raise ContainerError(f"the creation of the disk {state.disk} was interrupted")
@@ -253,7 +268,9 @@ def attach_disk(request: AttachRequest) -> Plan:
 )
 def delete_disk(request: DiskRequest) -> Plan:
     """Delete a detached disk and its snapshots."""
-    with lock_container(request.name, "disk delete", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "disk delete", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         check_unprotected(request.name, container.config)
         state, record = _find_detached(container, request.disk), container.seen.record
         record = record.with_disks([disk for disk in record.disks if disk != state.disk])

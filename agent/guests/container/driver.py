@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from agent.cluster import local_daemons
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, plan_call, plan_described_call, run_plan
 from agent.core.errors import CommandFailed, ContainerError, ErrorCode
 from agent.core.process import run
@@ -51,10 +52,12 @@ class _ContainerDriver(Driver):
         found = query.read_state(name, copy) if copy.exists() else "STOPPED"
         return CONTAINER_STATES.get(found, "other")
 
-    def lock(self, name: str, verb: str, *, skip: bool) -> AbstractContextManager[object]:
-        return lock_container(name, verb, skip=skip)
+    def lock(
+        self, name: str, verb: str, cluster: ClusterSnapshot, *, skip: bool
+    ) -> AbstractContextManager[object]:
+        return lock_container(name, verb, cluster, skip=skip)
 
-    def plan_repair(self, name: str) -> Sequence[Command]:
+    def plan_repair(self, name: str, _cluster: ClusterSnapshot) -> Sequence[Command]:
         renaming.check_not_renaming(name)
         try:
             container = read_container(name)
@@ -86,7 +89,7 @@ class _ContainerDriver(Driver):
         # A frozen container would ignore the request until the timeout.
         return *([config.plan_lxc_unfreeze(name)] if is_paused else []), stop
 
-    def plan_suspension(self, name: str, *, suspended: bool) -> Command:
+    def plan_suspension(self, name: str, _cluster: ClusterSnapshot, *, suspended: bool) -> Command:
         check_state(read_container(name), RUNNING if suspended else FROZEN)
         return (config.plan_lxc_freeze if suspended else config.plan_lxc_unfreeze)(name)
 
@@ -94,8 +97,10 @@ class _ContainerDriver(Driver):
         renaming.check_not_renaming(name, new)
         return bool(renaming.read_unfinished_rename(name))
 
-    def plan_rename(self, name: str, new: str, *, dry_run: bool) -> Sequence[Command]:
-        if find_registration(make_guest_key("container", name)).job:
+    def plan_rename(
+        self, name: str, new: str, cluster: ClusterSnapshot, *, dry_run: bool
+    ) -> Sequence[Command]:
+        if find_registration(make_guest_key("container", name), cluster).job:
             raise ContainerError(
                 f"the container {name} is replicated, and its replicas have its name",
                 hint=f"run: slipway replicate delete {name}",
@@ -103,11 +108,14 @@ class _ContainerDriver(Driver):
             )
         return _plan_outside_ha(name, lambda each: renaming.plan_rename(each, new), dry_run=dry_run)
 
-    def plan_deletion(self, name: str, *, dry_run: bool) -> Sequence[Command]:
+    def plan_deletion(
+        self, name: str, cluster: ClusterSnapshot, *, dry_run: bool
+    ) -> Sequence[Command]:
         def plan_steps(container: Container) -> Sequence[Command]:
             check_unprotected(name, container.config)
             # A claim that lingers would keep the name in use on the other members.
-            publish = [plan_publish()] if local_daemons.is_cluster_configured() else []
+            step = plan_publish([container.key], cluster)
+            publish = [step] if local_daemons.is_cluster_configured() else []
             return *plan.plan_delete(container.seen, container.volumes), *publish
 
         renaming.check_not_renaming(name)

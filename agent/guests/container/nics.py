@@ -7,6 +7,7 @@ from typing import Annotated
 from pydantic import Field
 
 from agent.access.scopes import CONTAINER
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.errors import ContainerError, ErrorCode
 from agent.core.operation import Plan, apply_plan, operation
@@ -50,7 +51,9 @@ class SetNicRequest(NicRequest, NicSettings):
 )
 def add_nic(request: AddNicRequest) -> Plan:
     """Add a NIC. A running container gets it at its next start."""
-    with lock_container(request.name, "nic add", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "nic add", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         new = networks.make_nic(request, nics.parse_nics(container.config), request.index)
         check_filterable(container.name, new.bridge)
         config = nics.with_nic(container.config, new)
@@ -66,7 +69,9 @@ def add_nic(request: AddNicRequest) -> Plan:
 )
 def change_nic(request: SetNicRequest) -> Plan:
     """Change a NIC. Its addresses apply at the next start, and most other settings at once."""
-    with lock_container(request.name, "nic set", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "nic set", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         nic = _find_nic(container, request.nic)
         can_connect = container.config.get_value(f"lxc.net.{nic.index}.type") == "veth"
         if not nic.bridge and not (can_connect and request.bridge):
@@ -92,7 +97,9 @@ def change_nic(request: SetNicRequest) -> Plan:
 )
 def remove_nic(request: NicRequest) -> Plan:
     """Remove a NIC. A running container keeps it until it stops."""
-    with lock_container(request.name, "nic remove", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "nic remove", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         config = nics.without_nic(container.config, _find_nic(container, request.nic).index)
         return _apply(request, container, config, is_visible_inside=True)
 

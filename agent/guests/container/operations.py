@@ -9,6 +9,7 @@ from functools import cache
 from agent.access.scopes import CONTAINER, CreationScope, ListScope, Visibility
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.command_plan import Command
 from agent.core.errors import ContainerError, ErrorCode
@@ -140,7 +141,7 @@ def change_settings(request: SetRequest) -> Plan:
         values[running.SWAP_KEY] = str(creation.parse_swap(request.swap))
     if request.start_at_boot is not None:
         values[lxc.AUTOSTART_KEY] = str(int(request.start_at_boot))
-    with lock_container(request.name, "set", skip=request.dry_run) as container:
+    with lock_container(request.name, "set", ClusterSnapshot(), skip=request.dry_run) as container:
         if request.revision not in ("", container.revision):
             raise ContainerError(
                 f"detected modified configuration: {request.name} has been changed meanwhile",
@@ -170,7 +171,9 @@ def change_settings(request: SetRequest) -> Plan:
 )
 def convert_to_template(request: TemplateRequest) -> Plan:
     """Make a stopped container a source of clones that cannot start, or revert that."""
-    with lock_container(request.name, "template", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "template", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         plan.check_stopped(container.seen)
         if container.resource and not request.undo:
             raise ContainerError(
@@ -193,7 +196,9 @@ def convert_to_template(request: TemplateRequest) -> Plan:
 def rename_container(request: RenameRequest) -> Plan:
     """Rename a stopped container, its disks and its host name."""
     new = model.check_name(request.new)
-    return changes.rename_guest("container", request.name, new, dry_run=request.dry_run)
+    return changes.rename_guest(
+        "container", request.name, new, ClusterSnapshot(), dry_run=request.dry_run
+    )
 
 
 def _locate_power(request: ContainerRequest) -> str:
@@ -222,7 +227,9 @@ def shut_down_container(request: StopRequest) -> Plan:
 )
 def reboot_container(request: RebootRequest) -> Plan:
     """Shut down a container and start it, which applies its pending changes."""
-    with lock_container(request.name, "reboot", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "reboot", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         if local_daemons.is_cluster_configured():
             # Without quorum, the container would stay stopped.
             require_quorate_cluster(local_node_name())
@@ -259,7 +266,7 @@ def remove_container(request: ContainerRequest) -> Plan:
     with lock_guest(name, "container delete", skip=dry_run):
         if commands := leftovers.plan_discard(name):
             return _apply(request, commands)
-        return changes.delete_guest("container", name, dry_run=dry_run)
+        return changes.delete_guest("container", name, ClusterSnapshot(), dry_run=dry_run)
 
 
 @operation(
@@ -287,7 +294,7 @@ def create_snapshot(request: CreateSnapshotRequest) -> Plan:
     """Take a snapshot of a container's attached disks."""
     with lock_guest(request.name, "container snapshot", skip=request.dry_run):
         container, label = read_container(request.name), model.check_snapshot_name(request.snapshot)
-        check_runs_nowhere_else("container", request.name, container)
+        check_runs_nowhere_else("container", request.name, container, ClusterSnapshot())
         if not container.seen.is_active and any(x.disk.is_shared for x in container.disks):
             # Pacemaker must not start it on another node while its disks are copied.
             container = prepare_offline_change(container, dry_run=request.dry_run)
@@ -329,7 +336,9 @@ def roll_back_to_snapshot(request: RollbackRequest) -> Plan:
 
 
 def _roll_back(request: RollbackRequest) -> Plan:
-    with lock_container(request.name, "rollback", skip=request.dry_run) as container:
+    with lock_container(
+        request.name, "rollback", ClusterSnapshot(), skip=request.dry_run
+    ) as container:
         if request.force and container.seen.is_active:
             # The rollback is planned first, so that an impossible one does not stop the container.
             stopped = replace(container.seen, state=STOPPED)

@@ -10,6 +10,7 @@ import shlex
 from dataclasses import replace
 from pathlib import Path
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, command, plan_replace_file
 from agent.core.errors import ContainerError, ErrorCode
 from agent.guest_model.container import ContainerConfig
@@ -19,6 +20,7 @@ from agent.guest_model.lxc.record import with_disks
 from agent.guests.container import plan, rootfs
 from agent.guests.container.definition import Container
 from agent.guests.vm.definition import plan_publish
+from agent.ownership.keys import make_guest_key
 
 MARKER = "renaming"
 
@@ -72,7 +74,7 @@ def plan_rename(container: Container, new: str) -> list[Command]:
         ),
         plan_replace_file(new_dir / METADATA_FILE, plan.format_metadata(record)),
         plan_delete_own_files(old_dir, MARKER),
-        plan_publish(),
+        plan_publish([container.key, make_guest_key("container", new)], ClusterSnapshot()),
     ]
 
 

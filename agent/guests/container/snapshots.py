@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import time
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.model import LenientModel
@@ -37,7 +38,7 @@ def record_snapshot(request: CreateSnapshotRequest) -> None:
         name=request.snapshot, created=int(time.time()), description=request.description
     )
     try:
-        with lock_container(request.name, "snapshot") as container:
+        with lock_container(request.name, "snapshot", ClusterSnapshot()) as container:
             older = (x for x in describe_snapshots(container) if x.created and x.name != new.name)
             record = _Record(snapshots=(*older, new)[-MAX_SNAPSHOTS:])
             config = with_record(container.config, RECORD, record)

@@ -9,7 +9,7 @@ from typing import Any, cast
 from uuid import uuid4
 
 from agent.cluster import local_daemons
-from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
@@ -45,7 +45,6 @@ from agent.guests.vm.disks.ownership import name_disk
 from agent.guests.vm.model import CreateRequest
 from agent.guests.vm.settings import plan_autostart, prepare_edit
 from agent.ha.placement.planner import Tenant
-from agent.ha.query import require_quorate_cluster
 from agent.node.ovs import query as ovs
 from agent.ownership.keys import make_guest_key
 from agent.ownership.names import check_name_free
@@ -76,13 +75,13 @@ def choose_vm_node(request: CreateRequest) -> str:
     return choose_node(needs, Tenant(make_guest_key("vm", request.name), memory=memory), devices)
 
 
-def create_vm(request: CreateRequest) -> Plan:
+def create_vm(request: CreateRequest, cluster: ClusterSnapshot) -> Plan:
     """Create a VM, whose lock the caller holds. A failure leaves only a downloaded image."""
     if local_daemons.is_cluster_configured():
-        require_quorate_cluster(local_node_name())
+        cluster.require_quorum()
     check_name_free("vm", request.name)
     plan = _plan_recommended_vm if request.slot_disks is None else _plan_exact_vm
-    commands = plan(request, _choose_kind(request))
+    commands = plan(request, _choose_kind(request), cluster)
     with creating("vm", request.name, request.pool, dry_run=request.dry_run):
         created = apply_plan(commands, dry_run=request.dry_run, undo=True)
         if request.start_at_boot:
@@ -102,7 +101,7 @@ def _choose_kind(request: CreateRequest) -> str:
     return "kvm"
 
 
-def _plan_exact_vm(request: CreateRequest, kind: str) -> list[Command]:
+def _plan_exact_vm(request: CreateRequest, kind: str, cluster: ClusterSnapshot) -> list[Command]:
     os = request.os or osinfo.DEFAULT_OS
     base = make_bare_vm(request.name, str(uuid4()), kind, windows=os.startswith("win"))
     vm = without_exceptions(with_devices(base, request.devices))
@@ -115,10 +114,12 @@ def _plan_exact_vm(request: CreateRequest, kind: str) -> list[Command]:
         volumes.append(new.volume)
         commands += noting_creation(request.name, new.volume, new.commands)
         vm = drive.add_to(vm, new.volume)
-    return [*commands, *plan_new_definition(edit(vm))]
+    return [*commands, *plan_new_definition(edit(vm), cluster)]
 
 
-def _plan_recommended_vm(request: CreateRequest, kind: str) -> list[Command]:
+def _plan_recommended_vm(
+    request: CreateRequest, kind: str, cluster: ClusterSnapshot
+) -> list[Command]:
     bridge = request.nic.bridge or DEFAULT_BRIDGE
     _check_request(request, bridge)
     os = request.os or (osinfo.detect_os(find_iso(request.isos[0])) if request.isos else "")
@@ -146,7 +147,7 @@ def _plan_recommended_vm(request: CreateRequest, kind: str) -> list[Command]:
         commands += noting_creation(request.name, volume, steps)
         volumes.append(volume)
         vm = with_io_thread(NewDrive(bus, target).add_to(vm, volume), target)
-    return [*commands, *plan_new_definition(edit(vm))]
+    return [*commands, *plan_new_definition(edit(vm), cluster)]
 
 
 def _check_request(request: CreateRequest, bridge: str) -> None:

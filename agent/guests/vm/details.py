@@ -57,7 +57,7 @@ class VmDetails(LenientModel):
 
 def describe_vm(vm: VmState) -> VmDetails:
     """Read everything that `slipway vm show` prints."""
-    status = next((each for each in hypervisor.list_vms() if each.name == vm.name), None)
+    status = hypervisor.read_vm_status(vm.name)
     return VmDetails(
         name=vm.name,
         uuid=vm.stored.uuid,

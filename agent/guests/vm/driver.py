@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, command, plan_described_call
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.process import run
@@ -13,7 +14,7 @@ from agent.guests import shutdown
 from agent.guests.driver import Driver, Shutdown
 from agent.guests.model import GuestPowerState
 from agent.guests.vm import removal, renaming
-from agent.guests.vm.definition import lock_vm, read_vm
+from agent.guests.vm.definition import inspect_vm, lock_vm, read_vm
 from agent.guests.vm.host_devices import has_other_addresses, update_addresses
 from agent.guests.vm.migration.interrupted import settle_departures
 from agent.guests.vm.model import STOP_SECONDS
@@ -27,11 +28,14 @@ class _VmDriver(Driver):
     noun, ha_seconds = "VM", HA_SECONDS
 
     def read_state(self, name: str) -> GuestPowerState:
-        runs = hypervisor.list_active_vms().get(name)
-        return "stopped" if runs is None else "running" if runs else "paused"
+        if not hypervisor.is_active(name):
+            return "stopped"
+        return "running" if hypervisor.list_active_vms().get(name) else "paused"
 
-    def lock(self, name: str, verb: str, *, skip: bool) -> AbstractContextManager[object]:
-        return lock_vm(name, f"vm {verb}", skip=skip)
+    def lock(
+        self, name: str, verb: str, cluster: ClusterSnapshot, *, skip: bool
+    ) -> AbstractContextManager[object]:
+        return lock_vm(name, f"vm {verb}", cluster, skip=skip)
 
     def plan_start(self, name: str) -> Sequence[Command]:
         if not has_other_addresses(name):
@@ -56,22 +60,26 @@ class _VmDriver(Driver):
         )
         return _virsh("shutdown", name), *([wait] if how.wait else [])
 
-    def plan_suspension(self, name: str, *, suspended: bool) -> Command:
-        require_running(read_vm(name))
+    def plan_suspension(self, name: str, cluster: ClusterSnapshot, *, suspended: bool) -> Command:
+        require_running(inspect_vm(name, cluster))
         return _virsh("suspend" if suspended else "resume", name)
 
-    def plan_rename(self, name: str, new: str, *, dry_run: bool) -> Sequence[Command]:
+    def plan_rename(
+        self, name: str, new: str, cluster: ClusterSnapshot, *, dry_run: bool
+    ) -> Sequence[Command]:
         if hypervisor.is_hibernated(name):
             hint = f"Start it, and then shut it down: slipway vm start {name}"
             raise SlipwayError(f"the VM {name} is hibernated", hint=hint, code=ErrorCode.CONFLICT)
         if not dry_run:
             settle_departures(make_guest_key("vm", name))
-        return renaming.plan_local_rename(read_vm(name), new)
+        return renaming.plan_local_rename(read_vm(name, cluster), new)
 
-    def plan_deletion(self, name: str, *, dry_run: bool) -> Sequence[Command]:
+    def plan_deletion(
+        self, name: str, cluster: ClusterSnapshot, *, dry_run: bool
+    ) -> Sequence[Command]:
         if not dry_run:
             settle_departures(make_guest_key("vm", name))
-        return removal.plan_local_deletion(read_vm(name), delete_vm_leftovers)
+        return removal.plan_local_deletion(read_vm(name, cluster), delete_vm_leftovers)
 
 
 def _virsh(verb: str, name: str) -> Command:
@@ -93,7 +101,7 @@ def _wait_for_shutdown(name: str, how: Shutdown) -> None:
         run(_virsh("destroy", name).argv)
     except CommandFailed:
         # The VM may have shut down at the last moment.
-        if name in hypervisor.list_active_vms():
+        if hypervisor.is_active(name):
             raise
 
 

@@ -8,7 +8,6 @@ from typing import Annotated, ClassVar, Literal, Self
 from pydantic import AfterValidator, Field, model_validator
 
 from agent.access.model import NEW_POOL, PoolName
-from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.field_types import check_domain, parse_address
 from agent.core.model import LenientModel, Model
 from agent.core.operation import ChangeRequest, Request, Secret
@@ -19,11 +18,11 @@ from agent.guest_model.drives import DriveOptions, Slot
 from agent.guest_model.hardware_change import HardwareChange
 from agent.guest_model.nics import NicChange, NicName
 from agent.guests.images.store import FILE_NAME
+from agent.guests.location import locate
 from agent.guests.metadata import MetadataRequest
 from agent.guests.model import GuestName
 from agent.guests.networking import NAME_SERVERS, SEARCH_DOMAINS, SshKeys
 from agent.guests.numbers.model import NEW_NUMBER, GuestNumber
-from agent.ownership.owner import locate_guest
 
 STOP_SECONDS = 180
 # ZFS, Ceph and qcow2 all support a volume of this size.
@@ -411,4 +410,4 @@ class LeftoversRequest(Request):
 
 def locate_vm(request: VmQuery | VmRequest) -> str:
     """Return the member that has the VM; this is the `locate` of an operation."""
-    return locate_guest(request.name, "vm", ClusterSnapshot())
+    return locate(request.name, "vm")

@@ -8,6 +8,7 @@ from agent.access.scopes import VM, CreationScope, GuestScope
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.network.libvirt import member_uri
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.errors import SlipwayError
 from agent.core.model import LenientModel
@@ -21,7 +22,7 @@ from agent.guests.numbers.holding import reserving_number
 from agent.guests.power import choose_power_node, start, stop, suspend
 from agent.guests.vm import creation, details, interaction, model, power, removal, settings
 from agent.guests.vm.configuration import VmConfiguration, read_configuration
-from agent.guests.vm.definition import lock_vm, read_vm
+from agent.guests.vm.definition import inspect_vm, lock_vm, read_vm
 from agent.guests.vm.details import VmDetails
 from agent.guests.vm.model import VmQuery, VmRequest, locate_vm
 from agent.node.guest_lock import lock_guest
@@ -58,90 +59,92 @@ def _locate_power(request: VmRequest) -> str:
     locate=creation.choose_vm_node,
     scope=CreationScope("vm"),
 )
-def create_new_vm(request: model.CreateRequest) -> Plan:
+def create_new_vm(request: model.CreateRequest, cluster: ClusterSnapshot) -> Plan:
     """Create a VM, and start it if it has something to boot."""
     with (
         lock_guest(request.name, "vm create", skip=request.dry_run),
         reserving_number(request.number, "vm", request.name, dry_run=request.dry_run),
     ):
-        return creation.create_vm(request)
+        return creation.create_vm(request, cluster)
 
 
 @operation("vm.show", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
-def read_vm_details(request: VmQuery) -> VmDetails:
+def read_vm_details(request: VmQuery, cluster: ClusterSnapshot) -> VmDetails:
     """Return a VM's state, its settings, and the changes that wait for a restart."""
-    return details.describe_vm(read_vm(request.name))
+    return details.describe_vm(inspect_vm(request.name, cluster))
 
 
 @operation("vm.configuration", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
-def read_vm_configuration(request: VmQuery) -> VmConfiguration:
+def read_vm_configuration(request: VmQuery, cluster: ClusterSnapshot) -> VmConfiguration:
     """Return all settings of a VM, with its drives by slot."""
     with parsing_definition(request.name):
-        return read_configuration(read_vm(request.name))
+        return read_configuration(inspect_vm(request.name, cluster))
 
 
 @operation("vm.agent", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
-def query_vm_agent(request: model.AgentQuery) -> JsonValue:
+def query_vm_agent(request: model.AgentQuery, cluster: ClusterSnapshot) -> JsonValue:
     """Return the answer of a running VM's guest agent to a query."""
-    return interaction.query_agent(read_vm(request.name), request.query)
+    return interaction.query_agent(inspect_vm(request.name, cluster), request.query)
 
 
 @operation("vm.exec", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
-def start_program_in_vm(request: model.ExecRequest) -> int:
+def start_program_in_vm(request: model.ExecRequest, cluster: ClusterSnapshot) -> int:
     """Have a running VM's guest agent start a program, and return its process ID."""
     words = [each.get_secret_value() for each in request.words]
     data = request.input.get_secret_value() if request.input else ""
-    return interaction.start_program(read_vm(request.name), words, data)
+    return interaction.start_program(inspect_vm(request.name, cluster), words, data)
 
 
 @operation("vm.exec-status", role=ADMINISTRATOR, changes=False, locate=locate_vm, scope=VM)
-def read_program_in_vm(request: model.ProgramQuery) -> model.ProgramState:
+def read_program_in_vm(request: model.ProgramQuery, cluster: ClusterSnapshot) -> model.ProgramState:
     """Return the state and the output of such a program."""
-    return interaction.read_program(read_vm(request.name), request.pid)
+    return interaction.read_program(inspect_vm(request.name, cluster), request.pid)
 
 
 @operation("vm.trim", role=Role.OPERATOR, changes=False, locate=locate_vm, scope=VM)
-def trim_vm_disks(request: VmQuery) -> None:
+def trim_vm_disks(request: VmQuery, cluster: ClusterSnapshot) -> None:
     """Have the guest discard its free blocks, which a live copy has allocated. It may decline."""
     try:
-        if (vm := read_vm(request.name)).running:
+        if (vm := inspect_vm(request.name, cluster)).running:
             interaction.call_agent(vm, "fstrim", seconds=TRIM_SECONDS)
     except SlipwayError as error:
         warn(f"the disks were not trimmed: {error.message}")
 
 
 @operation("vm.send-keys", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
-def send_vm_keys(request: model.KeysRequest) -> Plan:
+def send_vm_keys(request: model.KeysRequest, cluster: ClusterSnapshot) -> Plan:
     """Press keys on a running VM's keyboard."""
-    step = interaction.plan_key_press(read_vm(request.name), request.keys.get_secret_value())
+    step = interaction.plan_key_press(
+        inspect_vm(request.name, cluster), request.keys.get_secret_value()
+    )
     return apply_plan([step], dry_run=request.dry_run)
 
 
 @operation("vm.set", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
-def change_vm_settings(request: model.SetRequest) -> Plan:
+def change_vm_settings(request: model.SetRequest, cluster: ClusterSnapshot) -> Plan:
     """Change a VM's settings, also in the running VM where that is possible."""
-    with lock_vm(request.name, "vm set", skip=request.dry_run) as vm:
+    with lock_vm(request.name, "vm set", cluster, skip=request.dry_run) as vm:
         return settings.set_vm(vm, request)
 
 
 @operation("vm.nic.add", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
-def add_vm_nic(request: model.AddNicRequest) -> Plan:
+def add_vm_nic(request: model.AddNicRequest, cluster: ClusterSnapshot) -> Plan:
     """Add a NIC to a VM."""
-    with lock_vm(request.name, "vm nic add", skip=request.dry_run) as vm:
+    with lock_vm(request.name, "vm nic add", cluster, skip=request.dry_run) as vm:
         return settings.add_nic(vm, request.settings, dry_run=request.dry_run)
 
 
 @operation("vm.nic.set", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
-def change_vm_nic(request: model.SetNicRequest) -> Plan:
+def change_vm_nic(request: model.SetNicRequest, cluster: ClusterSnapshot) -> Plan:
     """Change a VM's NIC."""
-    with lock_vm(request.name, "vm nic set", skip=request.dry_run) as vm:
+    with lock_vm(request.name, "vm nic set", cluster, skip=request.dry_run) as vm:
         return settings.set_nic(vm, request.nic, request.settings, dry_run=request.dry_run)
 
 
 @operation("vm.nic.remove", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
-def remove_vm_nic(request: model.NicRequest) -> Plan:
+def remove_vm_nic(request: model.NicRequest, cluster: ClusterSnapshot) -> Plan:
     """Remove a VM's NIC."""
-    with lock_vm(request.name, "vm nic remove", skip=request.dry_run) as vm:
+    with lock_vm(request.name, "vm nic remove", cluster, skip=request.dry_run) as vm:
         return settings.remove_nic(vm, request.nic, dry_run=request.dry_run)
 
 
@@ -153,15 +156,15 @@ def remove_vm_nic(request: model.NicRequest) -> Plan:
     locate=locate_vm,
     scope=GuestScope("vm", renamed="new"),
 )
-def rename_stopped_vm(request: model.RenameRequest) -> Plan:
+def rename_stopped_vm(request: model.RenameRequest, cluster: ClusterSnapshot) -> Plan:
     """Rename a stopped VM."""
-    return changes.rename_guest("vm", request.name, request.new, dry_run=request.dry_run)
+    return changes.rename_guest("vm", request.name, request.new, cluster, dry_run=request.dry_run)
 
 
 @operation("vm.delete", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM)
-def delete_stopped_vm(request: VmRequest) -> Plan:
+def delete_stopped_vm(request: VmRequest, cluster: ClusterSnapshot) -> Plan:
     """Delete a stopped VM with its volumes, HA resource, replication job and firmware state."""
-    return changes.delete_guest("vm", request.name, dry_run=request.dry_run)
+    return changes.delete_guest("vm", request.name, cluster, dry_run=request.dry_run)
 
 
 @operation("vm.delete-leftovers", role=ADMINISTRATOR, changes=True)
@@ -184,10 +187,10 @@ def shut_down_vm(request: model.StopRequest) -> Plan:
 
 
 @operation("vm.reboot", role=Role.OPERATOR, changes=True, task=True, locate=locate_vm, scope=VM)
-def reboot_running_vm(request: model.RebootRequest) -> Plan:
+def reboot_running_vm(request: model.RebootRequest, cluster: ClusterSnapshot) -> Plan:
     """Reboot a VM, and apply its pending changes. Like a forced stop, a reset takes no lock."""
     with lock_guest(request.name, "vm reboot", skip=request.dry_run or request.force):
-        vm = read_vm(request.name)
+        vm = read_vm(request.name, cluster)
         commands = power.plan_reboot(vm, force=request.force, timeout=request.timeout)
         return apply_plan(commands, dry_run=request.dry_run, undo=True)
 
@@ -199,9 +202,9 @@ def pause_vm(request: VmRequest) -> Plan:
 
 
 @operation("vm.hibernate", role=Role.OPERATOR, changes=True, task=True, locate=locate_vm, scope=VM)
-def hibernate_vm(request: VmRequest) -> Plan:
+def hibernate_vm(request: VmRequest, cluster: ClusterSnapshot) -> Plan:
     """Save a VM's RAM on its node, and stop it. Its next start continues from there."""
-    with lock_vm(request.name, "vm hibernate", skip=request.dry_run) as vm:
+    with lock_vm(request.name, "vm hibernate", cluster, skip=request.dry_run) as vm:
         return apply_plan([power.plan_hibernation(vm)], dry_run=request.dry_run)
 
 
@@ -212,9 +215,9 @@ def continue_vm(request: VmRequest) -> Plan:
 
 
 @operation("vm.console", role=ADMINISTRATOR, changes=False, locate=locate_vm)
-def find_vm_console(request: VmQuery) -> VmConsole:
+def find_vm_console(request: VmQuery, cluster: ClusterSnapshot) -> VmConsole:
     """Return where `virsh console` reaches a running VM."""
-    vm = read_vm(request.name)
+    vm = inspect_vm(request.name, cluster)
     power.require_running(vm)
     node = local_node_name()
     uri = member_uri(node) if local_daemons.is_cluster_configured() else SYSTEM_URI

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from functools import partial
 
-from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.hardware import read_hardware
@@ -61,7 +60,7 @@ def require_running(vm: VmState) -> None:
 
 def require_stopped(vm: VmState) -> None:
     """Raise SlipwayError if the VM runs, or if Pacemaker is running or starting it elsewhere."""
-    if vm.running or (vm.resource and not _is_stopped_by_pacemaker(vm.key)):
+    if vm.running or (vm.resource and not _is_stopped_by_pacemaker(vm)):
         raise SlipwayError(
             f"the VM {vm.name} is running",
             hint=f"Stop it first: slipway vm stop {vm.name}",
@@ -69,10 +68,9 @@ def require_stopped(vm: VmState) -> None:
         )
 
 
-def _is_stopped_by_pacemaker(key: str) -> bool:
-    resource, placement = parse_ha_resources(ClusterSnapshot().configuration).get(
-        key
-    ), read_placement(key, ClusterSnapshot())
+def _is_stopped_by_pacemaker(vm: VmState) -> bool:
+    resource = parse_ha_resources(vm.cluster.configuration).get(vm.key)
+    placement = read_placement(vm.key, vm.cluster)
     if resource is None or placement is None:
         return False
     return resource.wanted == placement.state == "stopped"

@@ -9,19 +9,14 @@ from uuid import UUID, uuid4
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
-from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.paths import COPIES
-from agent.core.command_plan import (
-    Command,
-    command,
-    delete_tree_argv,
-    destructive_command,
-    plan_described_call,
-)
+from agent.core.command_plan import Command, command, delete_tree_argv, plan_described_call
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.file_calls import delete_files
 from agent.core.files import tolerate_full_disk
+from agent.core.library_call import LibraryCall
 from agent.core.operation import Operation, apply_plan
-from agent.core.preconditions import require_output
+from agent.core.preconditions import Precondition
 from agent.core.progress import report_output, warn
 from agent.guest_model import firmware
 from agent.guest_model.lxc.model import SYNC_SNAPSHOT_PREFIX
@@ -35,7 +30,8 @@ from agent.guests.vm.disks.ownership import is_managed, list_owned_sources, plan
 from agent.guests.vm.model import LeftoversRequest
 from agent.guests.vm.power import require_stopped
 from agent.node import hypervisor
-from agent.node.hypervisor import UNDEFINE_OPTIONS, VIRSH
+from agent.node.hypervisor import VIRSH
+from agent.node.vm_calls import call_libvirt, undefine_vm
 from agent.ownership.archive import archive_definition
 from agent.ownership.bundles import list_bundles
 from agent.ownership.disk_dependencies import check_unused_by_guests
@@ -58,16 +54,10 @@ def plan_local_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
     """
     check_unprotected(vm.name, vm.stored)
     require_stopped(vm)
-    volumes, registration = plan_delete_volumes(vm), find_registration(vm.key)
-    stopped = require_output(
-        *(*VIRSH, "domstate", "--domain", vm.stored.uuid),
-        contains="shut off",
-        otherwise=f"the VM {vm.name} has been started meanwhile",
-    )
-    undefine = destructive_command(
-        *(*VIRSH, "undefine", "--domain", vm.stored.uuid, *UNDEFINE_OPTIONS),
-        preconditions=[stopped],
-    )
+    volumes, registration = plan_delete_volumes(vm), find_registration(vm.key, vm.cluster)
+    started = f"the VM {vm.name} has been started meanwhile"
+    stopped = Precondition(_query_state(vm.stored.uuid), "shut off", started)
+    undefine = Command(undefine_vm(vm.stored.uuid), preconditions=(stopped,))
 
     def archive_and_run(step: Callable[[], object]) -> object:
         with tolerate_full_disk(f"the definition of {vm.name} is not archived"):
@@ -78,21 +68,28 @@ def plan_local_deletion(vm: VmState, clean: Cleaner) -> tuple[Command, ...]:
         return step()
 
     nodes = registration.job.nodes if registration.job else ()
-    datasets = parse_replicated_disks(Cib().texts(), vm.key) if nodes else ()
+    datasets = parse_replicated_disks(vm.cluster.texts(), vm.key) if nodes else ()
 
     return (
         replace(undefine, guard=archive_and_run, final=True),
-        plan_publish(),
+        plan_publish([vm.key], vm.cluster),
         *volumes,
         *_plan_delete_firmware(vm.stored),
         *_plan_clean_members(vm, clean, nodes, datasets),
     )
 
 
+def _query_state(uuid: str) -> LibraryCall:
+    return call_libvirt(
+        (*VIRSH, "domstate", "--domain", uuid),
+        lambda each: "running" if each.lookupByUUIDString(uuid).isActive() else "shut off",
+    )
+
+
 def plan_delete_replicas(vm: VmState, clean: Cleaner) -> Iterator[Command]:
     """Plan to delete the replicas of those disks that the VM has deleted by then."""
-    job = find_registration(vm.key).job
-    datasets = parse_replicated_disks(Cib().texts(), vm.key) if job else ()
+    job = find_registration(vm.key, vm.cluster).job
+    datasets = parse_replicated_disks(vm.cluster.texts(), vm.key) if job else ()
     if job and datasets:
         # With its own UUID, the VM would lose its firmware state too.
         gone = VmState(Vm("<domain/>").as_clone(vm.name, str(uuid4())))
@@ -120,7 +117,7 @@ def _clean(
 ) -> None:
     has_state = firmware.has_uefi_or_tpm_state(vm.stored)
     if has_state:
-        ANNOUNCED[vm.key].delete(Cib())
+        ANNOUNCED[vm.key].delete(vm.cluster)
     # A volume that still exists here was kept for another guest, and so are its replicas.
     storages = read_storages()
     gone = [x for x in datasets if not storages.find_volume(DeviceSource(str(ZVOLS / x))).inspect()]
@@ -155,7 +152,7 @@ def delete_leftovers(vm: Vm, datasets: Collection[str]) -> None:
 
 def _plan_delete_firmware(vm: Vm) -> Iterator[Command]:
     if variables := find_own_variables(vm):
-        yield command("rm", "--force", variables)
+        yield Command(delete_files(variables))
     if vm.parts_of(DeviceKind.TPM_STATE):
         yield command(*delete_tree_argv(firmware.TPM_FOLDER / str(UUID(vm.uuid))))
 

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from agent.core.command_plan import Command, command, plan_create_with_undo
+from agent.core.command_plan import Command, command
+from agent.core.file_calls import delete_files
+from agent.core.library_call import LibraryCall
 from agent.guest_model import firmware
 from agent.guests.vm.definition import (
     VmState,
@@ -16,18 +18,23 @@ from agent.guests.vm.definition import (
 from agent.guests.vm.power import require_stopped
 from agent.guests.vm.removal import find_own_variables
 from agent.node import hypervisor
+from agent.node.vm_calls import call_libvirt
+from agent.ownership.keys import make_guest_key
 
 
 def plan_local_rename(vm: VmState, new: str) -> tuple[Command, ...]:
     """Plan to rename a VM once it has left HA. Raises SlipwayError."""
     require_stopped(vm)
-    rename = plan_create_with_undo(
-        *(*hypervisor.VIRSH, "domrename", "--domain", vm.stored.uuid, "--new-name", new),
-        undo=(*hypervisor.VIRSH, "domrename", "--domain", vm.stored.uuid, "--new-name", vm.name),
-        mine=make_identity_check(new, vm.stored.uuid),
-    )
+    uuid, keys = vm.stored.uuid, (vm.key, make_guest_key("vm", new))
+    mine = make_identity_check(new, uuid)
+    rename = Command(_rename(uuid, new), undo=_rename(uuid, vm.name), makes=True, mine=mine)
     move, forget = _plan_move_variables(vm)
-    return *move, rename, plan_publish(), *forget
+    return *move, rename, plan_publish(keys, vm.cluster), *forget
+
+
+def _rename(uuid: str, name: str) -> LibraryCall:
+    argv = (*hypervisor.VIRSH, "domrename", "--domain", uuid, "--new-name", name)
+    return call_libvirt(argv, lambda connection: connection.lookupByUUIDString(uuid).rename(name))
 
 
 def _plan_move_variables(vm: VmState) -> tuple[Sequence[Command], Sequence[Command]]:
@@ -44,5 +51,5 @@ def _plan_move_variables(vm: VmState) -> tuple[Sequence[Command], Sequence[Comma
     outside_ha = replace(vm, resource="")
     store, _publish = plan_definition_change(outside_ha, lambda each: each.with_variables_at(new))
     return (copy, command("sync", "--file-system", old.parent), store), (
-        command("rm", "--force", old),
+        Command(delete_files(old)),
     )

@@ -212,7 +212,11 @@ def _change(vm: VmState, edit: Edit, *last: Command, resize: bool = False, dry_r
     plan = apply_plan(commands, dry_run=dry_run, undo=True)
     if live and not dry_run:
         update_ports(list_running_vm_ports(vm.name))
-    if vm.running and not dry_run and (pending := list_pending_changes(read_vm(vm.name))):
+    if (
+        vm.running
+        and not dry_run
+        and (pending := list_pending_changes(read_vm(vm.name, vm.cluster)))
+    ):
         report_note(
             f"These changes wait for a restart: {', '.join(each.setting for each in pending)}. "
             f"To apply them, run: slipway vm reboot {vm.name}"

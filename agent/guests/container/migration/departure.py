@@ -97,7 +97,7 @@ def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> P
         )
     with ExitStack() as stack:
         container = stack.enter_context(
-            lock_container(request.name, "migrate", skip=request.dry_run)
+            lock_container(request.name, "migrate", ClusterSnapshot(), skip=request.dry_run)
         )
         members, texts = read_migration_members(own, ClusterSnapshot()), Cib().texts()
         check_target_node(request.node, members)

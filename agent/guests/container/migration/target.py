@@ -6,6 +6,7 @@ from typing import Annotated
 
 from pydantic import AfterValidator
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.command_plan import run_plan
 from agent.core.operation import Request, Secret, operation
@@ -13,7 +14,7 @@ from agent.guest_model.lxc.model import ContainerMetadata, check_name
 from agent.guests.container.migration import arrival, leftovers
 from agent.guests.vm.definition import plan_publish
 from agent.node.guest_lock import lock_guest
-from agent.ownership.keys import OwnershipClaim
+from agent.ownership.keys import OwnershipClaim, make_guest_key
 from agent.runtime.dispatch.ssh_sessions import PublicKey, SessionOffer
 
 
@@ -75,7 +76,7 @@ def complete_arrival(request: ClaimRequest) -> None:
     with lock_guest(request.name, "migration"):
         text = request.configuration.get_secret_value()
         arrival.claim_container(request.name, text, request.record, seen)
-        run_plan([plan_publish()])
+        run_plan([plan_publish([make_guest_key("container", request.name)], ClusterSnapshot())])
 
 
 @operation("container.migrate.cancel", role=Role.ADMINISTRATOR, changes=True)

@@ -7,6 +7,7 @@ from typing import Annotated
 from agent.access.model import NEW_POOL, PoolName
 from agent.access.node_access import check_clone_source
 from agent.access.scopes import VM, CreationScope
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
@@ -65,7 +66,7 @@ class TemplateRequest(VmRequest):
     locate=locate_vm,
     scope=CreationScope("vm", "new_name", source="name"),
 )
-def clone_vm(request: CloneRequest) -> Plan:
+def clone_vm(request: CloneRequest, cluster: ClusterSnapshot) -> Plan:
     """Create a stopped copy of a VM, with a new identity, on the original's node."""
     name, linked, dry_run = request.new_name, request.linked, request.dry_run
     # Cloning only reads a template, so any number of clones can do that at once.
@@ -74,7 +75,7 @@ def clone_vm(request: CloneRequest) -> Plan:
     with (
         reserving_number(request.number, "vm", name, dry_run=dry_run),
         lock_guests((request.name, name), "vm clone", skip=dry_run, shared=shared),
-        lock_vm(request.name, "vm clone", skip=dry_run or is_template) as vm,
+        lock_vm(request.name, "vm clone", cluster, skip=dry_run or is_template) as vm,
     ):
         if is_template and (vm.running or not read_metadata(vm.stored).template):
             raise TransientError(f"{vm.name} is no longer a stopped template", hint="Try again.")
@@ -117,14 +118,14 @@ def _check_original(vm: VmState, request: CloneRequest) -> None:
 
 
 @operation("vm.template", role=Role.ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
-def set_template(request: TemplateRequest) -> Plan:
+def set_template(request: TemplateRequest, cluster: ClusterSnapshot) -> Plan:
     """Make a stopped VM a template, which cannot start; or make it an ordinary VM again."""
 
     def edit(stored: Vm) -> Vm:
         changed = read_metadata(stored).model_copy(update={"template": request.template})
         return with_metadata(stored, changed)
 
-    with lock_vm(request.name, "vm template", skip=request.dry_run) as vm:
+    with lock_vm(request.name, "vm template", cluster, skip=request.dry_run) as vm:
         before: tuple[Command, ...] = ()
         if request.template:
             _check_can_be_template(vm)

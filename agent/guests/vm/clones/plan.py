@@ -130,4 +130,6 @@ def plan_definition(
     on_servers = [each for each in copies.values() if linked and each.new.source.protocol]
     links = tuple(Link(disk=each.new.source, base=each.old.source) for each in on_servers)
     new = update_volume_record(with_metadata(new, ordinary), links=links)
-    return *plan_restore_non_disk_data(new, read_firmware_state(vm), {}), *plan_new_definition(new)
+    return *plan_restore_non_disk_data(new, read_firmware_state(vm), {}), *plan_new_definition(
+        new, vm.cluster
+    )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, plan_described_call, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
@@ -48,7 +49,7 @@ def apply_with_new_volumes(
 
 def _may_use(name: str, volumes: Collection[Volume]) -> bool:
     try:
-        disks = list_attached_disks(read_vm(name))
+        disks = list_attached_disks(read_vm(name, ClusterSnapshot()))
     except (SlipwayError, OSError) as error:
         return getattr(error, "code", None) is not ErrorCode.NOT_FOUND
     return any(volume.source in (disk.source, disk.mirror) for disk in disks for volume in volumes)

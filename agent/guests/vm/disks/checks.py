@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.disks import Disk
 from agent.guest_model.volume_record import read_volume_record
@@ -34,8 +33,8 @@ def check_settled(vm: VmState, *, libvirt_snapshots: bool = False) -> None:
 
 def is_stopped_by_ha(vm: VmState) -> bool:
     """Return whether Pacemaker has stopped an HA-managed VM, and will not start it."""
-    resource = parse_ha_resources(ClusterSnapshot().configuration)[vm.key]
-    (seen,) = build_ha_status({vm.key: resource}, ClusterSnapshot().status)
+    resource = parse_ha_resources(vm.cluster.configuration)[vm.key]
+    (seen,) = build_ha_status({vm.key: resource}, vm.cluster.status)
     return seen.wanted == "stopped" and seen.state == "stopped" and not seen.node
 
 

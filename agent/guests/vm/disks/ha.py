@@ -38,31 +38,33 @@ def apply_disk_change(
     """
     if not vm.resource or all(volume.shared for volume in (*gained, *lost)):
         return change()
-    registration = find_registration(vm.key)
+    # Copying a disk may have taken hours.
+    vm.cluster.refresh()
+    registration = find_registration(vm.key, vm.cluster)
     check_can_gain(vm, gained)
     resource = replace(registration, job=None)
     replicate = (_plan_replicate(vm.name),) if registration.job else ()
     rejoin = (*replicate, *resource.plan_restoration(vm.name))
     report_note(f"{vm.name} is not HA-managed until its local disks have changed.")
-    plan = apply_plan(resource.plan_removal(vm.name), dry_run=dry_run)
+    plan = apply_plan(resource.plan_removal(vm.key, vm.cluster), dry_run=dry_run)
     try:
         plan += change()
     except BaseException:
         try:
-            _rejoin(vm.name, rejoin, dry_run)
+            _rejoin(vm, rejoin, dry_run)
         except SlipwayError as error:
             warn(str(error))
         raise
     local = [str(volume) for volume in lost if not volume.shared]
     if registration.job and local and keeps_replicas:
         warn(f"the other nodes keep their replicas of {', '.join(local)}; see: zfs list")
-    return plan + _rejoin(vm.name, rejoin, dry_run)
+    return plan + _rejoin(vm, rejoin, dry_run)
 
 
 def check_can_gain(vm: VmState, volumes: Collection[Volume]) -> None:
     """Raise SlipwayError if an HA-managed VM could not fail over with these disks."""
     for volume in volumes if vm.resource else ():
-        _check_replicable(vm, volume, find_registration(vm.key))
+        _check_replicable(vm, volume, find_registration(vm.key, vm.cluster))
 
 
 def _check_replicable(vm: VmState, volume: Volume, registration: Registration) -> None:
@@ -93,13 +95,15 @@ def _plan_replicate(name: str) -> Command:
     return plan_call(replicate, "replicate", "run", name)
 
 
-def _rejoin(name: str, steps: Collection[Command], dry_run: bool) -> Plan:
+def _rejoin(vm: VmState, steps: Collection[Command], dry_run: bool) -> Plan:
     try:
         with uninterruptible():
             return apply_plan(steps, dry_run=dry_run)
     except SlipwayError as error:
         raise SlipwayError(
-            f"the VM {name} is no longer HA-managed: {error.message}",
+            f"the VM {vm.name} is no longer HA-managed: {error.message}",
             hint=f"When the cause is fixed, run: {'; '.join(map(str, steps))}",
             code=error.code,
         ) from error
+    finally:
+        vm.cluster.refresh()

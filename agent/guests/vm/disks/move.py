@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, plan_described_call, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan
@@ -84,7 +85,7 @@ def _plan_verify_closed(name: str, old: Volume) -> Command:
     """Cockpit, virsh and pcs start a VM without its lock. The copy then lacks its new data."""
 
     def verify() -> None:
-        vm = read_vm(name)
+        vm = read_vm(name, ClusterSnapshot())
         checks.check_stays_stopped(vm)
         if vm.running and any(old.is_at(disk.source) for disk in list_disks(vm.running)):
             raise SlipwayError(

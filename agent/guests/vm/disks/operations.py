@@ -7,6 +7,7 @@ from functools import partial
 
 from agent.access.node_access import check_own_disk, require_cluster_administrator
 from agent.access.scopes import VM
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
@@ -20,7 +21,7 @@ from agent.guest_model.volume_record import (
 )
 from agent.guests.devices.disks import check_whole_disk
 from agent.guests.metadata import check_unprotected
-from agent.guests.vm.definition import VmState, lock_vm, plan_definition_change, read_vm
+from agent.guests.vm.definition import VmState, inspect_vm, lock_vm, plan_definition_change
 from agent.guests.vm.disks import checks, model, query
 from agent.guests.vm.disks.allocation import plan_allocation
 from agent.guests.vm.disks.attachment import choose_drive, plan_attach, plan_detach
@@ -51,15 +52,15 @@ ADMINISTRATOR = Role.ADMINISTRATOR
 
 
 @operation("vm.disk.list", role=Role.VIEWER, changes=False, locate=locate_vm, scope=VM)
-def list_vm_disks(request: VmQuery) -> tuple[model.DiskRow, ...]:
+def list_vm_disks(request: VmQuery, cluster: ClusterSnapshot) -> tuple[model.DiskRow, ...]:
     """List a VM's disks, including detached ones."""
-    return query.list_disk_rows(read_vm(request.name), read_storages())
+    return query.list_disk_rows(inspect_vm(request.name, cluster), read_storages())
 
 
 @operation("vm.disk.add", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM)
-def add_disk(request: model.AddRequest) -> Plan:
+def add_disk(request: model.AddRequest, cluster: ClusterSnapshot) -> Plan:
     """Give a VM a new disk, which is empty or a copy of a cloud image."""
-    with lock_vm(request.name, "vm disk add", skip=request.dry_run) as vm:
+    with lock_vm(request.name, "vm disk add", cluster, skip=request.dry_run) as vm:
         checks.check_settled(vm, libvirt_snapshots=True)
         storages = read_storages()
         drive = choose_drive(vm, request.bus, request.slot, request.options)
@@ -77,9 +78,9 @@ def _choose_storage(vm: VmState, storages: NodeStorages) -> str:
 
 
 @operation("vm.disk.attach", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
-def attach_disk(request: model.AttachRequest) -> Plan:
+def attach_disk(request: model.AttachRequest, cluster: ClusterSnapshot) -> Plan:
     """Give a VM an existing volume, a LUN or a disk of the node."""
-    with lock_vm(request.name, "vm disk attach", skip=request.dry_run) as vm:
+    with lock_vm(request.name, "vm disk attach", cluster, skip=request.dry_run) as vm:
         checks.check_settled(vm, libvirt_snapshots=True)
         storages = read_storages()
         volume = _find_free_volume(vm, request, storages)
@@ -110,9 +111,9 @@ def _find_free_volume(vm: VmState, request: model.AttachRequest, storages: NodeS
 @operation(
     "vm.disk.resize", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM
 )
-def resize_disk(request: model.ResizeRequest) -> Plan:
+def resize_disk(request: model.ResizeRequest, cluster: ClusterSnapshot) -> Plan:
     """Enlarge a disk. A running guest sees the new size at once."""
-    with lock_vm(request.name, "vm disk resize", skip=request.dry_run) as vm:
+    with lock_vm(request.name, "vm disk resize", cluster, skip=request.dry_run) as vm:
         disk = query.find_disk(vm, request.disk)
         checks.check_settled(vm, libvirt_snapshots=True)
         checks.check_plain(disk)
@@ -139,27 +140,27 @@ def resize_disk(request: model.ResizeRequest) -> Plan:
 
 
 @operation("vm.disk.set", role=ADMINISTRATOR, changes=True, locate=locate_vm, scope=VM)
-def change_disk(request: model.SetDiskRequest) -> Plan:
+def change_disk(request: model.SetDiskRequest, cluster: ClusterSnapshot) -> Plan:
     """Exclude a disk from backups, or include it again."""
-    with lock_vm(request.name, "vm disk set", skip=request.dry_run) as vm:
+    with lock_vm(request.name, "vm disk set", cluster, skip=request.dry_run) as vm:
         target = query.find_disk(vm, request.disk).target
         edit = partial(with_exclusion, target=target, excluded=not request.backup)
         return apply_plan(plan_definition_change(vm, edit), dry_run=request.dry_run, undo=True)
 
 
 @operation("vm.disk.move", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM)
-def move_vm_disk(request: model.MoveRequest) -> Plan:
+def move_vm_disk(request: model.MoveRequest, cluster: ClusterSnapshot) -> Plan:
     """Move a disk to another storage, also while the VM runs."""
-    with lock_vm(request.name, "vm disk move", skip=request.dry_run) as vm:
+    with lock_vm(request.name, "vm disk move", cluster, skip=request.dry_run) as vm:
         return move_disk(vm, request)
 
 
 @operation(
     "vm.disk.detach", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM
 )
-def detach_disk(request: model.DetachRequest) -> Plan:
+def detach_disk(request: model.DetachRequest, cluster: ClusterSnapshot) -> Plan:
     """Remove a disk from a VM, which keeps its volume."""
-    with lock_vm(request.name, "vm disk detach", skip=request.dry_run) as vm:
+    with lock_vm(request.name, "vm disk detach", cluster, skip=request.dry_run) as vm:
         checks.check_settled(vm, libvirt_snapshots=not request.for_deletion)
         disk = query.find_disk(vm, request.disk)
         if request.for_deletion:
@@ -173,9 +174,9 @@ def detach_disk(request: model.DetachRequest) -> Plan:
 @operation(
     "vm.disk.delete", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm, scope=VM
 )
-def delete_disk(request: model.VolumeRequest) -> Plan:
+def delete_disk(request: model.VolumeRequest, cluster: ClusterSnapshot) -> Plan:
     """Delete a detached disk. A LUN, or a file outside the storages, is only forgotten."""
-    with lock_vm(request.name, "vm disk delete", skip=request.dry_run) as vm:
+    with lock_vm(request.name, "vm disk delete", cluster, skip=request.dry_run) as vm:
         source, volume = _find_releasable(vm, request.volume, read_storages())
 
         def forget(stored: Vm) -> Vm:
@@ -186,7 +187,7 @@ def delete_disk(request: model.VolumeRequest) -> Plan:
 
 
 @operation("vm.disk.reassign", role=ADMINISTRATOR, changes=True, locate=locate_vm)
-def reassign_disk(request: model.ReassignRequest) -> Plan:
+def reassign_disk(request: model.ReassignRequest, cluster: ClusterSnapshot) -> Plan:
     """Attach a detached disk to another VM, to which it then belongs."""
     verb, skip = "vm disk reassign", request.dry_run
     if request.to == request.name:
@@ -194,8 +195,8 @@ def reassign_disk(request: model.ReassignRequest) -> Plan:
         raise SlipwayError("the disk is this VM's already", hint=hint, code=ErrorCode.INVALID)
     with (
         lock_guests((request.name, request.to), verb, skip=skip),
-        lock_vm(request.name, verb, skip=skip) as old,
-        lock_vm(request.to, verb, skip=skip) as new,
+        lock_vm(request.name, verb, cluster, skip=skip) as old,
+        lock_vm(request.to, verb, cluster, skip=skip) as new,
     ):
         source, volume = _find_releasable(old, request.volume, read_storages())
         checks.check_settled(new, libvirt_snapshots=True)

@@ -28,7 +28,7 @@ from agent.guest_model.volume_record import (
     with_snapshot,
     without_volume_record,
 )
-from agent.guests.vm.definition import VmState, plan_definition_change, read_vm
+from agent.guests.vm.definition import VmState, plan_definition_change, reread_vm
 from agent.guests.vm.disks import checks, live
 from agent.guests.vm.disks.orphans import note_volume
 from agent.guests.vm.disks.ownership import is_managed, list_attached_disks
@@ -81,7 +81,7 @@ def create_snapshot(vm: VmState, request: CreateRequest) -> Plan:
             return _complete(vm, snapshot, disks, folder, saved)
         except BaseException:
             if not dry_run:
-                _discard(vm.name, snapshot.label, storages)
+                _discard(vm, snapshot.label, storages)
             raise
 
 
@@ -134,7 +134,8 @@ def _choose_storage(disks: Sequence[Volume]) -> str:
 
 
 def _read_memory_bytes(vm: VmState) -> int:
-    return next((x.memory_kib << 10 for x in hypervisor.list_vms() if x.name == vm.name), 0)
+    status = hypervisor.read_vm_status(vm.name)
+    return status.memory_kib << 10 if status else 0
 
 
 def _plan_record(vm: VmState, snapshot: Snapshot) -> tuple[Command, ...]:
@@ -204,10 +205,10 @@ def _complete(
     return plan
 
 
-def _discard(name: str, label: str, storages: NodeStorages) -> None:
+def _discard(before: VmState, label: str, storages: NodeStorages) -> None:
     with uninterruptible():
         try:
-            vm = read_vm(name)
+            vm = reread_vm(before)
             for each in read_volume_record(vm.stored).snapshots:
                 if each.label == label and not each.complete:
                     apply_plan(plan_discard_snapshot(vm, each, storages))
