@@ -25,12 +25,12 @@ def packed(address):
     return ip_address(address).packed
 
 
-def ip(source, target, protocol, body):
+def ip(source, target, protocol, body, offset=0):
     """Return the type and the content of a frame."""
     ends = packed(source) + packed(target)
     if ":" in source:
         return 0x86DD, struct.pack("!IHBB", 6 << 28, len(body), protocol, 255) + ends + body
-    head = struct.pack("!BBHIBB", 0x45, 0, 20 + len(body), 0, 64, protocol)
+    head = struct.pack("!BBHIBB", 0x45, 0, 20 + len(body), offset, 64, protocol)
     checksum = 0xFFFF - sum(struct.unpack("!9H", head + ends)) % 0xFFFF
     return 0x800, head + struct.pack("!H", checksum) + ends + body
 
@@ -54,10 +54,10 @@ def discovery(kind, source, target):
     return ip(source, "ff02::1", 58, struct.pack("!B7x", kind) + packed(target))
 
 
-def frame(content, *tags, mac=GUEST_MAC):
+def frame(content, *tags, mac=GUEST_MAC, to="ff:ff:ff:ff:ff:ff"):
     """A tag is a VLAN ID, or its type and ID."""
     pairs = (tag if isinstance(tag, tuple) else (DOT1Q, tag) for tag in tags)
-    head = b"\xff" * 6 + bytes.fromhex(mac.replace(":", ""))
+    head = bytes.fromhex((to + mac).replace(":", ""))
     head += b"".join(struct.pack("!HH", *pair) for pair in pairs)
     return head + struct.pack("!H", content[0]) + content[1]
 
@@ -69,6 +69,7 @@ ORDINARY = {
     "solicitation": frame(discovery(SOLICITATION, GUEST6, MEMBER6)),
     "priority tag": frame(arp(GUEST4), 0x6000),
     "reply to a client": frame(tcp(GUEST4, MEMBER4, 49160, SYN | ACK)),
+    "later fragment": frame(ip(GUEST4, MEMBER4, 6, bytes(24), offset=185)),
     "another host's port": frame(tcp(GUEST4, "192.0.2.99", 2224)),
     **{f"management {x}": frame(tcp(GUEST4, MEMBER4, x)) for x in (22, 8006, 9090)},
 }
@@ -85,6 +86,7 @@ CLAIMS = {
     "member's solicitation": frame(discovery(SOLICITATION, MEMBER6, GUEST6)),
     "member's probe": frame(discovery(SOLICITATION, "::", MEMBER6)),
     "Corosync": frame(udp(GUEST4, MEMBER4, 5405)),
+    "fragment with the flags": frame(ip(GUEST4, MEMBER4, 6, bytes(24), offset=1)),
     "IPv6 port": frame(tcp(GUEST6, MEMBER6, 2229)),
     **{
         f"port {x}": frame(tcp(GUEST4, MEMBER4, x))

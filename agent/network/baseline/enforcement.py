@@ -88,6 +88,8 @@ def _update(found: list[Port], *, reload: bool) -> None:
 
 def _load_tables() -> list[Port]:
     """Return the ports that the tables have. Hold the lock."""
+    # The ports are listed last, because one on Open vSwitch that vanishes fails the transaction.
+    site = read_site()
     existing, known = dict(socket.if_nameindex()), []
     for path in PORTS.glob("[0-9]*"):
         port = Port.model_validate_json(path.read_text())
@@ -95,7 +97,6 @@ def _load_tables() -> list[Port]:
             known.append(port)
         else:
             path.unlink()
-    site = read_site()
     try:
         _load(nftables.render_tables(site, known))
     except CommandFailed:

@@ -42,3 +42,16 @@ def test_the_node_routes_only_if_it_is_asked(version):
             one.connect(other, 3260, version)
         frames.load(Site(routed_families=[f"ipv{10 - version}"]))
         assert one.is_blocked(other, 3260, version)
+
+
+@pytest.mark.parametrize("routed", [[], ["ipv6"]])
+def test_the_ports_are_closed_on_addresses_that_a_member_has_chosen(routed):
+    targets = {"local": ("fe80::3", 2229), "SSH": ("fe80::3", 22), "other": ("2001:db8::9", 2229)}
+    probes = {
+        name: frames.frame(frames.tcp(frames.GUEST6, *target), to=frames.MEMBER_MAC)
+        for name, target in targets.items()
+    }
+    with frames.guest_and_member() as (_, guest, member):
+        frames.load(replace(frames.SITE, routed_families=routed))
+        arrived = frames.list_arrivals(frames.open_end(guest), frames.open_end(member), probes)
+    assert arrived == ({"SSH", "other"} if routed else {"SSH"})
