@@ -31,6 +31,7 @@ from agent.guest_model.port_policy import (
     NicTags,
     PortPolicy,
     TrunksChange,
+    check_shared_macs,
     read_policies,
     with_policies,
 )
@@ -214,9 +215,9 @@ def with_nic(vm: Vm, name: str, change: NicChange | None) -> Vm:
         _, vlan = split_tag(change.bridge or "", change.vlan or 0)
         before = policies.get(name, PortPolicy())
         policies[name] = before.with_change(change.trunks, change.guard, vlan)
-    return with_nic_policies(
-        changed, {x.mac: policies[x.name] for x in list_nics(changed) if x.name in policies}
-    )
+    by_mac = [(x.mac, policies[x.name]) for x in list_nics(changed) if x.name in policies]
+    check_shared_macs(by_mac)
+    return with_nic_policies(changed, dict(by_mac))
 
 
 def with_ovs_ports(vm: Vm, ovs_bridges: Collection[str]) -> Vm:

@@ -8,12 +8,13 @@ tagged frames, and with several NICs on forwarding the members' packets, so it k
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Annotated, Literal
 
 from pydantic import AfterValidator, Field
 
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.core.request_fields import NONE, Option, Restriction
 from agent.guest_model.container import ContainerConfig
@@ -96,7 +97,10 @@ class NicTags:
 
 
 class _Record(LenientModel):
-    """The start hooks search for the text of a record without `nics`."""
+    """The start hooks skip Slipway only for the exact text of a record without `nics`.
+
+    Any other spelling merely costs them a call, and a skipped port has no exception.
+    """
 
     closed: bool
     nics: dict[str, PortPolicy] = {}
@@ -129,6 +133,19 @@ def with_policies(
     if is_implied and not read_record(definition, PORTS_RECORD, _Record):
         return definition
     return with_record(definition, PORTS_RECORD, _Record(closed=True, nics=own))
+
+
+def check_shared_macs(policies: Iterable[tuple[str, PortPolicy]]) -> None:
+    """Raise SlipwayError if one NIC would gain or lose an exception through another one's MAC."""
+    seen: dict[str, PortPolicy] = {}
+    for mac, policy in policies:
+        if mac and seen.setdefault(mac, policy) != policy:
+            raise SlipwayError(
+                f"two NICs with the MAC address {mac} cannot differ in their trunks or guard",
+                hint="Give each NIC its own MAC address.",
+                code=ErrorCode.CONFLICT,
+                field="mac",
+            )
 
 
 def without_exceptions(definition: Definition) -> Definition:

@@ -22,13 +22,18 @@ RATE_SCRIPT = "/usr/lib/slipway/lxc-limit-rate"
 def parse_nics(config: ContainerConfig) -> dict[int, ContainerNetwork]:
     """Return the NICs by index. One that is not a port of a bridge has no `bridge`."""
     policies = read_policies(config, _list_tags(config))
-    return {n: replace(x, policy=policies[x.mac]) for n, x in _parse_lines(config).items()}
+    return {n: replace(x, policy=policies[_identify(x)]) for n, x in _parse_lines(config).items()}
+
+
+def _identify(nic: ContainerNetwork) -> str:
+    """Another tool may have left the MAC addresses to LXC, which chooses them at each start."""
+    return nic.mac or f"net{nic.index}"
 
 
 def _list_tags(config: ContainerConfig) -> list[NicTags]:
     return [
         NicTags(
-            nic.mac,
+            _identify(nic),
             has_vlan=bool(split_tag(nic.bridge, nic.vlan)[1]),
             is_trunk=bool(config.get_value(f"lxc.net.{index}.veth.vlan.tagged.id")),
         )
@@ -37,7 +42,7 @@ def _list_tags(config: ContainerConfig) -> list[NicTags]:
 
 
 def _with_policies_of(config: ContainerConfig, nics: Iterable[ContainerNetwork]) -> ContainerConfig:
-    return with_policies(config, _list_tags(config), {nic.mac: nic.policy for nic in nics})
+    return with_policies(config, _list_tags(config), {_identify(x): x.policy for x in nics})
 
 
 def _parse_lines(config: ContainerConfig) -> dict[int, ContainerNetwork]:

@@ -184,7 +184,7 @@ def clone_container(request: CloneRequest) -> Plan:
         more = tuple(networks.with_name_servers(nic, dns) for nic in own.values() if nic.bridge)
         first = networks.with_name_servers(networks.change_nic(first, request), dns)
         if request.interface:
-            networks.check_interface_unused(first, own)
+            networks.check_conflicts(first, own)
         container = ContainerSpec(new, first, 0, 0, False, more)
         check_name_free("container", new)
         storage = query.choose_storage(config.load(), request.storage) if request.storage else None

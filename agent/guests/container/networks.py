@@ -11,7 +11,7 @@ from agent.core.errors import ContainerError
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.lxc import model, nics, query
 from agent.guest_model.lxc.model import MAX_NICS, ContainerNetwork
-from agent.guest_model.port_policy import PortPolicy
+from agent.guest_model.port_policy import PortPolicy, check_shared_macs
 from agent.guest_model.spellings import has_network_files
 from agent.guest_model.vlan_tags import split_tag
 from agent.guests import networking
@@ -38,7 +38,7 @@ def make_nic(
     new = ContainerNetwork("", query.generate_mac(), index=index, name=f"eth{index}")
     bridge = settings.bridge or networking.DEFAULT_BRIDGE
     new = change_nic(new, settings.model_copy(update={"bridge": bridge}))
-    check_interface_unused(new, used)
+    check_conflicts(new, used)
     return new
 
 
@@ -81,9 +81,11 @@ def with_name_servers(nic: ContainerNetwork, dns: DnsSettings) -> ContainerNetwo
     return replace(nic, name_servers=servers, search_domains=dns.search_domains)
 
 
-def check_interface_unused(nic: ContainerNetwork, used: Mapping[int, ContainerNetwork]) -> None:
-    """Raise ContainerError if another interface of the container has the NIC's name."""
-    if nic.name in ("lo", *(x.name for x in used.values() if x.index != nic.index)):
+def check_conflicts(nic: ContainerNetwork, used: Mapping[int, ContainerNetwork]) -> None:
+    """Raise SlipwayError if the NIC's name or MAC address conflicts with another interface's."""
+    others = [x for x in used.values() if x.index != nic.index]
+    check_shared_macs((x.mac, x.policy) for x in (nic, *others))
+    if nic.name in ("lo", *(x.name for x in others)):
         raise ContainerError(
             f"the container already has an interface named {nic.name}", field="interface"
         )

@@ -77,7 +77,7 @@ def change_nic(request: SetNicRequest) -> Plan:
         if request.bridge:
             check_filterable(container.name, request.bridge)
         changed = networks.change_nic(nic, request)
-        networks.check_interface_unused(changed, nics.parse_nics(container.config))
+        networks.check_conflicts(changed, nics.parse_nics(container.config))
         config = nics.with_nic(container.config, changed)
         is_visible = bool(request.addresses or request.gateways) or changed.name != nic.name
         return _apply(request, container, config, is_visible_inside=is_visible)

@@ -5,15 +5,19 @@ from dataclasses import replace
 import pytest
 from pydantic import ValidationError
 
+from agent.api.lxc import nics as lxc_api
 from agent.api.qemu.nics import parse_nic
 from agent.backup.definition import make_restored_definition
+from agent.core.errors import SlipwayError
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.lxc import nics as lxc
 from agent.guest_model.lxc.model import ContainerNetwork
 from agent.guest_model.nics import NicChange, list_nics, with_nic
 from agent.guest_model.port_policy import PortPolicy, without_exceptions
 from agent.guest_model.vm import Vm
-from agent.guests.container.networks import renew_nic
+from agent.guests.container import networks
+from agent.guests.container.details import _describe_nic
+from agent.guests.container.model import NicSettings
 from agent.guests.vm.live import plan_live_changes
 
 UUID = "00000000-0000-4000-8000-000000000001"
@@ -91,5 +95,45 @@ def test_containers_have_the_same_policies():
     assert policies(lxc.with_nic(older, second)) == [("any", "on"), CLOSED]
     exempt = lxc.with_nic(older, replace(first, policy=PortPolicy(guard="off")))
     assert policies(exempt) == [("", "off")]
-    clone = lxc.with_nic(exempt, renew_nic(lxc.parse_nics(exempt)[0]))
+    clone = lxc.with_nic(exempt, networks.renew_nic(lxc.parse_nics(exempt)[0]))
     assert policies(clone) == [CLOSED] and '# slipway-ports: {"closed": true}\n' in clone.text
+
+
+@pytest.mark.parametrize("guard", ["on", "router", "off"])
+@pytest.mark.parametrize("trunks", ["", "any"])
+def test_a_client_of_the_api_keeps_the_exceptions_that_it_cannot_see(trunks, guard):
+    vm = with_nic(older_vm(""), "net0", NicChange(trunks=trunks, guard=guard))
+    text = "e1000=52:54:00:00:00:07,bridge=vmbr1,rate=1"
+    edited = with_nic(vm, "net0", parse_nic("net0", text, list_nics(vm)[0]))
+    assert show(edited) == [(trunks, guard)]
+    added = with_nic(edited, "net1", parse_nic("net1", text.replace("07", "08"), None))
+    assert show(added) == [(trunks, guard), CLOSED]
+    policy = PortPolicy(trunks=trunks, guard=guard)
+    nic = ContainerNetwork("vmbr0", "02:00:00:00:00:01", policy=policy)
+    wanted = lxc_api.parse_nic("net0", "name=lan,hwaddr=02:00:00:00:00:07,rate=1")
+    changed = networks.change_nic(
+        nic, NicSettings(**lxc_api.list_changes(_describe_nic(nic), wanted))
+    )
+    assert (changed.name, changed.policy) == ("lan", policy)
+
+
+def test_a_shared_mac_address_passes_no_exception_on():
+    vm = with_nic(without_exceptions(older_vm("", "")), "net1", NicChange(guard="off"))
+    with pytest.raises(SlipwayError, match="two NICs with the MAC address"):
+        with_nic(vm, "net0", NicChange(mac=list_nics(vm)[1].mac))
+    first = ContainerNetwork("vmbr0", "02:00:00:00:00:01")
+    twin = replace(first, index=1, name="eth1")
+    networks.check_conflicts(twin, {0: first})
+    with pytest.raises(SlipwayError, match="two NICs with the MAC address"):
+        networks.check_conflicts(replace(twin, policy=PortPolicy(guard="off")), {0: first})
+
+
+def test_nics_without_mac_addresses_have_their_own_exceptions():
+    older = ContainerConfig(
+        "lxc.net.0.type = veth\nlxc.net.1.type = veth\nlxc.net.1.veth.vlan.id = 20\n"
+    )
+    first, second = lxc.parse_nics(older).values()
+    assert (first.policy.trunks, second.policy.trunks) == ("any", "")
+    exempt = replace(first, policy=PortPolicy(guard="off"))
+    found = lxc.parse_nics(lxc.with_nic(older, exempt)).values()
+    assert [x.policy for x in found] == [exempt.policy, second.policy]
