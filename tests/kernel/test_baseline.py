@@ -2,7 +2,6 @@
 
 import os
 import shutil
-import socket
 from contextlib import ExitStack
 from dataclasses import replace
 
@@ -10,24 +9,14 @@ import pytest
 
 from agent.network.baseline import enforcement
 from tests import baseline_wire as frames
+from tests.baseline_guests import PLAIN, PROBES, UPLINK, check_older_vm, open_port
 from tests.firewall_wire import Station
 from tests.kernel import KERNEL
 from tests.kernel.node import OVS, sh, slipway, start_node
-from tests.unit.agent.own_node import define
 
 pytestmark = KERNEL
-# The node is the member, and sees the frames at the far end of the bridge's uplink.
-UPLINK = f"""ip link add uplink up type veth peer name far; ip link set far up
-ip address add {frames.MEMBER4}/32 dev far"""
-PROBES = {
-    "own": frames.ORDINARY["ARP"],
-    "claim": frames.CLAIMS["member's ARP"],
-    "port": frames.CLAIMS["port 2229"],
-    "20": frames.LISTED["VLAN 20"],
-    "30": frames.UNLISTED["VLAN 30"],
-}
 BRIDGES = {
-    "plain": "ip link add br9 up type bridge; ip link set uplink master br9",
+    "plain": PLAIN,
     "aware": """ip link add br9 up type bridge vlan_filtering 1; ip link set uplink master br9
     bridge vlan add dev uplink vid 2-100""",
     "ovs": f"""{OVS} start --system-id=random </dev/null >/dev/console 2>&1
@@ -62,15 +51,6 @@ def bridge(request):
     shutil.rmtree(enforcement.PORTS.parent, ignore_errors=True)
 
 
-def open_port(stack, name):
-    # In Open vSwitch, the last frame would overtake those that have no cached flow.
-    sh("[ ! -e /sys/class/net/ovs-system ] || ovs-appctl revalidator/purge || :")
-    made = stack.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_RAW))
-    made.bind((name, frames.ALL_PROTOCOLS))
-    made.settimeout(30)
-    return made
-
-
 def probe():
     """Return the frames of the container that leave through the uplink."""
     with ExitStack() as stack:
@@ -103,26 +83,4 @@ def test_a_container_gets_only_what_its_nic_is_given(bridge):
 @pytest.mark.matrix
 @on("plain", "ovs")
 def test_an_older_vm_stays_a_trunk_until_it_is_closed(bridge):
-    def receive():
-        """A VM without a system never reads, so the frames are counted at its port."""
-        port = sh("virsh domiflist older | grep -o 'vnet[0-9]*'")
-        with ExitStack() as stack:
-            ends = open_port(stack, "far"), open_port(stack, port)
-            return frames.list_arrivals(*ends, {x: PROBES[x] for x in ("20", "30")})
-
-    kind = "<virtualport type='openvswitch'/>" if bridge == "ovs" else ""
-    define("older", f"<interface type='bridge'><source bridge='br9'/>{kind}</interface>")
-    sh("virsh start older")
-    enforcement.reconcile_baseline()
-    assert receive() == {"20", "30"}
-    sh("virsh destroy older; virsh start older")
-    assert receive() == {"20", "30"}
-    slipway("vm nic set older net0 --trunks 30")
-    assert receive() == {"30"}
-    slipway("vm nic set older net0 --trunks none")
-    assert not receive()
-    sh("virsh destroy older; virsh start older")
-    assert not receive()
-    # Only the port on Open vSwitch needs the hook.
-    index = socket.if_nametoindex(sh("virsh domiflist older | grep -o 'vnet[0-9]*'"))
-    assert (enforcement.PORTS / str(index)).exists() == (bridge == "ovs")
+    check_older_vm(slipway, is_on_ovs=bridge == "ovs")
