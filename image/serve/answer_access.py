@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Mapping
 
 from agent.core.errors import SlipwayError
 from image.serve import answers, bmc_access, boot, machines, match, tokens
-from image.serve.answers import RenderedAnswer, Webhook
+from image.serve.answers import BmcOffer, RenderedAnswer, Webhook
 from image.serve.facts import MachineFacts, list_disk_identifiers, list_installed_node_ids
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
@@ -33,7 +32,7 @@ def serve_answer(
     bearer: str,
     client: str,
     hook: tuple[str, str],
-    bmc: Mapping[str, str] | None = None,
+    bmc: BmcOffer | None = None,
 ) -> bytes | None:
     """Return the answer for the installer that posted these facts with this token.
 

@@ -43,6 +43,19 @@ class Webhook:
 
 
 @dataclass(frozen=True)
+class BmcOffer:
+    """The table with which a machine's cluster fences it.
+
+    Attributes:
+        is_inline: The netboot files are too old to fetch it after the join. A client's claim about
+            its installer must never decide this.
+    """
+
+    table: Mapping[str, str]
+    is_inline: bool
+
+
+@dataclass(frozen=True)
 class RenderedAnswer:
     """An answer file as the JSON that is served, and as the installer will parse it."""
 
@@ -62,12 +75,11 @@ def render_answer(
     machine: Machine,
     facts: MachineFacts,
     webhook: Webhook | None,
-    bmc: Mapping[str, str] | None = None,
+    bmc: BmcOffer | None = None,
 ) -> RenderedAnswer:
-    """Render the machine's answer file. Allocated numbers stay allocated. Raises AnswerRenderError.
+    """Render the machine's answer file. Allocated numbers stay allocated.
 
-    `bmc` is the table with which the machine's cluster fences it. Only a node that cannot fetch it
-    after its join gets it here.
+    Raises AnswerRenderError.
     """
     try:
         content = render_unvalidated_answer(db, loaded, matched, machine, facts)
@@ -87,7 +99,7 @@ def render_answer(
             "token": webhook.token,
             "cert-fingerprint": webhook.fingerprint,
         }
-    content |= _offer_bmc(content, matched, bmc, webhook if facts.fetches_bmc else None)
+        content |= _offer_bmc(content, matched, bmc, webhook)
     text = json.dumps(content, indent=2).encode()
     try:
         return validate_rendered_answer(text, f"answer of {machine.name}")
@@ -103,14 +115,14 @@ def render_answer(
 def _offer_bmc(
     content: Mapping[str, Any],
     matched: MatchedSiteEntries,
-    bmc: Mapping[str, str] | None,
-    webhook: Webhook | None,
+    bmc: BmcOffer | None,
+    webhook: Webhook,
 ) -> dict[str, Any]:
     if "bmc" in content or not (bmc and matched.group and matched.group.cluster):
         return {}
-    if webhook:
-        return {"webhook": content["webhook"] | {"bmc-url": urljoin(webhook.url, "bmc")}}
-    return {"bmc": {content["global"]["fqdn"].partition(".")[0]: bmc}}
+    if bmc.is_inline:
+        return {"bmc": {content["global"]["fqdn"].partition(".")[0]: bmc.table}}
+    return {"webhook": content["webhook"] | {"bmc-url": urljoin(webhook.url, "bmc")}}
 
 
 def validate_rendered_answer(text: bytes, name: str) -> RenderedAnswer:

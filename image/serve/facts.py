@@ -11,7 +11,6 @@ from typing import Any
 
 from agent.core.errors import SlipwayError
 from agent.core.server_identity import clean_serial, clean_uuid
-from installer.answers.host_identity import FETCHES_BMC
 
 MAC = re.compile(r"[0-9a-f]{2}(:[0-9a-f]{2}){5}")
 # The Linux names of USB NICs. Many mainboards have one for their BMC, with a MAC address that all
@@ -50,12 +49,6 @@ class MachineFacts:
         """The version of Slipway that the installer reported; empty if it is unknown."""
         medium = (self.identity or {}).get("iso")
         return str(medium.get("release", "")) if isinstance(medium, dict) else ""
-
-    @property
-    def fetches_bmc(self) -> bool:
-        """Whether its node can fetch its BMC after the join. Those of 0.4.0 cannot."""
-        features = (self.identity or {}).get("features")
-        return isinstance(features, list) and FETCHES_BMC in features
 
     @property
     def nodes(self) -> dict[str, str]:

@@ -32,7 +32,7 @@ from image.serve import (
     tokens,
 )
 from image.serve.answer_access import ApprovalPendingError, RequestDeniedError
-from image.serve.answers import AnswerRenderError, withdraw_unsent_answer
+from image.serve.answers import AnswerRenderError, BmcOffer, withdraw_unsent_answer
 from image.serve.boot import BootDecision
 from image.serve.documents import parse_json
 from image.serve.facts import MachineFacts
@@ -155,7 +155,8 @@ class MachineApi:
         self, known: MachineFacts, token: str, address: str, hook: tuple[str, str]
     ) -> bytes | None:
         """Render an answer whose IP addresses are unused; None if the machine keeps its node."""
-        bmc = self._find_bmc(known)
+        table = self._find_bmc(known)
+        bmc = BmcOffer(table, netboot_scripts.has_old_installer(self._netboot)) if table else None
 
         def give(db: Connection, others: Collection[str]) -> tuple[bytes | None, frozenset[str]]:
             machine = tokens.check_token(db, token, "answer").machine

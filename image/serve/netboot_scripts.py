@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import SplitResult, urlsplit
@@ -66,6 +67,13 @@ def read_netboot_tree(folder: Path, url: str) -> NetbootTree:
     """The tree in a folder (out/netboot), served at this address. Raises OSError, SlipwayError."""
     _split(url)
     return NetbootTree(url.rstrip("/"), tree_digest(folder))
+
+
+def has_old_installer(folder: Path) -> bool:
+    """Return whether the tree is from before 0.5.0, so that its nodes cannot fetch their BMCs."""
+    with suppress(FileNotFoundError):
+        return bool(re.search(r"(?m)^echo Slipway 0\.[1-4]\.", (folder / "boot.ipxe").read_text()))
+    return False
 
 
 def tree_digest(folder: Path) -> str:

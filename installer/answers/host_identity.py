@@ -8,8 +8,6 @@ from __future__ import annotations
 from agent import __version__
 from installer.inventory.model import Inventory
 
-# The installer knows the key webhook.bmc-url.
-FETCHES_BMC = "bmc-url"
 # Maps each field of the request to its file in /sys/class/dmi/id.
 DMI_FILES = {
     "system": {
@@ -44,7 +42,6 @@ def build_answer_request_body(inventory: Inventory) -> dict[str, object]:
         "network_interfaces": [
             {"link": link.name, "mac": link.mac} for link in inventory.interfaces
         ],
-        "features": [FETCHES_BMC],
         "firmware": inventory.firmware.mode,
         "memory_mib": inventory.memory_mib,
         "cpu": {"model": inventory.cpu_model, "threads": inventory.cpu_threads},

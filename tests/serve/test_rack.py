@@ -12,15 +12,16 @@ from dataclasses import dataclass
 import httpx
 import pytest
 
+from agent import __version__
 from agent.bmc import section
 from agent.configuration import read_section
 from agent.core.errors import TransientError
+from agent.core.template import render
 from agent.core.wait import wait_until
 from agent.lifecycle.first_boot.steps.bmc import BmcStep
 from agent.lifecycle.first_boot.webhook import WebhookTarget
 from image.serve.netboot_scripts import BLANK_MENU, BOOT_IMAGE
 from image.tryout.bmc import USERNAME
-from installer.answers.host_identity import FETCHES_BMC
 from installer.answers.load import load_answer
 from installer.plan.webhook import serialize_webhook_settings
 from tests.bmcs import PASSWORD, Recorded, redfish
@@ -188,14 +189,20 @@ def test_the_page_asks_before_it_cuts_the_power(rack, client):
         assert mock.events == ["off"] and "Qx7" not in page + server.log
 
 
-def test_a_node_fetches_its_bmc_unless_its_installer_is_old(rack, client, tmp_path, monkeypatch):
+def test_a_node_fetches_its_bmc_unless_the_files_are_old(rack, client, tmp_path, monkeypatch):
     Members(tmp_path, monkeypatch).standalone.add("node1")
     monkeypatch.setattr(section, "IN_USE", tmp_path / "in-use")
     for number in (1, 2):
         rack.add(number, boots=False)
     rack.tables += f'{CLUSTER}approve = "on-sight"\n'
 
-    def install(number, **said):
+    def install(number, files):
+        """The client always claims to be old."""
+        script = render(
+            "netboot/tree/boot.ipxe", version=files, parameters=(), sums_sha256="", seconds=1
+        )
+        (rack.folder / "netboot/boot.ipxe").write_text(script)
+        said = {"iso": {"release": "0.4.0"}}
         machine = SimulatedMachine(number, server.http)
         wait_until(lambda: f"Power on server{number}" in client.get("/power").text, SECONDS, "BMC")
         machine.understand(client.get(machine.boot_url()).text)
@@ -206,8 +213,8 @@ def test_a_node_fetches_its_bmc_unless_its_installer_is_old(rack, client, tmp_pa
     with serving(rack.folder, rack.format_site) as server:
         client.base_url, client.follow_redirects = server.https, True
         client.post("/login", data={"password": "let me in"})
-        machine, answer = install(1, features=[FETCHES_BMC])
-        assert PASSWORD.encode() not in answer and PASSWORD.encode() in install(2)[1]
+        machine, answer = install(1, __version__)
+        assert PASSWORD.encode() not in answer and PASSWORD.encode() in install(2, "0.4.0")[1]
         shown = {"Authorization": f"Bearer {machine.parameters['slipway.events-token']}"}
         assert client.post("/bmc", headers=shown).status_code == 401
         hook = load_answer(answer, "answer", "json").answer.webhook
