@@ -6,6 +6,7 @@ import time
 from pathlib import Path
 
 from agent.access.model import AccessConfig
+from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker import cib
 from agent.cluster.store.records import Transaction
 from agent.cluster.store.registry import FORMER_POOLS
@@ -26,7 +27,7 @@ def read_deletion_time(pool: str) -> int:
 
 
 @cached_until_changed
-def _read_deletions(_own: Path, saved: Path) -> list[dict[str, int]]:
+def _read_deletions(own: Path, saved: Path) -> list[dict[str, int]]:
     """A node's own records have the deletions from when it was standalone."""
     shared = cib.read_saved_records() if saved.exists() else {}
-    return [FORMER_POOLS.read_all(texts) for texts in (open_local_store().texts(), shared)]
+    return [FORMER_POOLS.read_all(texts) for texts in (LocalRecordStore(own).texts(), shared)]
