@@ -3,7 +3,7 @@
 import { clusterPart, overview } from "../core/cluster.js";
 import { h } from "../core/dom.js";
 import { count, duration, time } from "../core/format.js";
-import { withoutCommand } from "../core/hints.js";
+import { capitalize, explain, withoutCommand } from "../core/hints.js";
 import { may } from "../core/rights.js";
 import { query } from "../core/store.js";
 import { alert, card, codeBlock, emptyState, externalLink, facts, failure, label, loaded, quiet } from "../widgets/basic.js";
@@ -42,6 +42,12 @@ export const joinTokenForm = () => ({
 export const revokeJoinTokenForm = ({ id }) => ({
     title: "Revoke the join token?", danger: `No node will be able to join with the token ${id}.`, submit: "Revoke",
     success: "Revoked the join token", operation: "token.revoke", command: ["token delete"], request: { id },
+});
+
+export const forgetNodeForm = node => ({
+    title: `Forget the removed node ${node}?`, submit: "Forget", success: `Forgot ${node}`,
+    danger: `Its secrets will no longer be reported. Continue only if you have erased the system disk of ${node}, or have replaced all of them.`,
+    operation: "cluster.forget", request: { node },
 });
 
 function virtualIp({ address, node }) {
@@ -85,6 +91,19 @@ function joinTokensCard() {
     })));
 }
 
+function removedNodesCard(secrets) {
+    const key = row => `removed-${row.node}`;
+    const rows = [...new Set(secrets.map(one => one.node))].map(node => ({ node, known: secrets.filter(one => one.node === node) }));
+    return rows.length > 0 && card({ id: "removed", title: "Removed nodes" }, table({
+        id: "removed-nodes", label: "Removed nodes", rows, key,
+        columns: [
+            { title: "Node", cell: row => row.node },
+            { title: "Secrets to replace", cell: row => row.known.map(({ what, todo }) => h("div", {}, capitalize(what), quiet(explain("", todo)))) },
+            actionColumn(key, row => row.node, row => [formItem("forget", "Forget", () => forgetNodeForm(row.node), true)]),
+        ],
+    }));
+}
+
 export function statusTab() {
     const { alone, cluster } = overview().value;
     const state = clusterPart("cluster");
@@ -92,5 +111,5 @@ export function statusTab() {
         return card({ id: "cluster" }, emptyState("This node is not in a cluster", "To create one, run: slipway cluster create NAME"));
     if (!state)
         return card({ id: "cluster" }, failure(cluster.parts.cluster?.error || cluster.error, "warning") ?? quiet("No data yet."));
-    return [quorumCard(state), may("administrator") && joinTokensCard()];
+    return [quorumCard(state), removedNodesCard(state.known_secrets ?? []), may("administrator") && joinTokensCard()];
 }

@@ -38,6 +38,7 @@ const ROWS = [
     ["Backup repositories", "backups/repositories", "restic pbs verify", "backup repository, backup verify", viewer],
     ["Add a backup repository", "backups/repositories repositories-add", "restic s3 sftp", "backup repository create", administrator],
     ["Cluster status", "cluster/status", "quorum fencing virtual ip", "cluster status, cluster address", unlimited],
+    ["Removed nodes", "cluster/status", "forget erased", "cluster forget", administrator],
     ["High availability", "cluster/ha", "ha groups failover", "ha", unlimited],
     ["Enable HA", "cluster/ha ha-enable", "fencing", "ha enable", administrator],
     ["Placement", "cluster/placement", "affinity rules apart together balance load capacity", "ha rule, cluster balance, cluster placement", viewer],

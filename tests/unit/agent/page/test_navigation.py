@@ -67,6 +67,7 @@ def test_the_button_of_every_place_exists():
     [
         ("Run: slipway ha enable", ["Failed\nUse ", "Enable HA"]),
         ("Run `slipway vm set db --cores 2`.", ["Failed\nUse ", "the hardware tab of db", "."]),
+        ("Run: slipway cluster forget node4. Or", ["Failed\nUse ", "Removed nodes", ". Or"]),
         ("Choose another with --bridge.", ["Failed\nChoose another with “Network”."]),
         (
             "Give a password, or first run: slipway backup key CERTIFICATE",

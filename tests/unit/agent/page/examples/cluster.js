@@ -29,6 +29,7 @@ export default [
     [status.virtualIpForm, ["192.0.2.9/24"], { address: "" }],
     [status.joinTokenForm, [], { node: "node4", replace: true, lifetime: "1d" }],
     [status.revokeJoinTokenForm, [{ id: "0123456789abcdef" }], {}],
+    [status.forgetNodeForm, ["node4"], {}],
     [ha.enableHaForm, [], {}],
     [ha.haGroupForm, [NODES, []], { name: "left", "node-node2": "5", restricted: true }],
     [ha.haGroupForm, [NODES, [], { name: "left", nodes: { node1: 2 }, restricted: true }], { "node-node2": "1" }],
