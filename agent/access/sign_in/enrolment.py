@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pwd
+import time
 from contextlib import suppress
 
 from agent.access.identity import identify_account
@@ -21,9 +22,12 @@ def list_unenrolled() -> list[str]:
 
 
 def has_remote_administrator() -> bool:
-    """Return whether an administrator has an SSH key or a TOTP secret. Raises OSError."""
-    names = (*filter(_has_ssh_key, read_local_accounts()), *files.read_secrets())
-    return any(identify_account(name).role >= Role.ADMINISTRATOR for name in names)
+    """Return whether an administrator can use an SSH key or a TOTP secret. Raises OSError."""
+    local, now = read_local_accounts(), time.time()
+    expired = {name for name, each in local.items() if each.is_expired(now)}
+    keys_only = {name for name, each in local.items() if each.is_locked or not each.password}
+    names = (*filter(_has_ssh_key, local), *(files.read_secrets().keys() - keys_only))
+    return any(identify_account(x).role >= Role.ADMINISTRATOR for x in names if x not in expired)
 
 
 def _has_ssh_key(user: str) -> bool:

@@ -220,3 +220,19 @@ def test_a_secret_is_required_once_an_administrator_can_log_in(
     assert configure(SignIn()) == ()
     require_enrolment()
     assert query.locate(query.PAM_AUTH_PATH).read_text() == ""
+
+
+@pytest.mark.parametrize(
+    ("way_in", "root"),
+    [("key", "$6$a:1:::::1"), ("secret", "$6$a:1:::::1"), ("secret", "!$6$a:1:::::")],
+    ids=["expired with a key", "expired with a secret", "locked with a secret"],
+)
+def test_an_administrator_who_cannot_log_in_does_not_count(
+    nodes, way_in, root, tmp_path, monkeypatch
+):
+    (shadow := tmp_path / "shadow").write_text(f"root:{root}:\nnobody:$6$b:1::::::\n")
+    monkeypatch.setattr(local_accounts, "SHADOW", shadow)
+    assert configure(SignIn(second_factor="totp")) == ()
+    WAYS_IN[way_in]()
+    with pytest.raises(TransientError, match="can log in without"):
+        require_enrolment()
