@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import json
+import ssl
 import tomllib
+from contextlib import closing
+from http.client import HTTPSConnection
 
 import pytest
+import requests
 
 from agent.access.sign_in.model import SignIn
 from agent.access.sign_in.plan import SSSD_CONF_PATH
@@ -21,6 +25,13 @@ __all__ = ["people"]
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
 ANNA = password_of("anna")
+WEB_SOCKET = {
+    "Connection": "Upgrade",
+    "Upgrade": "websocket",
+    "Sec-WebSocket-Version": "13",
+    "Sec-WebSocket-Key": "A" * 22 + "==",
+    "Sec-WebSocket-Protocol": "cockpit1",
+}
 
 
 @pytest.fixture(scope="module")
@@ -137,3 +148,35 @@ def test_wrong_settings_keep_root_and_manual_changes(nodes):
         assert not has_pam(node, "pam_sss") and cockpit(node, "root", PASSWORD)
         assert node.run(["systemctl", "is-active", "sssd"], check=False).status
         node.run(["visudo", "--check"])
+
+
+@pytest.mark.filterwarnings("ignore:Unverified HTTPS request")
+@pytest.mark.parametrize("change", ["usermod --lock lena", "gpasswd -d lena slipway-viewers"])
+def test_a_withdrawal_ends_a_session_of_the_web_ui(nodes, change):
+    def status(path="cockpit", **options):
+        url = f"https://{node.addresses[0]}:9090/{path}/login"
+        return browser.get(url, verify=False, timeout=120, **options).status_code
+
+    node = nodes[2]
+    if not knows(node, "lena"):
+        node.run(["useradd", "--create-home", "--groups", "slipway-viewers", "lena"])
+    node.run(["chpasswd"], input=f"lena:{PASSWORD}\n")
+    slipway(node, "reconcile run accounts")
+    host = f"{node.addresses[0]}:9090"
+    page = HTTPSConnection(host, timeout=120, context=ssl._create_unverified_context())
+    with requests.Session() as browser, closing(page):
+        assert status(auth=("lena", PASSWORD)) == 200
+        # Without a WebSocket, Cockpit itself ends a session after 15 seconds.
+        headers = {"Cookie": f"cockpit={browser.cookies['cockpit']}", "Origin": f"https://{host}"}
+        page.request("GET", "/cockpit/socket", headers=headers | WEB_SOCKET)
+        assert page.getresponse().status == 101
+        slipway(node, "reconcile run accounts")
+        assert status() == 200
+        node.run(change.split())
+        wait_for(lambda: status() == 401, "the end of the session")
+
+
+@pytest.mark.filterwarnings("ignore:Unverified HTTPS request")
+def test_the_login_page_connects_to_no_other_host(nodes):
+    url = f"https://{nodes[2].addresses[0]}:9090/"
+    assert '"connect":false' in requests.get(url, verify=False, timeout=120).text

@@ -1,4 +1,4 @@
-"""The passwords, locks and expiry dates of this node's own accounts."""
+"""The passwords, locks, expiry dates and groups of this node's own accounts."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from pathlib import Path
 from agent.core.file_cache import cached_until_changed
 
 SHADOW = Path("/etc/shadow")
+GROUP = Path("/etc/group")
 DAY = 86400
 
 
@@ -35,6 +36,12 @@ class LocalAccount:
 def read_local_accounts() -> Mapping[str, LocalAccount]:
     """Return the accounts by name. Raises OSError."""
     return _parse_shadow(SHADOW)
+
+
+def read_local_groups() -> dict[str, frozenset[str]]:
+    """Return the members of each group. Raises OSError."""
+    rows = (line.split(":") for line in GROUP.read_text(errors="replace").splitlines())
+    return {row[0]: frozenset(filter(None, row[3].split(","))) for row in rows if len(row) > 3}
 
 
 @cached_until_changed

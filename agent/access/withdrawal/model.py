@@ -31,15 +31,21 @@ class Memory(LenientModel):
     """What a node has last seen of its accounts.
 
     Attributes:
+        groups: The members of each group.
+        demotions: When each account last left a group that has a role.
         withdrawals: The latest one of each account on this node.
         unpublished: The accounts whose withdrawal the cluster does not have yet.
-        deleted: The deleted accounts whose grants have not been revoked yet.
+        deleted: The deleted accounts whose grants and shared TOTP secret may still exist.
+        deleted_groups: The deleted groups whose grants have not been revoked yet.
     """
 
     accounts: dict[str, AccountState] = {}
+    groups: dict[str, frozenset[str]] = {}
+    demotions: dict[str, float] = {}
     withdrawals: dict[str, Withdrawal] = {}
     unpublished: frozenset[str] = frozenset()
     deleted: frozenset[str] = frozenset()
+    deleted_groups: frozenset[str] = frozenset()
 
 
 WITHDRAWALS = registry.WITHDRAWALS.with_codec(

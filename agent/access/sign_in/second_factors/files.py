@@ -68,6 +68,14 @@ def replace_secret(user: str, before: str | None, text: str) -> None:
         staged.unlink(missing_ok=True)
 
 
+def delete_own_secret(user: str) -> None:
+    """Delete an account's file, if it has one, and remember its fingerprints. Raises OSError."""
+    with lock_secrets():
+        if user in (secrets := read_secrets()):
+            (locate_folder() / user).unlink(missing_ok=True)
+            remember_used_codes(secrets)
+
+
 def remember_used_codes(secrets: dict[str, str]) -> Memory:
     """Add the current files to the node's memory, and return it. Raises OSError."""
     memory = _read_memory()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import uuid
 from contextlib import suppress
 
 from agent.access.sign_in.second_factors import files
@@ -9,6 +10,7 @@ from agent.access.sign_in.second_factors.model import (
     Account,
     AccountName,
     Fingerprints,
+    Removal,
     find_record,
     is_intact,
     take_fingerprints,
@@ -85,6 +87,19 @@ def fetch_secret(user: str, secret: str) -> str:
         f"no member that responds has the second factor of {user}",
         hint=f"Start the other members, or run: slipway sign-in delete {user}",
     )
+
+
+def delete_shared_secret(records: RecordStore, user: str) -> None:
+    """Make the members delete the cluster's secret of a deleted account. Raises SlipwayError."""
+    account, node = find_record(user).read(records.texts()), local_node_name()
+    if account is None or account.shared is None:
+        return
+    # Another secret on this node is that of a new account, which was enrolled without quorum.
+    own = files.read_secrets().get(user)
+    is_new = own is not None and take_fingerprints(own).secret != account.shared.secret
+    members = (*list_other_members(), *(() if is_new else (node,)))
+    removal = Removal(id=uuid.uuid4().hex, members=members)
+    find_record(user).write(records, Account(user=user, node=node, removal=removal))
 
 
 def publish_secret(records: RecordStore, user: str) -> None:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import time
 from types import SimpleNamespace
 
@@ -10,6 +11,7 @@ import pytest
 from agent.__main__ import main
 from agent.access.rights import read_rights
 from agent.access.sign_in.query import locate
+from agent.access.sign_in.second_factors import files as second_factors
 from agent.access.withdrawal import memory, web_sessions
 from agent.access.withdrawal.model import MAX_LOGIN_SECONDS
 from agent.access.withdrawal.reconcile import reconcile_accounts
@@ -29,11 +31,24 @@ from tests.unit.agent.api.authentication.conftest import HASH
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 ENDED = "invalid or expired ticket"
+TOTP = 'KEY\n" TOTP_AUTH\n'
 CHANGES = {
     "got a new password": {"hashed": "$6$other$hash"},
     "was locked": {"hashed": f"!{HASH}"},
     "expired": {"expiry_day": "1"},
 }
+
+
+def run_tools(node, script):
+    """Run Debian's tools with the package's hooks on the node's files."""
+    shutil.copytree(TEMPLATES / "package/etc/shadow-maint", node.etc / "shadow-maint")
+    (state := locate("/var/lib")).mkdir(parents=True, exist_ok=True)
+    mounts = f"mount -n --bind {state} /var/lib; mount -n --bind {node.etc} /etc"
+    run(["unshare", "--mount", "sh", "-ec", f"{mounts}; {script}"])
+
+
+def list_grantees():
+    return [grant.grantee for grant in read_rights().config.grants]
 
 
 def change(node, user="anna", **values):
@@ -73,21 +88,65 @@ def test_a_first_password_withdraws_nothing(node, create):
 def test_a_new_account_of_the_same_name_inherits_nothing(node, create, is_seen_missing):
     for user in ("bert", "carl"):
         assert main(["acl", "grant", "operator", "--user", user, "--cluster"]) == 0
+        second_factors.replace_secret(user, None, TOTP)
     reconcile_accounts()
     token = create("carl")
     if is_seen_missing:
         del node.shadow["carl"]
         change(node, "root")
     else:
-        hook = (TEMPLATES / "package/etc/shadow-maint/userdel-post.d/slipway").read_text()
-        hook = hook.replace(memory.DELETED_PATH, str(locate(memory.DELETED_PATH)))
-        run(["sh", "-c", hook], env={"SUBJECT": "carl"})
+        run_tools(node, "userdel carl")
     change(node, "carl")
     assert "the account was deleted" in identify_token(token)
     assert [grant.user for grant in read_rights().config.grants] == ["bert"]
+    assert list(second_factors.read_secrets()) == ["bert"]
+    second_factors.replace_secret("carl", None, TOTP)
     assert main(["acl", "grant", "viewer", "--user", "carl", "--cluster"]) == 0
     reconcile_accounts()
-    assert len(read_rights().config.grants) == 2
+    assert len(read_rights().config.grants) == len(second_factors.read_secrets()) == 2
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "groupdel carl",
+        "groupmod --new-name other carl",
+        "groupdel carl; groupadd carl",
+        "echo USERGROUPS_ENAB yes >/etc/login.defs; userdel carl; groupadd carl",
+    ],
+)
+def test_a_new_group_of_the_same_name_inherits_nothing(node, script):
+    node.groups["carl"] = (1003 if "userdel" in script else 2000, [])
+    node.save_groups()
+    for group in ("staff", "carl"):
+        assert main(["acl", "grant", "operator", "--group", group, "--cluster"]) == 0
+    reconcile_accounts()
+    run_tools(node, script)
+    reconcile_accounts()
+    assert list_grantees() == ["group:staff"]
+    assert main(["acl", "grant", "viewer", "--group", "carl", "--cluster"]) == 0
+    reconcile_accounts()
+    assert len(list_grantees()) == 2
+
+
+def test_a_deletion_in_another_tree_withdraws_nothing(node, tmp_path):
+    for option, name in (("--user", "carl"), ("--group", "staff")):
+        assert main(["acl", "grant", "operator", option, name, "--cluster"]) == 0
+    reconcile_accounts()
+    shutil.copytree(node.etc, (tree := tmp_path / "tree") / "etc")
+    run_tools(node, f"userdel --prefix {tree} carl; groupdel --prefix {tree} staff")
+    reconcile_accounts()
+    assert len(list_grantees()) == 2
+
+
+def test_a_file_that_was_copied_back_withdraws_from_now(node):
+    reconcile_accounts()
+    ticket = sign()
+    time.sleep(0.02)
+    node.set_shadow("anna", hashed="$6$other$hash")
+    os.utime(node.etc / "shadow", (1, 1))
+    reconcile_accounts()
+    assert identify_ticket(ticket) == ENDED
 
 
 def test_other_members_follow_once_there_is_quorum(node, cluster, create, monkeypatch):
@@ -138,25 +197,40 @@ def test_a_restored_token_is_disabled_until_it_is_enabled(create, monkeypatch, t
 
 def test_only_withdrawn_and_old_sessions_of_the_web_ui_are_ended(node, monkeypatch):
     sessions = {
-        "withdrawn": ("anna", "cockpit", 60),
-        "new": ("anna", "cockpit", -60),
-        "ssh": ("anna", "sshd", MAX_LOGIN_SECONDS),
-        "other": ("bert", "cockpit", 60),
-        "old": ("bert", "cockpit", MAX_LOGIN_SECONDS),
+        "withdrawn": ("anna", "cockpit", 60, "active"),
+        "withdrawn-logged-out": ("anna", "cockpit", 60, "closing"),
+        "new": ("anna", "cockpit", -60, "active"),
+        "ssh": ("anna", "sshd", MAX_LOGIN_SECONDS, "active"),
+        "demoted": ("bert", "cockpit", 60, "active"),
+        "left-a-group-without-role": ("dora", "cockpit", 60, "active"),
+        "other": ("carl", "cockpit", 60, "active"),
+        "old": ("carl", "cockpit", MAX_LOGIN_SECONDS, "active"),
+        "old-released": ("carl", "cockpit", MAX_LOGIN_SECONDS, "closing"),
+        "old-logged-out": ("carl", "cockpit", MAX_LOGIN_SECONDS, "closing"),
     }
 
-    def loginctl(argv, **_options):
+    def systemd(argv, **_options):
         if argv[1] == "list-sessions":
             return SimpleNamespace(stdout=json.dumps([{"session": x} for x in sessions]))
-        user, service, age = sessions[argv[2]]
-        if argv[1] == "terminate-session":
-            del sessions[argv[2]]
-        began = int((time.monotonic() - age) * 1e6)
-        lines = f"Name={user}\nService={service}\nState=active\nTimestampMonotonic={began}\n"
-        return SimpleNamespace(stdout=lines)
+        if argv[1] == "stop":
+            for scope in argv[3:]:
+                del sessions[scope.removesuffix(".scope")]
+            return None
+        name = argv[2]
+        user, service, age, state = sessions[name]
+        leader, began = list(sessions).index(name) + 1, int((time.monotonic() - age) * 1e6)
+        # The process ID of a leader that has ended is in use again.
+        scope = "other" if name.endswith("logged-out") else name
+        write_atomically(locate(f"/proc/{leader}/cgroup"), f"0::/user.slice/{scope}.scope\n")
+        lines = f"Id={name} Name={user} Service={service} State={state} Scope={name}.scope"
+        lines += f" Leader={leader} TimestampMonotonic={began}"
+        return SimpleNamespace(stdout=lines.replace(" ", "\n"))
 
     reconcile_accounts()
     write_atomically(locate(web_sessions.LOGIND_SESSIONS_PATH) / "1", "")
-    monkeypatch.setattr(web_sessions, "run", loginctl)
+    monkeypatch.setattr(web_sessions, "run", systemd)
+    for group in ("slipway-operators", "staff"):
+        node.groups[group][1].clear()
+    node.save_groups()
     change(node, hashed="$6$other$hash")
-    assert list(sessions) == ["new", "ssh", "other"]
+    assert list(sessions) == ["new", "ssh", "left-a-group-without-role", "other", "old-logged-out"]

@@ -60,10 +60,12 @@ class Accounts:
         lines = (f"{name}:x:{uid}:{uid}::/:/bin/sh\n" for name, uid in USERS.items())
         (etc / "passwd").write_text("".join(lines))
         self.set_shadow("root")
+        self.save_groups()
         enter = ("unshare", "--mount", "sh", "-c", 'mount -n --bind "$0" /etc && exec "$@"')
         monkeypatch.setattr(pam, "PROGRAM", (*enter, str(etc), *pam.PROGRAM))
         monkeypatch.setattr(pam, "SERVICE", etc / "pam.d/cockpit")
         monkeypatch.setattr(local_accounts, "SHADOW", etc / "shadow")
+        monkeypatch.setattr(local_accounts, "GROUP", etc / "group")
         monkeypatch.setattr(accounts, "SSSD_CONF", etc / "sssd.conf")
         monkeypatch.setattr(pwd, "getpwnam", self._find_user)
         monkeypatch.setattr(pwd, "getpwall", lambda: list(map(self._find_user, self.users)))
@@ -74,6 +76,10 @@ class Accounts:
         self.shadow[user] = (hashed, expiry_day)
         lines = (f"{x}:{y}:20000:0:99999:7::{day}:\n" for x, (y, day) in self.shadow.items())
         write_atomically(self.etc / "shadow", "".join(lines))
+
+    def save_groups(self):
+        lines = (f"{x}:x:{gid}:{','.join(users)}\n" for x, (gid, users) in self.groups.items())
+        write_atomically(self.etc / "group", "root:x:0:\n" + "".join(lines))
 
     def _find_user(self, name):
         # Like Active Directory, this ignores the case.
