@@ -449,8 +449,9 @@ def _cluster(cib: ElementTree.Element, restorer: _GuestRestorer) -> Iterator[str
 
 def _second_factors(folder: Path) -> Iterator[str]:
     if folder.is_dir():
-        yield "# on one node"
-        yield shlex.join(["slipway", "sign-in", "restore", str(folder)])
+        yield "# on one node, only for users whose TOTP secret was not deleted after the backup"
+        for user in sorted(x.name for x in folder.iterdir() if x.name.isprintable()):
+            yield f"# {shlex.join(['slipway', 'sign-in', 'restore', str(folder), user])}"
 
 
 def _tokens(texts: Mapping[str, str], folder: Path) -> Iterator[str]:

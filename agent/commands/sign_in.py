@@ -77,11 +77,14 @@ def add_parser(commands: Subcommands) -> None:
         actions,
         "restore",
         "restore TOTP secrets from a backup of the settings",
-        "Give all members the TOTP secrets of a lost cluster or node, so that the users' "
-        "authenticator apps work again. An account that has another secret keeps it.",
-        "slipway sign-in restore found/second-factor",
+        "Give all members the TOTP secrets that these accounts had in a lost cluster or node, so "
+        "that their authenticator apps work again. Name only users who still have the app that "
+        "they had at the time of the backup. Recovery codes are not restored. An account that has "
+        "another secret keeps it.",
+        "slipway sign-in restore found/second-factor root anna",
     )
     parser.add_argument("folder", type=Path, metavar="FOLDER", help="directory with the secrets")
+    parser.add_argument("users", nargs="+", metavar="USER", help="name of an account")
     set_handler(parser, restore_totp_secrets)
 
 
@@ -125,7 +128,7 @@ def share_totp_secret(options: argparse.Namespace) -> int:
 
 def restore_totp_secrets(options: argparse.Namespace) -> int:
     """Restore the TOTP secrets in a backup of the settings."""
-    request = operations.RestoreRequest(folder=options.folder.absolute())
+    request = operations.RestoreRequest(folder=options.folder.absolute(), users=options.users)
     for user in call_operation(options, operations.restore_accounts, request):
-        print(f"Restored the TOTP secret of {user}.")
+        print(f"Restored the TOTP secret of {user}, without recovery codes.")
     return 0

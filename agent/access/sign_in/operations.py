@@ -8,6 +8,8 @@ from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from pydantic import Field
+
 from agent.access.known_accounts import is_known, spell_user
 from agent.access.sign_in.second_factors import files
 from agent.access.sign_in.second_factors import operations as members
@@ -17,6 +19,7 @@ from agent.access.sign_in.second_factors.model import (
     AccountName,
     Fingerprints,
     Removal,
+    drop_used_codes,
     find_record,
     is_account_file,
     is_intact,
@@ -43,9 +46,13 @@ class AccountRequest(Request):
 
 
 class RestoreRequest(Request):
-    """A directory with a file for each account, as in a backup of the settings."""
+    """A directory with a file for each account, as in a backup of the settings, and some accounts.
+
+    A backup cannot know which secrets were deleted after it, so no account is implied.
+    """
 
     folder: Path
+    users: tuple[AccountName, ...] = Field(min_length=1)
 
 
 class NewSecondFactor(LenientModel):
@@ -124,21 +131,30 @@ def share_account(request: AccountRequest) -> None:
 
 @operation("sign-in.restore", role=Role.ROOT, changes=True)
 def restore_accounts(request: RestoreRequest) -> tuple[str, ...]:
-    """Give all members the saved secrets of accounts that have none, and return those accounts."""
-    saved, restored = _read_saved_secrets(request.folder), []
+    """Give all members the saved secrets of accounts that have none, and return those accounts.
+
+    The recovery codes are left out, because any of them may have been used after the backup.
+    """
+    saved, restored = _read_saved_secrets(request), []
     with files.lock_secrets():
         snapshot = store.read_snapshot(for_change=True)
         _catch_up()
         present = files.read_secrets()
+        known = files.remember_used_codes(present).unused
         for user, text in saved.items():
             account = find_record(user).read(snapshot.store.texts()) if snapshot.cluster else None
+            secret = take_fingerprints(text).secret
             own = take_fingerprints(present.get(user, text))
-            if (account and account.shared) or own.secret != take_fingerprints(text).secret:
+            if (account and account.shared) or own.secret != secret:
                 warn(f"{user} has a second factor, which is kept")
                 continue
             # An interrupted run may have written the file without sharing it.
             if user not in present:
-                files.replace_secret(user, None, text)
+                if user in known and known[user].secret == secret:
+                    warn(f"the secret of {user} was deleted; run: slipway sign-in enrol {user}")
+                    continue
+                no_codes = Fingerprints(secret=secret, codes=())
+                files.replace_secret(user, None, drop_used_codes(text, no_codes))
             if snapshot.cluster:
                 members.publish_secret(snapshot.store, user)
             restored.append(user)
@@ -146,19 +162,26 @@ def restore_accounts(request: RestoreRequest) -> tuple[str, ...]:
     return tuple(restored)
 
 
-def _read_saved_secrets(folder: Path) -> dict[str, str]:
-    paths = (x for x in sorted(folder.glob("*")) if x.is_file() and is_account_file(x.name))
+def _read_saved_secrets(request: RestoreRequest) -> dict[str, str]:
+    paths = (x for x in sorted(request.folder.glob("*")) if x.is_file() and is_account_file(x.name))
     texts = {path.name: path.read_text(errors="replace") for path in paths}
     if not any(map(is_intact, texts.values())):
         raise SlipwayError(
             "the directory has no TOTP secrets",
-            where=str(folder),
+            where=str(request.folder),
             hint="Name the directory second-factor in the decrypted settings.",
             code=ErrorCode.NOT_FOUND,
         )
-    for user in (user for user, text in texts.items() if not is_intact(text)):
+    if missing := [user for user in request.users if user not in texts]:
+        raise SlipwayError(
+            f"the backup has no TOTP secret of {', '.join(missing)}",
+            hint=f"It has those of {', '.join(texts)}.",
+            code=ErrorCode.NOT_FOUND,
+            field="users",
+        )
+    for user in (user for user in request.users if not is_intact(texts[user])):
         warn(f"the saved second factor of {user} is damaged; run: slipway sign-in enrol {user}")
-    return {user: text for user, text in texts.items() if is_intact(text)}
+    return {user: texts[user] for user in request.users if is_intact(texts[user])}
 
 
 @operation("sign-in.remove", role=Role.ADMINISTRATOR, changes=True)

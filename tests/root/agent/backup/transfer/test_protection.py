@@ -89,14 +89,17 @@ def test_the_password_alone_recovers_the_tutorials_backups(slipway, tmp_path, mo
         slipway(line)
     assert [each.name for each in hypervisor.list_domain_definitions()] == ["web"]
     assert read_section(ACCESS).grants == grants != ()
-    assert second_factors.read_secrets() == {"nobody": TOTP}
+    assert second_factors.read_secrets() == {}
+    slipway(*re.findall(r"(?m)^# slipway (sign-in restore .+ nobody)$", printed))
+    restored = re.sub(r"(?m)^\d+\n", "", TOTP)
+    assert second_factors.read_secrets() == {"nobody": restored}
     assert "nightly" in slipway("backup job list")
 
     newer = TOTP.replace("JBSW", "AAAA")
-    second_factors.replace_secret("nobody", TOTP, newer)
-    assert "is kept" in slipway(f"sign-in restore {tmp_path}/found/second-factor")
+    second_factors.replace_secret("nobody", restored, newer)
+    assert "is kept" in slipway(f"sign-in restore {tmp_path}/found/second-factor nobody")
     assert second_factors.read_secrets() == {"nobody": newer}
-    assert "no TOTP secrets" in slipway(f"sign-in restore {tmp_path}/found", status=1)
+    assert "no TOTP secrets" in slipway(f"sign-in restore {tmp_path}/found nobody", status=1)
 
 
 @pytest.mark.usefixtures("vault")

@@ -11,6 +11,7 @@ from agent.access.sign_in.second_factors import files
 from agent.access.sign_in.second_factors.model import is_account_file, take_fingerprints
 from agent.access.sign_in.second_factors.operations import (
     SecretRequest,
+    delete_shared_secret,
     send_secret,
     synchronize_secrets,
 )
@@ -127,16 +128,46 @@ def test_a_damaged_file_is_not_shared(nodes):
 
 
 def test_a_saved_secret_reaches_all_members_but_replaces_none(nodes, tmp_path, capsys):
-    request = operations.RestoreRequest(folder=tmp_path / "found")
+    request = operations.RestoreRequest(folder=tmp_path / "found", users=("root", "anna"))
     write_atomically(request.folder / "root", OLD)
+    write_atomically(request.folder / "not-named", OLD)
     write_atomically(request.folder / "anna", "damaged\n")
     nodes.use("node2")
     assert operations.restore_accounts(request) == ("root",)
-    assert "anna is damaged" in capsys.readouterr().err and read_all(nodes) == [OLD] * 3
+    assert "anna is damaged" in capsys.readouterr().err
+    assert read_all(nodes) == ['OLDKEY\n" TOTP_AUTH\n'] * 3
+    assert list(files.read_secrets()) == ["root"]
     remove(nodes, "node1")
     enrol(nodes, "node1")
     newer = read_all(nodes)
     assert operations.restore_accounts(request) == () and read_all(nodes) == newer
+
+
+@pytest.mark.parametrize("standalone", [set(), {"node1"}])
+def test_a_secret_that_is_known_to_be_deleted_is_not_restored(nodes, tmp_path, capsys, standalone):
+    nodes.standalone = standalone
+    enrol(nodes, "node1")
+    write_atomically(tmp_path / "found/root", read(nodes, "node1"))
+    remove(nodes, "node1")
+    request = operations.RestoreRequest(folder=tmp_path / "found", users=("root",))
+    assert operations.restore_accounts(request) == ()
+    assert "was deleted" in capsys.readouterr().err and read_all(nodes) == [None] * 3
+    with pytest.raises(SlipwayError, match="no TOTP secret of bert"):
+        operations.restore_accounts(request.model_copy(update={"users": ("bert",)}))
+
+
+@pytest.mark.parametrize("own", ["none", "fetched again", "new"])
+def test_the_secret_of_a_deleted_account_ends_on_all_members(nodes, own):
+    enrol(nodes, "node2")
+    nodes.use("node1")
+    files.delete_own_secret("root")
+    if own == "fetched again":
+        sync(nodes, "node1")
+    if own == "new":
+        write(nodes, "node1", OLD)
+    delete_shared_secret(nodes.cib, "root")
+    sync(nodes, *NAMES)
+    assert read_all(nodes) == [OLD if own == "new" else None, None, None]
 
 
 def test_used_codes_never_come_back(nodes):
