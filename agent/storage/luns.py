@@ -1,4 +1,8 @@
-"""Connects the LUNs of a shared volume group: iSCSI sessions, multipath devices and udev rules."""
+"""Connects the LUNs of storages: iSCSI sessions, multipath devices and udev rules.
+
+iscsiadm accepts a password only as an argument, which every account could see. It is therefore
+written to the node record, from which iscsiadm reads it.
+"""
 
 from __future__ import annotations
 
@@ -16,10 +20,12 @@ from agent.core.preconditions import require_absent, require_output
 from agent.core.process import run
 from agent.core.template import render
 from agent.storage import registry
-from agent.storage.model import SharedGroup, SharedLvm
+from agent.storage.model import Iscsi, SharedGroup, SharedLvm
 from agent.storage.states import plan_delete_files
 
 ISCSI_RECORDS = Path("/var/lib/iscsi/nodes")
+# libvirt gives the record of every pool this portal group tag.
+POOL_PORTAL_GROUP = 1
 LOGIN_SECONDS = 20
 DEVICE_SECONDS = 30
 QUERY_SECONDS = 20
@@ -64,7 +70,6 @@ def plan_hide_volumes(name: str, storage: SharedGroup) -> Iterator[Command]:
 def _plan_login(name: str, storage: SharedLvm, server: str) -> Iterator[Command]:
     yield command("systemctl", "start", "iscsid.service")
     for portal in storage.portals:
-        # iscsiadm accepts a password only as an argument, which every local user could see.
         write = partial(_write_record, name, storage, portal)
         yield plan_described_call(write, f"write {_record_path(storage, portal)}")
         login = (*_iscsiadm_argv(storage, portal), "--login")
@@ -76,10 +81,37 @@ def _plan_login(name: str, storage: SharedLvm, server: str) -> Iterator[Command]
 
 
 def _write_record(name: str, storage: SharedLvm, portal: str) -> None:
-    password = registry.secret_path(name).read_text() if storage.username else ""
-    values = {"name": name, "storage": storage, "portal": portal, "password": password}
-    text = render("agent/storages/iscsi-node", **values)
-    write_atomically(_record_path(storage, portal), text, mode=registry.SECRET_MODE)
+    text = render("agent/storages/iscsi-node", name=name, storage=storage, portal=portal)
+    write_atomically(_record_path(storage, portal), text + _render_chap(name, storage.username))
+
+
+def plan_pool_login(name: str, storage: Iscsi) -> Iterator[Command]:
+    """Yield the commands that log in with CHAP. libvirt's pool then uses the existing session."""
+    # The record starts with the node's settings in iscsid.conf. Later lines take precedence.
+    yield command(*_iscsiadm_argv(storage, storage.portal), "--op", "new")
+    path = _record_path(storage, storage.portal)
+    yield plan_described_call(partial(_append_chap, name, storage), f"add the login to {path}")
+    exists = require_output("iscsiadm", "--mode", "session", contains=f" {storage.target} ")
+    yield Command((*_iscsiadm_argv(storage, storage.portal), "--login"), reached=exists)
+
+
+def _append_chap(name: str, storage: Iscsi) -> None:
+    path = _record_path(storage, storage.portal)
+    write_atomically(path, path.read_text() + _render_chap(name, storage.username))
+
+
+def _render_chap(name: str, username: str | None) -> str:
+    if not username:
+        return ""
+    password = registry.secret_path(name).read_text()
+    return render("agent/storages/iscsi-chap", username=username, password=password)
+
+
+def plan_logout(storage: Iscsi | SharedLvm) -> Iterator[Command]:
+    """Yield the commands that end the target's sessions, and delete their records."""
+    for portal, _ in storage.endpoints():
+        yield Command((*_iscsiadm_argv(storage, portal), "--logout"), may_fail=True)
+        yield Command((*_iscsiadm_argv(storage, portal), "--op", "delete"), may_fail=True)
 
 
 def plan_disconnect_luns(name: str, storage: SharedLvm, *, log_out: bool) -> Iterator[Command]:
@@ -89,9 +121,8 @@ def plan_disconnect_luns(name: str, storage: SharedLvm, *, log_out: bool) -> Ite
         yield replace(command("multipath", "-f", wwid), reached=gone)
         yield Command(("multipath", "-w", wwid), may_fail=True)
     yield plan_delete_files(_multipath_path(name), _rules_path(name))
-    for portal in storage.portals if log_out else ():
-        yield Command((*_iscsiadm_argv(storage, portal), "--logout"), may_fail=True)
-        yield Command((*_iscsiadm_argv(storage, portal), "--op", "delete"), may_fail=True)
+    if log_out:
+        yield from plan_logout(storage)
 
 
 def read_group_sizes(storage: SharedGroup) -> tuple[int, int]:
@@ -123,13 +154,18 @@ def is_in_group(storage: SharedLvm, path: str) -> bool:
     return run(argv, check=False, timeout=QUERY_SECONDS).stdout.strip() == storage.volume_group
 
 
-def _iscsiadm_argv(storage: SharedLvm, portal: str) -> tuple[str, ...]:
-    place = ("--targetname", str(storage.target), "--portal", format_endpoint(portal, storage.port))
-    return "iscsiadm", "--mode", "node", *place
+def _iscsiadm_argv(storage: Iscsi | SharedLvm, portal: str) -> tuple[str, ...]:
+    endpoint = format_endpoint(portal, storage.port)
+    if isinstance(storage, Iscsi):
+        endpoint += f",{POOL_PORTAL_GROUP}"
+    return "iscsiadm", "--mode", "node", "--targetname", str(storage.target), "--portal", endpoint
 
 
-def _record_path(storage: SharedLvm, portal: str) -> Path:
-    return ISCSI_RECORDS / str(storage.target) / f"{portal},{storage.port}"
+def _record_path(storage: Iscsi | SharedLvm, portal: str) -> Path:
+    name = f"{portal},{storage.port}"
+    if isinstance(storage, Iscsi):
+        name += f",{POOL_PORTAL_GROUP}/default"
+    return ISCSI_RECORDS / str(storage.target) / name
 
 
 def _multipath_path(name: str) -> Path:

@@ -205,7 +205,8 @@ class Iscsi(RemoteStorage):
     """The LUNs of an iSCSI target."""
 
     POOL = "iscsi"
-    SECRET = CredentialField("password", "CHAP secret", usage="iscsi", holder="target")
+    # libvirt would pass it to iscsiadm as an argument.
+    SECRET = CredentialField("password", "CHAP secret")
 
     kind: Literal["iscsi"] = "iscsi"
     portal: Host = Field(description="Address or name of the portal")
@@ -228,8 +229,6 @@ class Iscsi(RemoteStorage):
     def source(self, name: str, server: str) -> Iterator[Element]:
         yield xml_element("host", name=self.portal, port=str(self.port))
         yield xml_element("device", path=self.target)
-        if self.username:
-            yield _auth("chap", self.username, name)
 
     def has(self, name: str, path: str) -> bool:
         return f"-iscsi-{self.target}-lun-" in path

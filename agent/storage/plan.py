@@ -13,6 +13,7 @@ from agent.storage.drbd.device import plan_removal
 from agent.storage.images import UNITS, mount_unit_name
 from agent.storage.model import (
     Drbd,
+    Iscsi,
     MountedShare,
     RemoteStorage,
     SharedLvm,
@@ -70,9 +71,10 @@ def _plan_start_pool(
             yield Command(("virsh", "pool-destroy", name))
             state = replace(state, active=False)
         yield storage.mount(name, secret_path(name))
-    xml = pool_xml(name, storage, server)
-    yield Command(("virsh", "pool-define", "/dev/stdin"), input=xml)
+    yield _plan_define_pool(name, storage, server)
     if not state.active:
+        if isinstance(storage, Iscsi) and storage.username:
+            yield from luns.plan_pool_login(name, storage)
         yield Command(("virsh", "pool-start", name))
     elif isinstance(storage, LvmThin) and not state.mounted:
         # libvirt has listed the empty mount point, over which the file system is mounted now.
@@ -80,6 +82,16 @@ def _plan_start_pool(
     # With autostart, libvirtd would block on a server that is down, and no guest would start.
     if not isinstance(storage, RemoteStorage):
         yield Command(("virsh", "pool-autostart", name))
+
+
+def _plan_define_pool(name: str, storage: StorageKind, server: str = "") -> Command:
+    return Command(("virsh", "pool-define", "/dev/stdin"), input=pool_xml(name, storage, server))
+
+
+def plan_withdraw_secret(name: str, storage: Iscsi) -> Iterator[Command]:
+    """Yield the commands that take a CHAP secret back from libvirt. An active pool stays active."""
+    yield _plan_define_pool(name, storage)
+    yield Command(("virsh", "secret-undefine", secret_id(name)))
 
 
 def plan_disconnect(name: str, storage: StorageKind, state: PoolState) -> Iterator[Command]:
@@ -95,7 +107,7 @@ def plan_disconnect(name: str, storage: StorageKind, state: PoolState) -> Iterat
     elif state.active:
         yield Command(("virsh", "pool-destroy", name))
     if state.defined:
-        yield Command(("virsh", "pool-undefine", name))
+        yield from _plan_undefine_pool(name, storage)
     if isinstance(storage, LvmThin):
         yield from _delete_mount_unit(name, is_mounted=state.mounted)
     # Such a pool mounts its file system itself, and has unmounted it.
@@ -103,6 +115,13 @@ def plan_disconnect(name: str, storage: StorageKind, state: PoolState) -> Iterat
         yield Command(("umount", str(MOUNTS / name)))
     if secret_xml(name, storage):
         yield Command(("virsh", "secret-undefine", secret_id(name)), may_fail=True)
+
+
+def _plan_undefine_pool(name: str, storage: StorageKind) -> Iterator[Command]:
+    # libvirt defines only one pool for a target, so the session is this storage's.
+    if isinstance(storage, Iscsi) and storage.username:
+        yield from luns.plan_logout(storage)
+    yield Command(("virsh", "pool-undefine", name))
 
 
 def plan_forced_unmount(name: str) -> Command:

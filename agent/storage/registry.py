@@ -16,7 +16,6 @@ from agent.core.toml_errors import explain_invalid_file
 from agent.storage.model import Storage, parse_storage
 
 FOLDER = Path("/etc/slipway/storages")
-SECRET_MODE = 0o600
 OTHER_NODE_HINT = "for the storages of another node, add --node NODE"
 
 
@@ -65,7 +64,7 @@ def render_storage(storage: Storage) -> str:
 def save(name: str, storage: Storage, secret: str, folder: Path = FOLDER) -> None:
     """Save a storage. The secret is written first, so a configured storage always has it."""
     if secret:
-        write_atomically(secret_path(name, folder), secret, mode=SECRET_MODE)
+        write_atomically(secret_path(name, folder), secret)
     write_atomically(config_path(name, folder), render_storage(storage), mode=0o644)
 
 

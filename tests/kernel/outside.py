@@ -14,7 +14,7 @@ from image.tryout.accelerator import detect_accelerator
 from image.tryout.iso import OUT
 from image.tryout.machine import QemuVm
 from image.tryout.spec import DirectKernel, DiskSpec, NicSpec, SocketNetwork, UserNetwork, VmSpec
-from tests.kernel import DISKS, OTHER_HOST, PORT, SAN_TARGET, boot_files
+from tests.kernel import CHAP_TARGET, DISKS, OTHER_HOST, PORT, SAN_TARGET, boot_files
 from tests.lab import storage_servers as servers
 from tests.unit.agent.own_node import own_network
 
@@ -81,6 +81,7 @@ class Machine:
         if kind == "iscsi":
             enter(servers.iscsi(folder, LUN_BYTES))
             add_san_target(folder)
+            add_chap_target(folder)
         else:
             enter({"nfs": servers.nfs, "smb": servers.smb}[kind](folder))
         return servers.PASSWORD
@@ -95,6 +96,17 @@ def add_san_target(folder):
     run([*administer, "bind", "--mode", "target", "-I", "ALL"])
     portal = f"portal={OTHER_HOST}:{servers.ISCSI_PORT}"
     run(["tgtadm", "--lld", "iscsi", "--op", "new", "--mode", "portal", "--param", portal])
+
+
+def add_chap_target(folder):
+    administer = ["tgtadm", "--lld", "iscsi", "--tid", "3", "--op"]
+    run([*administer, "new", "--mode", "target", "-T", CHAP_TARGET])
+    run(["truncate", "--size=64M", folder / "chap"])
+    run([*administer, "new", "--mode", "logicalunit", "--lun", "1", "-b", folder / "chap"])
+    account = ["--mode", "account", "--user", servers.ACCOUNT]
+    run(["tgtadm", "--lld", "iscsi", "--op", "new", *account, "--password", servers.PASSWORD])
+    run([*administer, "bind", *account])
+    run([*administer, "bind", "--mode", "target", "-I", "ALL"])
 
 
 def describe_vm(node, layer, initrd):

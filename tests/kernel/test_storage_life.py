@@ -12,10 +12,12 @@ from agent.core.wait import wait_until
 from agent.node.storage import MOUNTS
 from agent.storage import connection, states, thin
 from agent.storage.images import POOL_PATH
-from tests.kernel import HOST, KERNEL, OTHER_HOST, SAN_WWIDS
+from agent.storage.model import secret_id
+from tests.kernel import CHAP_TARGET, HOST, KERNEL, OTHER_HOST, SAN_WWIDS
 from tests.kernel.contents import MIB, Blocks, Files, qemu_io
 from tests.kernel.guests import DATA, Containers, Vms, find_disks, find_root
-from tests.kernel.node import add_storage, prepare, sh, slipway, take_disk
+from tests.kernel.node import SECRET, add_storage, log_in_to, prepare, sh, slipway, take_disk
+from tests.lab.storage_servers import ACCOUNT
 from tests.root.agent.guests.container.real_node import inside
 from tests.unit.agent.own_node import define
 
@@ -171,6 +173,46 @@ def test_the_node_ignores_the_volume_group_inside_a_vms_lun():
     slipway("vm delete direct")
     slipway("reconcile run guest-devices")
     sh(f"vgremove onlun; blkdiscard --force --zeroout --length 8M {device}")
+
+
+def start_pool_as_previous_release(name):
+    """0.4.0 gave the CHAP secret to libvirt, which logged in."""
+    uuid = secret_id(name)
+    usage = f"<usage type='iscsi'><target>slipway {name}</target></usage>"
+    secret = f"<secret private='yes'><uuid>{uuid}</uuid>{usage}</secret>"
+    run(["virsh", "secret-define", "/dev/stdin"], input=secret)
+    sh(f"virsh secret-set-value {uuid} --file {SECRET} --plain; virsh pool-destroy {name}")
+    auth = f"<auth type='chap' username='{ACCOUNT}'><secret uuid='{uuid}'/></auth></source>"
+    xml = sh(f"virsh pool-dumpxml {name}").replace("</source>", auth)
+    run(["virsh", "pool-define", "/dev/stdin"], input=xml)
+    sh(f"virsh pool-start {name}")
+
+
+@pytest.mark.matrix
+def test_libvirt_does_not_get_or_keep_a_chap_secret():
+    def is_known_to_libvirt():
+        return secret_id("chap") in sh("virsh secret-list; virsh pool-dumpxml --inactive chap")
+
+    def list_sessions():
+        return [x for x in sh("iscsiadm -m session || :").splitlines() if CHAP_TARGET in x]
+
+    add_storage("iscsi")
+    create = f"storage create iscsi chap --portal {HOST} --target {CHAP_TARGET}"
+    login = log_in_to("iscsi")
+    SECRET.write_text("Zq7-wrong")
+    slipway(f"{create} {login}", status=1)
+    slipway(f"{create} {log_in_to('iscsi')}")
+    assert "lun-1" in sh("virsh vol-list chap") and not is_known_to_libvirt()
+    start_pool_as_previous_release("chap")
+    (session,) = list_sessions()
+    assert is_known_to_libvirt()
+    slipway("reconcile run stored-secrets")
+    assert not is_known_to_libvirt() and list_sessions() == [session]
+    sh("virsh pool-refresh chap; virsh pool-destroy chap")
+    assert not list_sessions() and "chap" not in connection.connect_all()
+    assert "lun-1" in sh("virsh vol-list chap")
+    slipway("storage delete chap")
+    assert not list_sessions() and not sh("grep -rl Zq7 /var/lib/iscsi || :")
 
 
 @pytest.mark.matrix

@@ -7,8 +7,10 @@ has been verified.
 
 from __future__ import annotations
 
+import errno
 import os
 import re
+import stat
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -23,8 +25,10 @@ from agent.core.process import run
 from agent.core.progress import warn
 from agent.guests.images.formats import ImageError, inspect_image, is_iso, read_format
 from agent.node import hypervisor
+from agent.ownership.disk_dependencies import DiskUsers
 from agent.storage import reachability, registry
 from agent.storage.mounts import is_unmounted_storage
+from agent.storage.sources import DeviceSource
 
 DEFAULT_STORAGE = "local"
 CLOUD_FOLDER, ARCHIVE_FOLDER = "cloud-images", "imports"
@@ -153,6 +157,22 @@ def add_image(path: Path, write: Callable[[Path], None], origin: str) -> None:
 def choose_mode(name: str) -> int:
     """Return the permissions of a stored file. QEMU reads an ISO; other images may hold keys."""
     return 0o644 if classify_name(name) == "iso" else 0o600
+
+
+def close_stored_images() -> None:
+    """Give the images that others can read the mode of new ones. Raises SlipwayError or OSError."""
+    users = DiskUsers()
+    for image in list_images():
+        mode, found = choose_mode(image.name), image.path.lstat()
+        is_open = stat.S_ISREG(found.st_mode) and found.st_mode & 0o077 & ~mode
+        # QEMU may rely on the mode of a VM's disk or backing file.
+        if is_open and not users.list_users(DeviceSource(str(image.path))):
+            try:
+                image.path.chmod(mode)
+            except OSError as error:
+                # A share may be read-only, or squash root.
+                if error.errno not in (errno.EROFS, errno.EPERM, errno.EACCES):
+                    raise
 
 
 def verify_new_image(file: Path, name: str, origin: str) -> None:

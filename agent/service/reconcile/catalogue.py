@@ -49,7 +49,11 @@ from agent.service.reconcile.mirrors import reconcile_mirrors
 from agent.service.reconcile.model import Reconciler, Repair
 from agent.service.reconcile.private_files import reconcile_private_files
 from agent.service.reconcile.records import reconcile_records
-from agent.service.reconcile.storages import reconcile_discard, reconcile_guest_devices
+from agent.service.reconcile.storages import (
+    reconcile_discard,
+    reconcile_guest_devices,
+    reconcile_stored_secrets,
+)
 from agent.service.reconcile.unfinished import reconcile_unfinished
 from agent.storage import guest_devices, registry
 from agent.storage.ceph import client, node_files
@@ -236,6 +240,14 @@ RECONCILERS = (
     ),
     Reconciler("usb", usb.reconcile_usb, inputs=(RUNNING_VMS,), needs=(usb.IN_USE,), timeout=300),
     Reconciler("private-files", reconcile_private_files, (SUBGID,), (config.PATH,), period=60),
+    Reconciler(
+        "stored-secrets",
+        reconcile_stored_secrets,
+        inputs=(registry.FOLDER,),
+        needs=(config.PATH,),
+        period=3600,
+        retry=300,
+    ),
     Reconciler("consoles", _guard_consoles, needs=(config.PATH,), period=60, timeout=60),
     Reconciler("ports", reconcile_ports, needs=(config.PATH,), period=60, timeout=300),
     Reconciler("thin-pools", grow_with_pools, needs=(config.PATH,), period=60),

@@ -237,7 +237,7 @@ UNREAD = {
     "agent/etc/modules-load.d/*": "one name",
     "agent/firewall/*": "tests/unit/agent/network/firewall sends packets through them",
     "agent/run/slipway/banner": "people read it",
-    "agent/storages/iscsi-node": "open-iscsi is on nodes",
+    "agent/storages/iscsi-*": "open-iscsi is on nodes",
     "agent/storages/multipath.conf": "multipath needs the kernel's device-mapper",
     "deb/*": "people read it, and dpkg-parsechangelog in another test",
     "debian-template/etc/machine-id": "it is empty",

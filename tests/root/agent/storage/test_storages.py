@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 import stat
 from dataclasses import astuple
+from itertools import islice
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -29,6 +30,7 @@ from agent.storage.model import (
     Smb,
     Storage,
     ThinPool,
+    ZfsIscsi,
     secret_id,
 )
 from agent.storage.mounts import is_unmounted_storage, read_mount_sources
@@ -103,16 +105,7 @@ def test_values_that_a_tool_would_take_for_something_else(values: dict[str, obje
             ],
         ),
         ("share", "dir", ["<path>/var/lib/slipway/storages/share</path>"]),
-        (
-            "san",
-            "iscsi",
-            [
-                '<host name="192.0.2.9" port="3260" />',
-                f'<device path="{TARGET}" />',
-                '<auth type="chap" username="node">',
-                f'<secret uuid="{secret_id("san")}" />',
-            ],
-        ),
+        ("san", "iscsi", ['<host name="192.0.2.9" port="3260" />', f'<device path="{TARGET}" />']),
         (
             "ceph",
             "rbd",
@@ -121,6 +114,7 @@ def test_values_that_a_tool_would_take_for_something_else(values: dict[str, obje
                 '<host name="192.0.2.2" />',
                 "<name>guests</name>",
                 '<auth type="ceph" username="node">',
+                f'<secret uuid="{secret_id("ceph")}" />',
             ],
         ),
         ("brick", "gluster", ['<host name="192.0.2.2" />', "<name>guests</name>"]),
@@ -191,14 +185,15 @@ def test_the_password_of_a_share_is_in_no_argument() -> None:
 
 
 def test_secrets_go_to_libvirt_by_file() -> None:
-    for name, plain in (("san", " --plain"), ("ceph", "")):
+    tank = ZfsIscsi(server="nas", host_key="ssh-ed25519 AAAA", dataset="tank/a", target=TARGET)
+    for name, storage, plain in (("tank", tank, " --plain"), ("ceph", STORAGES["ceph"], "")):
         file = f"/etc/slipway/storages/{name}.secret"
-        assert lines(name)[:2] == [
+        steps = islice(plan.plan_connect(name, storage, PoolState(), ""), 2)
+        assert [" ".join(step.argv) for step in steps] == [
             "virsh secret-define /dev/stdin",
             f"virsh secret-set-value {secret_id(name)} --file {file}{plain}",
         ]
-    without = Iscsi(portal="192.0.2.9", target=TARGET)
-    assert secret_xml("san", without) == ""
+    assert secret_xml("san", STORAGES["san"]) == ""
     assert secret_xml("share", STORAGES["share"]) == ""
 
 
@@ -213,10 +208,8 @@ def test_giving_up() -> None:
     # libvirt has unmounted this one.
     nas = [" ".join(step.argv) for step in plan.plan_disconnect("nas", STORAGES["nas"], used)]
     assert nas == ["virsh pool-destroy nas", "virsh pool-undefine nas"]
-    san = [
-        " ".join(step.argv) for step in plan.plan_disconnect("san", STORAGES["san"], PoolState())
-    ]
-    assert san == [f"virsh secret-undefine {secret_id('san')}"]
+    ceph = plan.plan_disconnect("ceph", STORAGES["ceph"], PoolState())
+    assert [step.argv for step in ceph] == [("virsh", "secret-undefine", secret_id("ceph"))]
 
 
 @pytest.mark.parametrize(
@@ -319,10 +312,10 @@ def test_the_devices_of_a_target_are_its_own_luns(tmp_path: Path, monkeypatch) -
 
 
 def test_libvirt_keeps_a_secret_and_tells_it_nobody() -> None:
-    text = secret_xml("san", STORAGES["san"])
+    text = secret_xml("ceph", STORAGES["ceph"])
     secret = ElementTree.fromstring(text)
     assert secret.attrib == {"ephemeral": "no", "private": "yes"}
-    assert secret.findtext("uuid") == secret_id("san")
+    assert secret.findtext("uuid") == secret_id("ceph")
 
 
 def test_a_drive_is_a_disk_unless_it_says_otherwise() -> None:

@@ -148,3 +148,17 @@ def test_an_uploaded_disk_image_is_private(node, tmp_path):
     operations.upload_image(operations.UploadRequest(file=tmp_path / "base.qcow2"))
     (stored,) = node.local.rglob("base.qcow2")
     assert stored.stat().st_mode & 0o777 == 0o600
+
+
+def test_images_of_an_earlier_release_are_closed_unless_a_vm_reads_them(node, monkeypatch):
+    expected = {"cloud-images/a.img": 0o600, "imports/b.ova": 0o600, "cloud-images/base.img": 0o644}
+    expected |= {"cd.iso": 0o644, "web-vda.qcow2": 0o644}
+    for name in expected:
+        (node.nas / name).parent.mkdir(exist_ok=True)
+        (node.nas / name).touch()
+        (node.nas / name).chmod(0o644)
+    (node.nas / "cloud-images/link.img").symlink_to(node.nas / "web-vda.qcow2")
+    users = {str(node.nas / "cloud-images/base.img"): {"vm-web"}}
+    monkeypatch.setattr(store.DiskUsers, "_on_node", users)
+    store.close_stored_images()
+    assert {name: (node.nas / name).stat().st_mode & 0o777 for name in expected} == expected
