@@ -24,12 +24,13 @@ def list_written_files(folder: Path) -> list[Path]:
     return list(folder.glob("[!.]*"))
 
 
-def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o600) -> None:
+def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o600, group: int = -1) -> None:
     """Replace a file's content atomically and durably, creating its directory if needed.
 
     The text is written to a hidden file, synced, and renamed; then the directory is synced. If two
     writers race, the later rename wins. The file is private unless `mode` says otherwise, as it
-    must if another account reads it, including a daemon's. Raises OSError.
+    must if another account reads it, including a daemon's. `group` is the ID of its group, if that
+    is not the default. Raises OSError.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
     new = temporary_path(path)
@@ -37,6 +38,8 @@ def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o600) -> Non
         with open(new, "xb", opener=open_private) as stream:
             stream.write(text.encode() if isinstance(text, str) else text)
             stream.flush()
+            if group != -1:
+                os.fchown(stream.fileno(), -1, group)
             os.fchmod(stream.fileno(), mode)
             os.fsync(stream.fileno())
         os.replace(new, path)
@@ -52,17 +55,18 @@ def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o600) -> Non
         os.close(folder)
 
 
-def write_if_changed(path: Path, text: str | bytes, *, mode: int = 0o600) -> bool:
-    """Write a file atomically unless it has this content, and return whether it was written.
+def write_if_changed(path: Path, text: str | bytes, *, mode: int = 0o600, group: int = -1) -> bool:
+    """Write a file atomically unless it has this content and group; return whether it was written.
 
     Permissions beyond `mode` are removed in any case.
     """
     with suppress(FileNotFoundError):
-        if path.read_bytes() == (text.encode() if isinstance(text, str) else text):
+        content = text.encode() if isinstance(text, str) else text
+        if path.read_bytes() == content and group in (-1, path.stat().st_gid):
             if path.stat().st_mode & 0o777 & ~mode:
                 path.chmod(mode)
             return False
-    write_atomically(path, text, mode=mode)
+    write_atomically(path, text, mode=mode, group=group)
     return True
 
 

@@ -26,10 +26,12 @@ def follow_smarthost_certificate(now: float) -> None:
 def read_delivery_health(_before: HealthReport, _now: float) -> NotificationDeliveryHealth:
     """Report the notifications that this node has not delivered. Raises OSError."""
     chosen, errors = settings.load_settings_and_errors()
+    verification = smarthost_trust.read_verification(chosen)
     return NotificationDeliveryHealth(
         backlogs=Outbox().backlogs(),
         spooled=spool.find_oldest_queue_time(),
         alerts_in_spool=bool(chosen.mail and not chosen.smarthost),
         invalid_settings=errors,
-        untrusted_smarthost=smarthost_trust.read_verification(chosen).error,
+        untrusted_smarthost=verification.error,
+        smarthost_needs_sni=verification.needs_sni,
     )

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import grp
 import hashlib
-import shutil
 from collections.abc import Sequence
 from email.message import EmailMessage
 from email.utils import formatdate
@@ -81,11 +81,10 @@ def write_dma_config(
     settings: AlertSettings, name: str, verified: str, folder: Path = DMA_CONFIG_DIR
 ) -> bool:
     """Write dma's files where they differ, and return whether any did. Raises OSError."""
-    changed = False
+    if not folder.exists():
+        return False
+    # dma drops its root privileges before it reads these files.
+    changed, group = False, grp.getgrnam("mail").gr_gid
     for file_name, text in render_dma_config(settings, name, verified).items():
-        path = folder / file_name
-        if folder.exists() and write_if_changed(path, text, mode=0o640):
-            # dma drops its root privileges before it reads these files.
-            shutil.chown(path, group="mail")
-            changed = True
+        changed |= write_if_changed(folder / file_name, text, mode=0o640, group=group)
     return changed

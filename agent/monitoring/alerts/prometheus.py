@@ -23,7 +23,9 @@ Sample = tuple[str, float, dict[str, str]]
 def write_metrics(found: Overview, path: Path = TEXTFILE_PATH) -> None:
     """Write the metrics file if the node exporter is installed. Raises OSError."""
     if path.parent.is_dir():
-        write_atomically(path, format_metrics(found), mode=0o644)
+        # The metrics name guests. The exporter's package gives its home directory to its group.
+        exporter = path.parent.parent.stat().st_gid
+        write_atomically(path, format_metrics(found), mode=0o640, group=exporter)
 
 
 def delete_metrics(path: Path = TEXTFILE_PATH) -> None:

@@ -27,6 +27,7 @@ class Verification(LenientModel):
     Attributes:
         fingerprint: That of the verified certificate; empty if there is none.
         error: Why the certificate is not trusted.
+        needs_sni: It is trusted, but dma would get another, which is not.
         is_complete: The server has answered, and has a trusted certificate or no TLS.
     """
 
@@ -34,6 +35,7 @@ class Verification(LenientModel):
     time: float | None = None
     fingerprint: str = ""
     error: str = ""
+    needs_sni: bool = False
     is_complete: bool = False
 
 
@@ -62,6 +64,8 @@ def verify_if_due(chosen: AlertSettings, now: float) -> bool:
         )
     except smtp.UntrustedServerError as error:
         found = Verification(smarthost=chosen.smarthost, error=error.message)
+    except smtp.SniRequiredError:
+        found = Verification(smarthost=chosen.smarthost, needs_sni=True, is_complete=True)
     except TransientError:
         # A server that is down says nothing about its certificate.
         found = last.model_copy(update={"is_complete": False})

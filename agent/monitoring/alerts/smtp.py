@@ -13,6 +13,7 @@ import ssl
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from email import policy
+from typing import Any
 
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.tls_client import create_client_context
@@ -39,13 +40,30 @@ class UntrustedServerError(TransientError):
     """No CA that the node trusts has issued the smarthost's certificate for its name."""
 
 
-def verify_smarthost(settings: AlertSettings) -> str:
-    """Return the fingerprint of the smarthost's verified certificate, or "" if it has no TLS.
+class SniRequiredError(TransientError):
+    """The smarthost shows a trusted certificate only to a client that sends its name (SNI)."""
 
-    Raises UntrustedServerError, TransientError.
+
+def verify_smarthost(settings: AlertSettings) -> str:
+    """Return the fingerprint of the verified certificate that dma will get, or "" without TLS.
+
+    dma sends no SNI, so it may get another certificate than other clients.
+    Raises UntrustedServerError, SniRequiredError, TransientError.
     """
+    # The node's service imports this module, but never verifies a smarthost.
+    from urllib3.util.ssl_match_hostname import CertificateError, match_hostname
+
     with _explaining_failure(settings):
-        return _Session(settings, _own_fqdn()).read_fingerprint()
+        named = _Session(settings, _own_fqdn())
+        if not (verified := named.read_fingerprint()):
+            return ""
+        try:
+            unnamed = _Session(settings, _own_fqdn(), address=named.address)
+            if (found := unnamed.read_fingerprint()) != verified:
+                match_hostname(unnamed.certificate, split_smarthost(settings.smarthost)[0])
+        except (ssl.SSLError, CertificateError) as error:
+            raise SniRequiredError(f"{settings.smarthost} requires SNI") from error
+        return found
 
 
 def submit(letter: Notification, settings: AlertSettings) -> str:
@@ -95,16 +113,23 @@ def _own_fqdn() -> str:
 
 
 class _Session:
-    """One connection to the smarthost, for one message."""
+    """One connection to the smarthost, for one message.
 
-    def __init__(self, settings: AlertSettings, fqdn: str, *, unverified: bool = False) -> None:
+    With `address`, it connects there, sends no SNI, and leaves the check of the name to the caller.
+    """
+
+    def __init__(
+        self, settings: AlertSettings, fqdn: str, *, unverified: bool = False, address: str = ""
+    ) -> None:
         self.settings = settings
         self.sender = settings.sender or f"root@{fqdn}"
         # A fingerprint replaces the CA and the name, and `_secure` compares it.
         self.tls = create_client_context(
-            unverified=unverified or bool(settings.smarthost_fingerprint)
+            any_name=bool(address), unverified=unverified or bool(settings.smarthost_fingerprint)
         )
-        host, port = split_smarthost(settings.smarthost)
+        name, port = split_smarthost(settings.smarthost)
+        host = self.address = address or name
+        self.certificate: Any = None
         self.client = (
             smtplib.SMTP_SSL(host, port, fqdn, timeout=SMTP_TIMEOUT, context=self.tls)
             if port == mail.SMTPS_PORT
@@ -141,6 +166,7 @@ class _Session:
             client.ehlo_or_helo_if_needed()
         if not isinstance(client.sock, ssl.SSLSocket):
             return ""
+        self.address, self.certificate = client.sock.getpeername()[0], client.sock.getpeercert()
         return hashlib.sha256(client.sock.getpeercert(binary_form=True) or b"").hexdigest()
 
     def _secure(self) -> None:

@@ -258,6 +258,7 @@ class NotificationDeliveryHealth(LenientModel):
         spooled: The time of the oldest mail in dma's queue.
         alerts_in_spool: That queue carries alerts, and not only system mail.
         untrusted_smarthost: Why the smarthost's certificate is not trusted.
+        smarthost_needs_sni: It shows no trusted certificate to dma, which sends no SNI.
     """
 
     backlogs: tuple[NotificationBacklog, ...] = ()
@@ -265,6 +266,7 @@ class NotificationDeliveryHealth(LenientModel):
     alerts_in_spool: bool = False
     invalid_settings: tuple[str, ...] = ()
     untrusted_smarthost: str = ""
+    smarthost_needs_sni: bool = False
 
 
 class HealthReport(LenientModel):
@@ -278,7 +280,7 @@ class HealthReport(LenientModel):
         restarts: Failures by Pacemaker resource.
         unlocking: What could keep an encrypted node from unlocking its disks.
         bmcs: Why this node cannot use the BMC of another, by that node's name.
-        host_keys: The digests of each running container's public SSH host keys.
+        host_keys: The digests of each container's public SSH host keys.
         failed: The error of each check that failed.
     """
 

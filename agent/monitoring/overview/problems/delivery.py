@@ -22,6 +22,13 @@ def find_notification_problems(seen: HealthReport) -> Findings:
     if delivery.untrusted_smarthost:
         what = f"no mail can be sent: {delivery.untrusted_smarthost}"
         yield "alerts/smarthost", "danger", what, "slipway alerts set smarthost-fingerprint SHA256"
+    if delivery.smarthost_needs_sni:
+        what = (
+            "the mail of smartd, mdadm and ZFS stays queued, because dma sends no SNI, and the "
+            "smarthost's default certificate is not trusted for its name"
+        )
+        todo = "slipway alerts set smarthost NAME_IN_THAT_CERTIFICATE:PORT"
+        yield "alerts/smarthost-sni", "warning", what, todo
     if delivery.invalid_settings:
         what = f"invalid alert settings are ignored: {'; '.join(delivery.invalid_settings)}"
         yield "alerts/settings", "warning", what, "slipway alerts set KEY VALUE"

@@ -11,13 +11,14 @@ import pytest
 from agent.core.errors import TransientError
 from agent.core.process import run
 from agent.core.wait import wait_until
-from agent.monitoring.alerts import delivery, mail, settings, smarthost_trust, spool
+from agent.monitoring.alerts import delivery, mail, prometheus, settings, smarthost_trust, spool
 from agent.monitoring.alerts.delivery import configure_mailer
 from agent.monitoring.health.model import HealthReport
 from agent.monitoring.overview.problems.delivery import find_notification_problems
 from tests.places import TOP
 from tests.serve.process import free_ports
 from tests.unit.agent.monitoring.alerts.servers import ACCOUNT, letter, submission
+from tests.unit.agent.monitoring.overview.world import overview
 
 pytestmark = pytest.mark.filterwarnings("ignore:::aiosmtpd")
 ENTER = 'mount --bind "$0/dma" /etc/dma && mount --bind "$0/spool" /var/spool/dma && exec "$@"'
@@ -110,6 +111,62 @@ def test_dma_logs_in_only_after_the_certificate_was_verified(dma, tmp_path, monk
         wait_until(lambda: bool(server.got), 60, "the mail", 0.02)
     assert not follow(2 * smarthost_trust.INTERVAL)
     assert server.fingerprint in (tmp_path / "dma/dma.conf").read_text()
+
+
+def verify_with_default_certificate(tmp_path, monkeypatch, server, trusted):
+    """Return the settings, and the names of the problems after a verification."""
+    chosen = server.settings(smarthost=f"localhost:{server.port}", smarthost_fingerprint="")
+    monkeypatch.setattr(settings, "load_settings_and_errors", lambda *_: (chosen, ()))
+    (tmp_path / "ca.pem").write_text("".join((tmp_path / x).read_text() for x in trusted))
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.pem"))
+    delivery.follow_smarthost_certificate(0)
+    report = HealthReport(delivery=delivery.read_delivery_health(HealthReport(), 0))
+    return chosen, [name for name, *_ in find_notification_problems(report)]
+
+
+def make_default_certificate(path, name):
+    key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", "-"]
+    names = ["-subj", "/CN=default", "-addext", f"subjectAltName=DNS:{name}"]
+    path.write_text(run(["openssl", "req", "-x509", *key, *names]).stdout)
+    return path
+
+
+def test_dma_is_given_the_certificate_that_it_gets_without_sni(dma, tmp_path, monkeypatch):
+    default = make_default_certificate(tmp_path / "default.pem", "localhost")
+    with submission(tmp_path, method="LOGIN", default=default) as server:
+        trusted = ("mail.pem", default)
+        chosen, problems = verify_with_default_certificate(tmp_path, monkeypatch, server, trusted)
+        assert not problems and server.fingerprint not in (tmp_path / "dma/dma.conf").read_text()
+        spool.send_and_wait(letter("from smartd"), chosen)
+    assert server.subjects() == ["from smartd"]
+
+
+@pytest.mark.parametrize(
+    ("name", "trusted"),
+    [("other.example.org", ("mail.pem", "default.pem")), ("localhost", ("mail.pem",))],
+)
+def test_dma_gets_no_default_certificate_that_is_untrusted(
+    dma, tmp_path, monkeypatch, name, trusted
+):
+    default = make_default_certificate(tmp_path / "default.pem", name)
+    with submission(tmp_path, default=default) as server:
+        _, problems = verify_with_default_certificate(tmp_path, monkeypatch, server, trusted)
+    assert problems == ["alerts/smarthost-sni"]
+    assert mail.NO_CERTIFICATE in (tmp_path / "dma/dma.conf").read_text()
+
+
+def test_files_that_dma_cannot_read_are_repaired(dma, tmp_path):
+    configure_mailer(settings.AlertSettings())
+    shutil.chown(path := tmp_path / "dma/dma.conf", group="root")
+    configure_mailer(settings.AlertSettings())
+    assert path.group() == "mail"
+
+
+def test_only_the_exporters_group_can_read_the_metrics(tmp_path):
+    (path := tmp_path / "node-exporter/slipway.prom").parent.mkdir()
+    shutil.chown(tmp_path, group="nogroup")
+    prometheus.write_metrics(overview(), path)
+    assert (path.group(), path.stat().st_mode & 0o777) == ("nogroup", 0o640)
 
 
 def test_a_bounce_fails_the_test_with_the_reply_before_it(monkeypatch):

@@ -76,12 +76,19 @@ class Submission:
 
 
 @contextmanager
-def submission(folder, tls="starttls", method="PLAIN", login=True):
-    """tls: "starttls", "implicit" or "none"; method: the only one that it offers for AUTH."""
+def submission(folder, tls="starttls", method="PLAIN", login=True, default=None):
+    """tls: "starttls", "implicit" or "none"; method: the only one that it offers for AUTH.
+
+    default: the file with the key and the certificate for clients that send no SNI.
+    """
     (port,) = free_ports(1)
     server = Submission(port, make_certificate(folder / "mail.pem").replace(":", "").lower())
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(folder / "mail.pem")
+    if default:
+        other = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        other.load_cert_chain(default)
+        context.sni_callback = lambda tls, name, _: None if name else setattr(tls, "context", other)
     controller = Controller(
         server,
         hostname="127.0.0.1",
