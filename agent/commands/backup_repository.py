@@ -42,7 +42,7 @@ from agent.core.cli_table import format_table
 from agent.core.cli_terminal import TaskStarted, set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Operation, Plan, Request, RequestT
-from agent.core.text_encoding import drop_pem_comments, strip_lines
+from agent.core.text_encoding import find_certificates, strip_lines
 from agent.monitoring.overview.reports import delete_cached_report
 
 # The placeholder of each setting that is an option with a value.
@@ -272,7 +272,8 @@ def _add_settings(parser: argparse.ArgumentParser) -> None:
 def _collect_settings(options: argparse.Namespace) -> dict[str, Any]:
     given = {x: getattr(options, x, None) for x in (*OPTIONS, *FLAGS, "location", "ca_certificate")}
     if options.ca_certificate:
-        given["ca_certificate"] = drop_pem_comments(read_pem_file(options.ca_certificate))
+        text = read_pem_file(options.ca_certificate)
+        given["ca_certificate"] = "".join(find_certificates(text)) or text
     return {key: None if x == "" else x for key, x in given.items() if x is not None}
 
 

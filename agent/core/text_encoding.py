@@ -62,7 +62,7 @@ def drop_blank_lines(text: str) -> str:
     return "\n".join(line for line in text.split("\n") if line.strip())
 
 
-def drop_pem_comments(text: str) -> str:
-    """Remove what OpenSSL writes around PEM blocks. A text without a block is unchanged."""
-    blocks = re.findall(r"-----BEGIN [A-Z ]+-----[^-]+-----END [A-Z ]+-----", text)
-    return "".join(f"{block}\n" for block in blocks) or text
+def find_certificates(text: str) -> list[str]:
+    """Return the PEM blocks of the certificates in a text, without its comments and keys."""
+    pattern = r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----"
+    return [f"{block}\n" for block in re.findall(pattern, text)]

@@ -12,6 +12,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import invalid_value_error
 from agent.core.files import expose_as_file
 from agent.core.process import run
+from agent.core.text_encoding import find_certificates
 
 # These letters are on the same keys in most keyboard layouts. 32 of them hold 128 bits.
 LETTERS = "cbdefghijklnrtuv"
@@ -19,7 +20,6 @@ GROUPS, GROUP_LENGTH = 8, 4
 MIN_LENGTH, MAX_LENGTH = 12, 256
 KEY_RULE = f"{MIN_LENGTH} to {MAX_LENGTH} printable ASCII characters, without spaces at the ends"
 MAX_CERTIFICATE_LENGTH = 16384
-CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----")
 
 
 def generate_recovery_key() -> str:
@@ -53,7 +53,7 @@ def _check_key(key: SecretStr) -> SecretStr:
 
 def _normalize_certificate(text: str) -> str:
     """Return the PEM block alone. Exports from other formats put comments around it."""
-    found = CERTIFICATE.findall(text) if len(text) <= MAX_CERTIFICATE_LENGTH else []
+    found = find_certificates(text) if len(text) <= MAX_CERTIFICATE_LENGTH else []
     if len(found) != 1 or "PRIVATE KEY" in text:
         raise invalid_value_error("the text of one PEM certificate, without its private key")
     pem = "".join(f"{line.strip()}\n" for line in found[0].splitlines() if line.strip())

@@ -8,6 +8,7 @@ from tempfile import NamedTemporaryFile
 
 from agent.core.model import LenientModel
 from agent.core.process import run
+from agent.core.text_encoding import decode_pem, find_certificates
 from agent.guests.vm.migration import certificates
 
 QEMU_CONF = Path("/etc/libvirt/qemu.conf")
@@ -25,8 +26,10 @@ class SiteCertificates(LenientModel):
 
 
 def _read_settings() -> dict[str, str]:
-    text = QEMU_CONF.read_text() if QEMU_CONF.exists() else ""
-    return dict(re.findall(r"""(?m)^\s*(\w+)\s*=\s*["']?([^"'#\n]*?)\s*(?:["'#]|$)""", text))
+    text = QEMU_CONF.read_text(errors="replace") if QEMU_CONF.exists() else ""
+    settings = re.findall(r"""(?m)^\s*(\w+)\s*=\s*["']?([^"'#\n]*?)\s*(?:["'#]|$)""", text)
+    # libvirt uses the first value of a key that occurs twice.
+    return dict(reversed(settings))
 
 
 def has_site_settings() -> bool:
@@ -60,8 +63,7 @@ def read_certificates() -> SiteCertificates:
         path, key = folder / f"{name}-cert.pem", folder / f"{name}-key.pem"
         if path.exists() and (name == "ca" or key.exists()):
             # The file may also hold the key.
-            pattern = "(?s)-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----"
-            found[name] = "\n".join(re.findall(pattern, path.read_text()))
+            found[name] = "".join(find_certificates(decode_pem(path.read_bytes())))
     return SiteCertificates(**found)
 
 

@@ -10,7 +10,7 @@ from agent.commands import join
 from agent.commands.guest_options import read_password
 from agent.commands.input_files import read_input_line, read_pem_file
 from agent.core.errors import SlipwayError
-from agent.core.text_encoding import drop_pem_comments
+from agent.core.text_encoding import find_certificates
 from agent.guests.templates import sha256sums
 from agent.node import config
 from agent.storage import registry
@@ -108,4 +108,5 @@ def test_a_wrapped_join_token(pipe):
 
 def test_certificates_from_a_pkcs12_file():
     block = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
-    assert drop_pem_comments(f"Bag Attributes\nsubject=CN=a-b\n{block}" * 2) == block * 2
+    key = block.replace("CERTIFICATE", "PRIVATE KEY")
+    assert find_certificates(f"Bag Attributes\nsubject=CN=a-b\n{block}{key}" * 2) == [block] * 2

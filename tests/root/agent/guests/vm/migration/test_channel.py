@@ -176,7 +176,14 @@ def test_a_sites_own_certificates_are_used_if_both_nodes_accept_them(cluster):
 
 
 @pytest.mark.usefixtures("node")
-@pytest.mark.parametrize("line", ["default_tls_x509_verify = 0 # off", 'group = "kvm"'])
+@pytest.mark.parametrize(
+    "line",
+    [
+        "default_tls_x509_verify = 0 # off",
+        'group = "kvm"',
+        "migrate_tls_x509_verify = 0\nmigrate_tls_x509_verify = 1",
+    ],
+)
 def test_a_target_refuses_a_source_that_would_go_without_mutual_tls(monkeypatch, line):
     monkeypatch.setattr(target.corosync_conf, "read_corosync_conf", object)
     site_tls.QEMU_CONF.parent.mkdir(parents=True, exist_ok=True)
