@@ -1,4 +1,4 @@
-"""Reads the public SSH host keys of running containers, to find those that share a key."""
+"""Reads the public SSH host keys of containers, to find those that share a key."""
 
 from __future__ import annotations
 
@@ -8,21 +8,34 @@ import stat
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.guest_model.lxc.query import list_containers
+from agent.guest_model.lxc.query import find_metadata, list_containers, read_configuration
+from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.monitoring.health.model import HealthReport
+from agent.node.storage import Directory, Zfs
 
 KEY_TYPES = ("ecdsa", "ed25519", "rsa")
 MAX_KEY_BYTES = 4096
 
 
-def read_host_keys(_before: HealthReport, _now: float) -> dict[str, tuple[str, ...]]:
-    """Return the digests of each running container's keys."""
-    if not list_containers():
+def read_host_keys(before: HealthReport, _now: float) -> dict[str, tuple[str, ...]]:
+    """Return the digests of each container's keys."""
+    if not (names := list_containers()):
         return {}
     listed = run(["lxc-ls", "--running", "--fancy", "--fancy-format=NAME,PID"], timeout=30)
     rows = map(str.split, listed.stdout.splitlines()[1:])
-    return {name: read_key_digests(Path("/proc", pid, "root")) for name, pid in rows}
+    running = {name: read_key_digests(Path("/proc", pid, "root")) for name, pid in rows}
+    return {name: _read_stopped(name, before) for name in names if name not in running} | running
+
+
+def _read_stopped(name: str, before: HealthReport) -> tuple[str, ...]:
+    """A check must not mount a disk, so the keys on a block device are those that it last saw."""
+    with suppress(SlipwayError, OSError):
+        root = find_metadata(name, read_configuration(name)).disks[0]
+        if isinstance(root.storage, Directory | Zfs):
+            return read_key_digests(ContainerVolumes(root.storage)[root.name_for(name)].path)
+    return before.host_keys.get(name, ())
 
 
 def read_key_digests(root: Path) -> tuple[str, ...]:

@@ -22,5 +22,6 @@ def evaluate_host_keys(found: Overview) -> Iterator[Problem]:
                 name=f"guest/{name}/host-keys",
                 level="warning",
                 what=f"the container {name} has the same SSH host key as another container",
-                todo=f"slipway container exec {name} -- {RENEW}; slipway container reboot {name}",
+                todo=f"while it runs: slipway container exec {name} -- {RENEW}; "
+                f"slipway container reboot {name}",
             )

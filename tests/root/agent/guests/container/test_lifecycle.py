@@ -344,11 +344,19 @@ def test_a_snapshot_of_a_mounted_image_on_local_storage():
     container(f"delete {WEB}")
 
 
-def test_the_host_keys_of_running_containers_are_read():
-    container(CREATE)
-    assert read_host_keys(HealthReport(), 0) == {}
+@pytest.mark.parametrize("storage", ["local", "nas"])
+def test_the_host_keys_of_containers_are_read(storage):
+    container(f"{CREATE} --storage {storage}")
+    assert read_host_keys(HealthReport(), 0) == {WEB: ()}
     container(f"start {WEB}")
     init = run(["lxc-info", "--name", WEB, "--pid", "--no-humanize"]).stdout.strip()
     run(["install", "--directory", f"--owner={FIRST_ID}", f"/proc/{init}/root/etc/ssh"])
     inside(WEB, "echo ssh-rsa AAAA >/etc/ssh/ssh_host_rsa_key.pub")
-    assert len(read_host_keys(HealthReport(), 0)[WEB]) == 1
+    keys = read_host_keys(HealthReport(), 0)
+    assert len(keys[WEB]) == 1
+    container(f"stop {WEB} --force")
+    # btrfs stays mounted, whereas an image's keys are remembered.
+    before = HealthReport(host_keys=keys if storage == "nas" else {})
+    assert read_host_keys(before, 0) == keys
+    container(f"delete {WEB}")
+    assert read_host_keys(before, 0) == {}
