@@ -168,7 +168,7 @@ def back_up_configuration(place: Path, retention: Retention) -> Path:
     partial = temporary_path(made)
     write_encrypted_settings(partial)
     label = retention.model_dump_json(exclude_defaults=True)
-    write_atomically(made.with_suffix(LABEL_SUFFIX), label, mode=0o600)
+    write_atomically(made.with_suffix(LABEL_SUFFIX), label)
     partial.replace(made)
     for old in expired:
         old.unlink()

@@ -68,7 +68,7 @@ def connect_to_node(
     except LoginRejectedError as error:
         with file_lock(LOCK):
             digests = dict.fromkeys((*read_rejected(), *rejected))
-            write_atomically(REJECTED, json.dumps(list(digests)[-MAX_REJECTED:]), mode=0o600)
+            write_atomically(REJECTED, json.dumps(list(digests)[-MAX_REJECTED:]))
         error.hint = f"Correct the account, and run: slipway node bmc set {node}"
         raise
 

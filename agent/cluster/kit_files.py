@@ -18,7 +18,7 @@ def write_kit(folder: Path, files: Mapping[Path, str]) -> None:
             path.touch(mode=0o600, exist_ok=False)
             claimed.append(path)
         for path, text in files.items():
-            write_atomically(path, text, mode=0o600)
+            write_atomically(path, text)
     except OSError as error:
         for path in claimed:
             path.unlink()

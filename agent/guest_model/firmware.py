@@ -72,7 +72,7 @@ def write_state(vm: Vm, state: Mapping[str, bytes]) -> None:
                 folder.mkdir(parents=True, exist_ok=True)
                 folder.chmod(0o711)
             path.parent.mkdir(mode=0o700, exist_ok=True)
-        write_atomically(path, state[name], mode=0o600)
+        write_atomically(path, state[name])
 
 
 def pack(state: Mapping[str, bytes]) -> bytes:

@@ -18,7 +18,7 @@ def archive_definition(definition: Path, folder: Path = ARCHIVE_DIR) -> None:
     if definition.exists():
         text, stamp = definition.read_text(), time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
         name = f"{definition.stem}.{stamp}-{hash_definition(text)[:8]}{definition.suffix}"
-        write_atomically(folder / name, text, mode=0o600)
+        write_atomically(folder / name, text)
 
 
 def delete_expired_definitions(folder: Path = ARCHIVE_DIR) -> None:

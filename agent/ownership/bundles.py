@@ -88,7 +88,7 @@ def write_bundle(
     """Replace this node's bundle of a VM. Raises OSError."""
     path = COPIES / f"{key}@{node}{SUFFIX}"
     header = f"slipway-firmware 1 {uuid} {version}\n".encode()
-    write_atomically(path, header + zlib.compress(firmware.pack(state)), mode=0o600)
+    write_atomically(path, header + zlib.compress(firmware.pack(state)))
     return FirmwareBundle(version, node, uuid, path)
 
 

@@ -17,7 +17,7 @@ LOCK = Path("/run/slipway/copies.lock")
 def write_copy(path: Path, text: str, earlier: Path = ARCHIVE_DIR) -> None:
     """Replace a copy, and archive the previous one in `earlier`. Raises OSError."""
     archive_definition(path, earlier)
-    write_atomically(path, text, mode=0o600)
+    write_atomically(path, text)
 
 
 def refresh_copy(

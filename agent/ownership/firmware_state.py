@@ -89,7 +89,7 @@ class FirmwareState:
             elif changed.keys() & files.keys():
                 stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
                 kept = archive.ARCHIVE_DIR / f"{self.key}.{stamp}{SUFFIX}.tar"
-                write_atomically(kept, firmware.pack(files), mode=0o600)
+                write_atomically(kept, firmware.pack(files))
             firmware.write_state(self.vm, changed)
 
     def _ran_here_before_bundles(self) -> bool:

@@ -49,7 +49,7 @@ class Note(LenientModel):
         """Store the note if possible. A full disk must not prevent a deletion or a migration."""
         for folder in (FOLDER, VOLATILE):
             try:
-                write_atomically(folder / f"{self.id}.json", self.model_dump_json(), mode=0o600)
+                write_atomically(folder / f"{self.id}.json", self.model_dump_json())
                 return
             except OSError as error:
                 log.warning("the change of %s cannot be noted in %s: %s", self.key, folder, error)

@@ -62,7 +62,7 @@ def _normalize(path: Path, copy: Path) -> Path:
     with suppress(OSError):
         content = path.read_bytes()
         if (text := decode_pem(content)).encode() != content:
-            write_atomically(copy, text, mode=0o600)
+            write_atomically(copy, text)
             return copy
     return path
 
@@ -97,7 +97,7 @@ def _make(certificate: Path, key: Path, address: str) -> None:
         serialization.PrivateFormat.PKCS8,
         serialization.NoEncryption(),
     )
-    write_atomically(key, text.decode(), mode=0o600)
+    write_atomically(key, text.decode())
     write_atomically(
         certificate, made.public_bytes(serialization.Encoding.PEM).decode(), mode=0o644
     )

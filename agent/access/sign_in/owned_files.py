@@ -71,7 +71,7 @@ def replace_files(feature: Feature, wanted: Mapping[str, str]) -> None:
             # The digests ignore comments, which a user may have added.
             content = query.locate(path).read_bytes()
             name = f"{Path(path).name}.{hashlib.sha256(content).hexdigest()[:12]}"
-            write_atomically(query.locate(STATE_PATH) / "replaced" / name, content, mode=0o600)
+            write_atomically(query.locate(STATE_PATH) / "replaced" / name, content)
         if path in wanted:
             write_atomically(query.locate(path), wanted[path], mode=plan.MODES[path])
         else:
@@ -80,7 +80,7 @@ def replace_files(feature: Feature, wanted: Mapping[str, str]) -> None:
 
 def _save(feature: Feature, ownership: Ownership) -> None:
     if ownership != read_ownership(feature):
-        write_atomically(_locate_record(feature), ownership.model_dump_json(), mode=0o600)
+        write_atomically(_locate_record(feature), ownership.model_dump_json())
 
 
 def _locate_record(feature: Feature) -> Path:

@@ -37,7 +37,7 @@ def read_memory() -> Memory:
 def save_memory(memory: Memory) -> None:
     """Save what this node remembers. Raises OSError."""
     if memory != read_memory():
-        write_atomically(locate(MEMORY_PATH), memory.model_dump_json(), mode=0o600)
+        write_atomically(locate(MEMORY_PATH), memory.model_dump_json())
 
 
 def note_withdrawals(node: str) -> Memory:

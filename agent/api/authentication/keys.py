@@ -36,7 +36,7 @@ def _ensure_file(name: str, create: Callable[[], str | bytes]) -> Path:
         paths.RUNTIME.mkdir(mode=0o700, parents=True, exist_ok=True)
         with file_lock(paths.RUNTIME / "keys.lock"):
             if not path.exists():
-                write_atomically(path, create(), mode=0o600)
+                write_atomically(path, create())
     return path
 
 

@@ -140,7 +140,7 @@ def _change_state() -> Iterator[_State]:
         state = _State(attempts=recent, known=before.known)
         yield state
         if state != before:
-            write_atomically(path, state.model_dump_json(), mode=0o600)
+            write_atomically(path, state.model_dump_json())
 
 
 def _parse_state(path: Path) -> _State:

@@ -80,7 +80,7 @@ def copy_live_records() -> None:
     """Make this member use the CIB's current records at once. Raises SlipwayError or OSError."""
     paths.RUNTIME.mkdir(mode=0o700, parents=True, exist_ok=True)
     with file_lock(paths.RUNTIME / "records.lock"):
-        write_atomically(paths.RUNTIME / COPY_NAME, json.dumps(open_store().texts()), mode=0o600)
+        write_atomically(paths.RUNTIME / COPY_NAME, json.dumps(open_store().texts()))
 
 
 def _read_view() -> _ClusterView:

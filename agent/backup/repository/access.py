@@ -103,5 +103,5 @@ def write_runtime_file(text: str) -> Path:
     RUNTIME_DIR.mkdir(mode=0o700, parents=True, exist_ok=True)
     path = RUNTIME_DIR / hashlib.sha256(text.encode()).hexdigest()[:32]
     if not path.exists():
-        write_atomically(path, text, mode=0o600)
+        write_atomically(path, text)
     return path

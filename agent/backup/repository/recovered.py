@@ -55,8 +55,8 @@ def fit_file(path: Path, name: str) -> None:
     """Keep the connection of the repository `name` in a file of saved repositories."""
     if tables := find_changes(path, name):
         original = path.with_suffix(".original.toml")
-        write_atomically(original, path.read_text(), mode=0o600)
-        write_atomically(path, format_document({SECTION.name: tables}), mode=0o600)
+        write_atomically(original, path.read_text())
+        write_atomically(path, format_document({SECTION.name: tables}))
         report_note(f"{path} keeps {name} as it is connected now; the saved file is {original}")
 
 

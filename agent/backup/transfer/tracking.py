@@ -106,7 +106,7 @@ class Tracking:
                     stamps=tuple((stamp, sum(1 for _ in run)) for stamp, run in runs),
                 )
         state = _VmState(disks=after).model_dump_json()
-        write_atomically(_get_state_path(self.vm), state, mode=0o600)
+        write_atomically(_get_state_path(self.vm), state)
         self._delete_old_bitmaps()
         return disks
 

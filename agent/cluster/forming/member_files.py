@@ -77,4 +77,4 @@ def write_pcsd_credentials(kit: ClusterKit, token: str, folder: Path = PCSD_FOLD
         "pcs_users.conf": [{"username": "hacluster", "token": token, "creation_date": created}],
     }
     for name, content in files.items():
-        write_atomically(folder / name, json.dumps(content, indent=2), mode=0o600)
+        write_atomically(folder / name, json.dumps(content, indent=2))

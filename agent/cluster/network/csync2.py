@@ -53,7 +53,7 @@ def configure(nodes: Iterable[str], own: str) -> None:
     """Write configurations and key for these members. Raises OSError."""
     for path, text in render_configurations(nodes, own).items():
         write_if_changed(path, text, mode=0o644)
-    write_if_changed(SECRET, derive_key(SHARED_SECRET.read_bytes()) + "\n", mode=0o600)
+    write_if_changed(SECRET, derive_key(SHARED_SECRET.read_bytes()) + "\n")
 
 
 def send_files(own: str, files: Sequence[Path], nodes: Sequence[str]) -> None:

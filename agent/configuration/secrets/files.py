@@ -26,7 +26,7 @@ def save_secrets(values: Mapping[str, str]) -> None:
         paths.STATE.mkdir(parents=True, exist_ok=True)
         _folder().mkdir(mode=0o700, exist_ok=True)
         if not (_folder() / secret_id).exists():
-            write_atomically(_folder() / secret_id, value, mode=0o600)
+            write_atomically(_folder() / secret_id, value)
 
 
 def delete_unused_secrets(used: Collection[str]) -> None:

@@ -44,7 +44,7 @@ def read_running_config(seen: ContainerState) -> ContainerConfig:
 def record_running_config(seen: ContainerState, current: ContainerConfig) -> None:
     """Record what is in effect. Call this before the stored configuration changes."""
     state = _read_run(seen).model_copy(update={"current": current.text})
-    write_atomically(_path(seen.name), state.model_dump_json(), mode=0o600)
+    write_atomically(_path(seen.name), state.model_dump_json())
 
 
 def _read_run(seen: ContainerState) -> _Run:

@@ -179,7 +179,7 @@ def write_snippet(request: WriteSnippetRequest) -> Plan:
     """Create or replace a snippet. VMs keep their copies of its previous content."""
     path, text = snippets.locate_snippet(request.snippet), request.text.get_secret_value()
     snippets.check_size(len(text.encode()), request.snippet)
-    write = plan_described_call(lambda: write_atomically(path, text, mode=0o600), f"write {path}")
+    write = plan_described_call(lambda: write_atomically(path, text), f"write {path}")
     return apply_plan([write], dry_run=request.dry_run)
 
 

@@ -27,7 +27,7 @@ def read_known() -> Known:
 def update_known(change: Callable[[Known], Known]) -> None:
     """Change the file. Raises OSError."""
     with file_lock(PATH.with_suffix(".lock")):
-        write_if_changed(PATH, _KNOWN.dump_json(change(read_known())).decode(), mode=0o600)
+        write_if_changed(PATH, _KNOWN.dump_json(change(read_known())).decode())
 
 
 def forget(*keys: str) -> None:

@@ -49,4 +49,4 @@ def save_sources(sources: Sequence[TemplateSource], own: Iterable[TemplateSource
         _path().unlink(missing_ok=True)
     elif applied is None or applied.sources != list(sources):
         made = AppliedSources(sources=list(sources), replaced=apply_stored_credentials(own))
-        write_atomically(_path(), made.model_dump_json(), mode=0o600)
+        write_atomically(_path(), made.model_dump_json())

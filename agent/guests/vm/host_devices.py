@@ -108,7 +108,7 @@ def write_mapped_copy(request: MapRequest) -> None:
     """Write the definition with which an HA-managed VM starts on this node."""
     key = make_guest_key("vm", request.name)
     vm = with_local_addresses(Vm(definition_copy_path(key).read_text()))
-    write_atomically(MAPPED_COPIES / f"{key}.xml", vm.xml, mode=0o600)
+    write_atomically(MAPPED_COPIES / f"{key}.xml", vm.xml)
 
 
 @operation("guest.claim-devices", role=Role.ROOT, changes=True)

@@ -50,7 +50,7 @@ def render_ssh_files(
 def write_changed_files(texts: Mapping[Path, str]) -> None:
     """Write the files that differ. Raises OSError."""
     for path, text in texts.items():
-        write_if_changed(path, text, mode=0o600)
+        write_if_changed(path, text)
 
 
 def ensure_local_keys(key: Path = SSH_KEY_PATH, host: Path = HOST_KEY) -> str:

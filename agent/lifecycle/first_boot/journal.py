@@ -107,7 +107,7 @@ class StepJournal:
         self._content = _Content(steps={**self._content.steps, step: record})
         text = self._content.model_dump_json(indent=2) + "\n"
         try:
-            write_atomically(self.path, text, mode=0o600)
+            write_atomically(self.path, text)
         except OSError as error:
             # The steps must still run on a full disk. The status remains available in /run.
             log.error("the journal cannot be written: %s", error.strerror)

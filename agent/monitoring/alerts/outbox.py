@@ -70,7 +70,7 @@ class Outbox:
         """Queue a message for each channel. Raises OSError."""
         for channel in ways:
             path = self.folder / f"{letter.time:015.3f}-{channel}"
-            write_atomically(path, letter.model_dump_json(), mode=0o600)
+            write_atomically(path, letter.model_dump_json())
 
     def flush(self, ways: Mapping[str, SendFunction]) -> None:
         """Send the queued messages, oldest first. A channel's failure never affects another."""
@@ -180,7 +180,7 @@ class _Queue:
         log.error("an alert for %s is undeliverable and was set aside: %s", self.channel, error)
         record = RejectedNotification(error=error, content=path.read_text(errors="replace"))
         try:
-            write_atomically(self._rejected / path.name, record.model_dump_json(), mode=0o600)
+            write_atomically(self._rejected / path.name, record.model_dump_json())
         finally:
             # Even on a full disk it must not block the queue.
             path.unlink()
@@ -216,7 +216,7 @@ class _Queue:
             since=_parse_time(path), error="", attempts=0
         )
         after = DeliveryFailure(since=before.since, error=error, attempts=before.attempts + 1)
-        write_atomically(self._failure, after.model_dump_json(), mode=0o600)
+        write_atomically(self._failure, after.model_dump_json())
         return after.attempts
 
     def _read_failure(self) -> DeliveryFailure | None:

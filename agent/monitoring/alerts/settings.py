@@ -131,7 +131,7 @@ def load(path: Path = ALERTS) -> AlertSettings:
 
 def save(settings: AlertSettings, path: Path = ALERTS) -> None:
     """Write this node's settings file. Raises OSError."""
-    write_atomically(path, settings.model_dump_json(indent=2) + "\n", mode=0o600)
+    write_atomically(path, settings.model_dump_json(indent=2) + "\n")
 
 
 def sync_from_cluster(texts: Mapping[str, str], key: Fernet, path: Path = ALERTS) -> bool:

@@ -30,7 +30,7 @@ class Memo(Generic[T]):
     def write(self, values: dict[str, T]) -> None:
         """Replace the values, if that is possible."""
         with suppress(OSError):
-            write_atomically(FOLDER / self._name, self._adapter.dump_json(values), mode=0o600)
+            write_atomically(FOLDER / self._name, self._adapter.dump_json(values))
 
 
 def invalidate_inventories() -> None:

@@ -99,7 +99,7 @@ def start(trial: Trial, seconds: int) -> Trial:
     try:
         for path, text in _list_runtime_files(trial.change):
             if text:
-                write_atomically(path, text, mode=0o600)
+                write_atomically(path, text)
             else:
                 path.parent.mkdir(exist_ok=True)
                 path.symlink_to("/dev/null")
@@ -160,7 +160,7 @@ def confirm(trial: Trial) -> None:
 
 
 def _plan_delete(file: str, text: str) -> Command:
-    restore = partial(write_atomically, PROFILES / file, text, mode=0o600)
+    restore = partial(write_atomically, PROFILES / file, text)
     return replace(command("rm", "--force", PROFILES / file), undo_call=restore)
 
 
@@ -239,7 +239,7 @@ def _remove_runtime_files(change: NetworkChange) -> None:
 def _save(trial: Trial, **values: object) -> Trial:
     trial = trial.model_copy(update=values)
     # Profiles may contain the secrets of 802.1X.
-    write_atomically(PATH, trial.model_dump_json(by_alias=True), mode=0o600)
+    write_atomically(PATH, trial.model_dump_json(by_alias=True))
     return trial
 
 

@@ -114,7 +114,7 @@ def save(keyring: Keyring, root: Path = Path("/")) -> None:
     """Write the file, and the sealed recovery key beside it. Raises OSError."""
     path, sealed = (root / each.relative_to("/") for each in (PATH, SEALED_RECOVERY_KEY))
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    write_atomically(path, keyring.model_dump_json(indent=2) + "\n", mode=0o600)
+    write_atomically(path, keyring.model_dump_json(indent=2) + "\n")
     if keyring.sealed_recovery_key:
         write_atomically(sealed, keyring.sealed_recovery_key, mode=0o644)
     else:

@@ -45,7 +45,7 @@ def install_key_pair(pair: KeyPair) -> None:
     FOLDER.mkdir(parents=True, exist_ok=True)
     with TemporaryDirectory(prefix=".slipway-", dir=FOLDER.parent) as top:
         staged = Path(top, "cockpit", "ws-certs.d")
-        write_atomically(staged / KEY_NAME, pair.key, mode=0o600)
+        write_atomically(staged / KEY_NAME, pair.key)
         write_atomically(staged / CERTIFICATE_NAME, pair.chain, mode=0o644)
         try:
             run([CHECKER, "--check"], env={"XDG_CONFIG_DIRS": top}, timeout=SECONDS)

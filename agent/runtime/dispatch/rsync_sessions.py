@@ -40,6 +40,6 @@ def offer_rsync_session(
 ) -> SessionOffer:
     """Let the holder of a key use a daemon with this configuration; see `offer_session`."""
     path = rsync_config_path(session)
-    write_atomically(path, config, mode=0o600)
+    write_atomically(path, config)
     daemon = ("rsync", "--server", "--daemon", f"--config={path}", ".")
     return ssh_sessions.offer_session(session, key, daemon, seconds=seconds, once=once)

@@ -51,7 +51,7 @@ def offer_session(
     """
     script, end = FOLDER / f"{name}.sh", int(time.time()) + seconds
     lines = [f"export PATH={ENVIRONMENT['PATH']}", *(['rm -- "$0" || exit'] if once else [])]
-    write_atomically(script, "\n".join([*lines, f"exec {shlex.join(argv)}\n"]), mode=0o600)
+    write_atomically(script, "\n".join([*lines, f"exec {shlex.join(argv)}\n"]))
     expiry = time.strftime("%Y%m%d%H%M%SZ", time.gmtime(end))
     options = f'restrict,pty,expiry-time="{expiry}",command="/bin/sh {script}"'
     _replace_keys(name, f"{options} {KEY_TYPE} {key} {end} {name}\n")
@@ -75,7 +75,7 @@ def _replace_keys(name: str, line: str) -> None:
                 (FOLDER / f"{other}.sh").unlink(missing_ok=True)
             elif other != name:
                 kept.append(old)
-        write_atomically(AUTHORIZED_KEYS, "".join([*kept, line]), mode=0o600)
+        write_atomically(AUTHORIZED_KEYS, "".join([*kept, line]))
 
 
 @dataclass(frozen=True)

@@ -150,7 +150,7 @@ class TaskFiles:
 
     def _write(self, folder: Path, suffix: str, text: str) -> None:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        write_atomically(self._path(folder, suffix), text, mode=0o600)
+        write_atomically(self._path(folder, suffix), text)
 
 
 def _encode(message: Message) -> str:

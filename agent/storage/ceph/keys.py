@@ -57,7 +57,7 @@ def format_monitor_keyring(key: str) -> str:
 
 def save_monitor_key(fsid: str, keyring: str) -> None:
     """Store the monitors' keyring. Raises OSError."""
-    write_atomically(monitor_keyring_path(fsid), keyring, mode=0o600)
+    write_atomically(monitor_keyring_path(fsid), keyring)
 
 
 def save_next_key(fsid: str, keyring: str) -> None:
@@ -75,13 +75,13 @@ def fetch_admin_key(fsid: str) -> None:
     """Store the administrator's key, which waits for the monitors' quorum. Raises SlipwayError."""
     with client.connect(MONITOR, monitor_keyring_path(fsid)) as ceph:
         keyring = _fetch_keyring(ceph, client.ADMIN, ADMIN_CAPS)
-    write_if_changed(client.ADMIN_KEYRING, keyring, mode=0o600)
+    write_if_changed(client.ADMIN_KEYRING, keyring)
 
 
 def fetch_daemon_key(ceph: client.Ceph, kind: Kind, name: str, caps: Sequence[str]) -> None:
     """Store a daemon's key in its directory. Raises SlipwayError or OSError."""
     path = DATA / kind / f"ceph-{name}" / "keyring"
-    write_if_changed(path, _fetch_keyring(ceph, f"{kind}.{name}", caps), mode=0o600)
+    write_if_changed(path, _fetch_keyring(ceph, f"{kind}.{name}", caps))
     give_to_ceph(path.parent)
 
 

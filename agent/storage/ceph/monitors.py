@@ -55,7 +55,7 @@ def start_monitor(cluster: CephCluster, name: str) -> None:
     if keys.parse_key(keyring) != keys.parse_key(own.read_text() if own.exists() else ""):
         log.info("giving the monitor its new key")
         stop_daemon("mon", name)
-        write_atomically(own, keyring, mode=0o600)
+        write_atomically(own, keyring)
         give_to_ceph(own)
     start_daemon("mon", name)
 

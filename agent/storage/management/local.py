@@ -86,7 +86,7 @@ def record_applied(name: str, local: LocalStorage | None, *, is_received: bool =
         )
     if after != before:
         text = TypeAdapter(dict[str, AppliedStorage]).dump_json(after).decode()
-        write_atomically(_applied_path(), text, mode=0o600)
+        write_atomically(_applied_path(), text)
 
 
 def delete_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Plan:

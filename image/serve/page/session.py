@@ -76,7 +76,7 @@ class Sessions:
     def end(self, cookie: str) -> None:
         """End a session, also for copies of its cookie. Raises OSError."""
         if note := self._locate_logout(cookie):
-            write_atomically(note, "", mode=0o600)
+            write_atomically(note, "")
         for each in self._ended.glob("*-*"):
             expiry = each.name.partition("-")[0]
             if expiry.isdecimal() and int(expiry) < time.time():
@@ -120,7 +120,7 @@ def load_sessions_and_password(state: Path, password_file: Path | None) -> tuple
 
 def _kept(path: Path, new: str) -> str:
     if not path.exists():
-        write_atomically(path, new, mode=0o600)
+        write_atomically(path, new)
     return path.read_text()
 
 

@@ -102,7 +102,7 @@ def _read_memory() -> Memory:
 
 def _save_memory(memory: Memory) -> Memory:
     if memory != _read_memory():
-        write_atomically(_locate_memory(), memory.model_dump_json(), mode=0o600)
+        write_atomically(_locate_memory(), memory.model_dump_json())
     return memory
 
 

@@ -148,7 +148,7 @@ def _plan_capture(vm: VmState, snapshot: Snapshot, disks: Sequence[Volume]) -> I
 
     def save_state() -> None:
         state = files.pack_state(without_volume_record(vm.stored), read_firmware_state(vm))
-        write_atomically(folder / STATE, state, mode=0o600)
+        write_atomically(folder / STATE, state)
 
     yield from pause
     for volume in disks:
