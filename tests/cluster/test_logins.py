@@ -153,8 +153,8 @@ def test_wrong_settings_keep_root_and_manual_changes(nodes):
 @pytest.mark.filterwarnings("ignore:Unverified HTTPS request")
 @pytest.mark.parametrize("change", ["usermod --lock lena", "gpasswd -d lena slipway-viewers"])
 def test_a_withdrawal_ends_a_session_of_the_web_ui(nodes, change):
-    def status(path="cockpit", **options):
-        url = f"https://{node.addresses[0]}:9090/{path}/login"
+    def status(**options):
+        url = f"https://{host}/cockpit/login"
         return browser.get(url, verify=False, timeout=120, **options).status_code
 
     node = nodes[2]
@@ -178,5 +178,6 @@ def test_a_withdrawal_ends_a_session_of_the_web_ui(nodes, change):
 
 @pytest.mark.filterwarnings("ignore:Unverified HTTPS request")
 def test_the_login_page_connects_to_no_other_host(nodes):
-    url = f"https://{nodes[2].addresses[0]}:9090/"
-    assert '"connect":false' in requests.get(url, verify=False, timeout=120).text
+    url = f"https://{nodes[2].addresses[0]}:9090/cockpit+=127.0.0.1/login"
+    answer = requests.get(url, auth=("root", PASSWORD), verify=False, timeout=120)
+    assert answer.reason == "Direct remote login is disabled"
