@@ -8,8 +8,8 @@ from agent.access.sign_in.apply import require_enrolment
 from agent.access.sign_in.plan import SSHD_CONF_PATH
 from agent.access.sign_in.query import PAM_AUTH_PATH
 from agent.access.sign_in.second_factors.operations import synchronize_secrets
-from agent.access.withdrawal.local_accounts import SHADOW
-from agent.access.withdrawal.memory import DELETED_PATH
+from agent.access.withdrawal.local_accounts import GROUP, SHADOW
+from agent.access.withdrawal.memory import DELETED_GROUPS_PATH, DELETED_PATH
 from agent.access.withdrawal.reconcile import reconcile_accounts
 from agent.bmc import section as bmc
 from agent.cluster import operations as cluster
@@ -204,7 +204,7 @@ RECONCILERS = (
     Reconciler(
         "accounts",
         reconcile_accounts,
-        inputs=(SHADOW, Path(DELETED_PATH)),
+        inputs=(SHADOW, GROUP, Path(DELETED_PATH), Path(DELETED_GROUPS_PATH)),
         needs=(config.PATH,),
         period=60,
         timeout=300,
