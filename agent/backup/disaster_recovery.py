@@ -168,7 +168,7 @@ def back_up_configuration(place: Path, retention: Retention) -> Path:
     partial = temporary_path(made)
     write_encrypted_settings(partial)
     label = retention.model_dump_json(exclude_defaults=True)
-    write_atomically(made.with_suffix(LABEL_SUFFIX), label, mode=0o600)
+    write_atomically(made.with_suffix(LABEL_SUFFIX), label)
     partial.replace(made)
     for old in expired:
         old.unlink()
@@ -449,8 +449,9 @@ def _cluster(cib: ElementTree.Element, restorer: _GuestRestorer) -> Iterator[str
 
 def _second_factors(folder: Path) -> Iterator[str]:
     if folder.is_dir():
-        yield "# on one node"
-        yield shlex.join(["slipway", "sign-in", "restore", str(folder)])
+        yield "# on one node, only for users whose TOTP secret was not deleted after the backup"
+        for user in sorted(x.name for x in folder.iterdir() if x.name.isprintable()):
+            yield f"# {shlex.join(['slipway', 'sign-in', 'restore', str(folder), user])}"
 
 
 def _tokens(texts: Mapping[str, str], folder: Path) -> Iterator[str]:

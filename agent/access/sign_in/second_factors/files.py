@@ -68,6 +68,14 @@ def replace_secret(user: str, before: str | None, text: str) -> None:
         staged.unlink(missing_ok=True)
 
 
+def delete_own_secret(user: str) -> None:
+    """Delete an account's file, if it has one, and remember its fingerprints. Raises OSError."""
+    with lock_secrets():
+        if user in (secrets := read_secrets()):
+            (locate_folder() / user).unlink(missing_ok=True)
+            remember_used_codes(secrets)
+
+
 def remember_used_codes(secrets: dict[str, str]) -> Memory:
     """Add the current files to the node's memory, and return it. Raises OSError."""
     memory = _read_memory()
@@ -94,7 +102,7 @@ def _read_memory() -> Memory:
 
 def _save_memory(memory: Memory) -> Memory:
     if memory != _read_memory():
-        write_atomically(_locate_memory(), memory.model_dump_json(), mode=0o600)
+        write_atomically(_locate_memory(), memory.model_dump_json())
     return memory
 
 
