@@ -34,7 +34,7 @@ def serve_command(
         if not become(pid, uid):
             return
         connection.send(marshal.dumps((thin_client.READY, os.getpid(), version)))
-        size, count = thin_client.MAX_MESSAGE_BYTES, thin_client.MAX_FILES + 1
+        size, count = thin_client.MAX_MESSAGE_BYTES, thin_client.MAX_FILES
         data, files, _, _ = socket.recv_fds(connection, size, count)
         command = marshal.loads(data)
     except (OSError, EOFError, ValueError):
@@ -55,11 +55,9 @@ def serve_command(
 def _place_files(
     connection: socket.socket, received: Sequence[int], numbers: Sequence[int]
 ) -> socket.socket:
-    """Give the client's directory and files their places. The connection gets out of their way."""
-    os.fchdir(received[0])
-    os.close(received[0])
+    """Give the client's files their places. The connection gets out of their way."""
     moved = []
-    for each in (connection.detach(), *received[1:]):
+    for each in (connection.detach(), *received):
         moved.append(fcntl.fcntl(each, fcntl.F_DUPFD_CLOEXEC, max(numbers) + 1))
         os.close(each)
     for each, number in zip(moved[1:], numbers, strict=True):

@@ -23,6 +23,8 @@ IOPRIO_SET, IOPRIO_GET, IOPRIO_WHO_PROCESS = 251, 252, 1
 def become(pid: int, uid: int) -> bool:
     """Become like a process of this user. Returns False if that is not possible. Raises OSError."""
     client = Path(f"/proc/{pid}")
+    # Opened first, so that the check of the user also shows whose directory this is.
+    directory = os.open(client / "cwd", os.O_PATH)
     status = _read_status(client)
     if not _is_ordinary(client, status, uid):
         return False
@@ -32,10 +34,22 @@ def become(pid: int, uid: int) -> bool:
     _copy_limits(client, pid)
     _enter_mounts(client)
     caller.CLIENT[:] = [client]
+    # A user can be in a directory that only root can enter, as after `runuser` in /root. On NFS or
+    # FUSE, it can be the other way round.
+    has_entered = _enter_directory(directory)
     os.setgroups(list(map(int, status["Groups"])))
     os.setresgid(*(int(status["Gid"][0]),) * 3)
     os.setresuid(uid, uid, uid)
-    return True
+    has_entered = has_entered or _enter_directory(directory)
+    os.close(directory)
+    return has_entered
+
+
+def _enter_directory(descriptor: int) -> bool:
+    with suppress(PermissionError):
+        os.fchdir(descriptor)
+        return True
+    return False
 
 
 def _read_status(process: Path) -> dict[str, list[str]]:

@@ -85,8 +85,7 @@ def _send_command(connection: _socket.socket) -> None:
         "umask": mask,
         "encoding": (sys.stdout.encoding, sys.stdout.errors),
     }
-    files = [os.open(".", os.O_PATH), *numbers]
-    rights = b"".join(each.to_bytes(4, sys.byteorder) for each in files)
+    rights = b"".join(each.to_bytes(4, sys.byteorder) for each in numbers)
     connection.sendmsg([marshal.dumps(command)], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, rights)])
 
 

@@ -40,6 +40,7 @@ thin_client.PATIENCE_SECONDS = {patience}
 thin_client.run_in_service("{socket}")
 print("in its own process")
 """
+AS_NOBODY = "import os; os.setgroups([7]); os.setgid(65534); os.setuid(65534)"
 WAIT = "print(os.getpid(), flush=True); time.sleep(600)"
 # A test run in the background, or under nohup, ignores signals that these tests send.
 PYTHON = ("env", "--default-signal", sys.executable)
@@ -72,10 +73,10 @@ class Service:
 
 
 @contextmanager
-def serve(version="same"):
+def serve(version="same", wrapper=()):
     with TemporaryDirectory() as folder:
         os.chmod(folder, 0o755)
-        argv = [*PYTHON, "-c", SERVICE, f"{folder}/socket", version]
+        argv = [*wrapper, *PYTHON, "-c", SERVICE, f"{folder}/socket", version]
         with subprocess.Popen(argv, cwd=TOP, stdout=subprocess.PIPE) as process:
             try:
                 assert process.stdout.readline()
@@ -115,11 +116,30 @@ sys.exit(os.sysconf("SC_OPEN_MAX"))"""
 def test_another_user_gets_no_privileges(service):
     code = """print(os.getresuid(), os.getresgid(), os.getgroups(), identify_process().role.name)
 print(*(x for x in open("/proc/self/status") if x.startswith("CapPrm"))); open("/etc/shadow")"""
-    prelude = "import os; os.setgroups([7]); os.setgid(65534); os.setuid(65534)"
-    done = service.run(code, prelude, cwd="/")
+    done = service.run(code, AS_NOBODY, cwd="/")
     ids = (65534,) * 3
     assert done.stdout.split("\n")[:2] == [f"{ids} {ids} [7] ANYONE", f"CapPrm:\t{0:016}"]
     assert done.returncode == 1 and "PermissionError" in done.stderr
+
+
+def test_a_directory_that_the_user_cannot_enter_stays_the_commands(service, tmp_path):
+    (tmp_path / "etc").mkdir()
+    (tmp_path / "etc/passwd").write_text("private")
+    tmp_path.chmod(0o700)
+    done = service.run("print(os.getcwd()); open('etc/passwd')", AS_NOBODY, cwd=tmp_path)
+    assert done.stdout == f"{tmp_path}\n"
+    assert "Permission denied: 'etc/passwd'" in done.stderr
+
+
+@pytest.mark.parametrize(("owner", "is_served"), [(65534, True), (65533, False)])
+def test_a_directory_that_root_cannot_enter_is_never_replaced(tmp_path, owner, is_served):
+    tmp_path.chmod(0o700)
+    # As on an NFS export that squashes root.
+    squashed = ("setpriv", "--inh-caps=-all", "--bounding-set=-dac_override,-dac_read_search")
+    prelude = f"import os; os.chown('.', {owner}, -1); {AS_NOBODY}"
+    with serve(wrapper=squashed) as own:
+        done = own.run("print(os.getcwd())", prelude, cwd=tmp_path)
+    assert done.stdout == (f"{tmp_path}\n" if is_served else "in its own process\n")
 
 
 def test_the_callers_mounts_are_entered(service):
