@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from agent.api.errors import ApiError
+from agent.api.guests import require_free
 from agent.api.steps import Step
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.spellings import spell_label
@@ -27,11 +29,15 @@ def make_unique_name(label: str, vmid: int) -> str:
 
 
 def start_creation(label: str, vmid: int, start: Callable[[str], str]) -> str:
-    """Call `start` with the new guest's name, and return its UPID. The name is reserved then."""
+    """Call `start` with the new guest's name, and return its UPID.
+
+    Starting the task reserves the name and the VMID, so the VMID is looked up only after a failure.
+    """
     try:
         return start(label)
-    except SlipwayError as error:
-        if error.code is not ErrorCode.CONFLICT:
+    except (SlipwayError, ApiError) as error:
+        require_free(vmid)
+        if isinstance(error, ApiError) or error.code is not ErrorCode.CONFLICT:
             raise
     return start(make_unique_name(label, vmid))
 

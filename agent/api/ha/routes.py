@@ -181,7 +181,10 @@ def _find_resource(overview: HaOverview, params: IdParameters) -> tuple[GuestRef
 def _fails_back(group: str | None, texts: OptionTexts) -> bool:
     if not group or texts.get("failback") == "0":
         return False
-    return not has_no_failback(read_overview(), group, read_texts("ha-group").get(group, {}))
+    written = read_texts("ha-group").get(group, {})
+    if "nofailback" in written:
+        return written["nofailback"] != "1"
+    return not has_no_failback(read_overview(), group, written)
 
 
 def _list_recorded(params: ResourceOptions) -> dict[str, object]:

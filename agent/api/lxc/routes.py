@@ -13,7 +13,7 @@ from agent.api.backups import restore_steps
 from agent.api.errors import ApiError, invalid
 from agent.api.firewall.nics import plan_filtering
 from agent.api.guest_config import blaming, collect_texts, report_start_at_boot
-from agent.api.guests import GuestRef, require_free
+from agent.api.guests import GuestRef
 from agent.api.labels import plan_label, start_creation
 from agent.api.lifecycle.guest import (
     DeletionOptions,
@@ -107,7 +107,6 @@ def create_container(params: CreateParameters) -> str:
         steps = [_plan_creation(params, name, texts), *plan_label("container", name, label)]
         steps += (*plan_exclusions(name, texts, ()), *plan_filtering(name, texts, params.pool))
         report_ineffective(texts)
-        require_free(params.vmid)
         return _start_creation(params, "vzcreate", name, steps)
 
     return start_creation(label, params.vmid, start)
@@ -200,7 +199,6 @@ def _parse_new_disks(
 def clone_container(params: CloneParameters) -> str:
     """Clone a container. The clone's NICs get new MAC addresses, and use DHCP."""
     guest, label = params.find_guest(), parse_hostname(params.hostname or f"ct-{params.newid}")
-    require_free(params.newid)
     return start_creation(label, params.newid, partial(_start_clone, params, guest, label))
 
 

@@ -13,9 +13,9 @@ from pydantic import Field
 from agent.api.backups.restore import restore_steps
 from agent.api.errors import ApiError, invalid
 from agent.api.guest_config import blaming, collect_texts
-from agent.api.guests import find_guest, require_free
+from agent.api.guests import find_guest
 from agent.api.labels import plan_label, start_creation
-from agent.api.lifecycle.guest import DeletionOptions, refuse, require_purge
+from agent.api.lifecycle.guest import DeletionOptions, read_activity, refuse, require_purge
 from agent.api.notices import report_no_effect
 from agent.api.parameters import Flag, NodeName, Vmid
 from agent.api.qemu.changes import choose_name, translate_creation
@@ -80,7 +80,6 @@ def create_vm(params: CreateParameters) -> str:
     for name in ("unique", "force"):
         if getattr(params, name):
             raise invalid(name, "it needs archive")
-    require_free(params.vmid)
     for key, text in texts.items():
         if re.fullmatch(SLOT, key) and re.match(f"{DECIMAL}(,|$)", text):
             texts[key] = f"{params.storage or DEFAULT_STORAGE}:{text}"
@@ -117,7 +116,6 @@ def _translate_restore(params: CreateParameters, archive: str, texts: dict[str, 
 def clone(params: CloneParameters) -> str:
     """Create a stopped copy of a VM or template."""
     vm = read_vm(params)
-    require_free(params.newid)
     label = choose_name({"name": params.name}, params.newid)
     return start_creation(label, params.newid, partial(_start_clone, params, vm, label))
 
@@ -179,10 +177,11 @@ def make_template(params: VmParameters) -> str:
 @route("DELETE", VM_PATH, Role.ADMINISTRATOR)
 def delete_vm(params: DeleteParameters) -> str:
     """Delete a stopped VM and its disks."""
-    vm, guest = read_vm(params), find_guest(params.vmid, "vm", params.node)
-    if vm.running:
+    guest = find_guest(params.vmid, "vm", params.node)
+    activity = read_activity(guest)
+    if activity.is_active:
         raise refuse(guest, "is running")
     if not params.purge:
-        require_purge(guest, is_ha_managed=vm.ha_managed)
-    steps = [(delete_stopped_vm, VmRequest(name=vm.name))]
+        require_purge(guest, is_ha_managed=activity.is_ha_managed)
+    steps = [(delete_stopped_vm, VmRequest(name=guest.name))]
     return start_task("qmdestroy", params.vmid, params.node, steps)

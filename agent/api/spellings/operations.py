@@ -9,7 +9,9 @@ from typing import Annotated, Literal
 from pydantic import Field, TypeAdapter
 
 from agent.access.scopes import GuestScope
-from agent.cluster.local_store import LocalRecordStore, choose_store
+from agent.cluster import local_daemons
+from agent.cluster.local_store import LocalRecordStore
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import API_SPELLINGS
 from agent.core.caller import Role
@@ -51,31 +53,31 @@ class WriteGuestRequest(Request):
 
 
 @operation("api.spellings", role=Role.VIEWER, changes=False)
-def read_spellings(request: ReadRequest) -> dict[str, dict[str, str]]:
+def read_spellings(request: ReadRequest, cluster: ClusterSnapshot) -> dict[str, dict[str, str]]:
     """Return the texts by name, or by a guest's key."""
-    records, prefix = RECORDS.read_all(_open_store().texts()), f"{request.subject}."
+    records, prefix = RECORDS.read_all(_open_store(cluster).texts()), f"{request.subject}."
     return {key.removeprefix(prefix): x for key, x in records.items() if key.startswith(prefix)}
 
 
 @operation("api.spellings.set", role=Role.ADMINISTRATOR, changes=True)
-def write_spellings(request: WriteRequest) -> None:
+def write_spellings(request: WriteRequest, cluster: ClusterSnapshot) -> None:
     """Replace the texts of a storage, backup job, HA group or interface."""
-    _write(f"{request.subject}.{request.name}", request.texts)
+    _write(f"{request.subject}.{request.name}", request.texts, cluster)
 
 
 @operation("api.spellings.guest", role=Role.ADMINISTRATOR, changes=True, scope=GuestScope(None))
-def write_guest_spellings(request: WriteGuestRequest) -> None:
+def write_guest_spellings(request: WriteGuestRequest, cluster: ClusterSnapshot) -> None:
     """Replace the texts of an HA-managed guest."""
-    _write(f"ha-guest.{make_guest_key(request.kind, request.name)}", request.texts)
+    _write(f"ha-guest.{make_guest_key(request.kind, request.name)}", request.texts, cluster)
 
 
-def _write(key: str, texts: dict[str, str]) -> None:
-    store, record = _open_store(), RECORDS[key]
+def _write(key: str, texts: dict[str, str], cluster: ClusterSnapshot) -> None:
+    store, record = _open_store(cluster), RECORDS[key]
     if not texts:
         record.delete_if_unchanged(store, store.texts())
     elif record.read(store.texts()) != texts:
         record.write(store, texts)
 
 
-def _open_store() -> RecordStore:
-    return choose_store(STORE)
+def _open_store(cluster: ClusterSnapshot) -> RecordStore:
+    return cluster if local_daemons.is_cluster_configured() else STORE

@@ -96,7 +96,7 @@ def allowed(monkeypatch):
             monkeypatch.setattr(module, "parse_properties", record)
     for module in (qemu, lxc):
         monkeypatch.setattr(module, "start_task", lambda _kind, _vmid, _node, steps: steps)
-        monkeypatch.setattr(module, "require_free", lambda _vmid: None)
+    monkeypatch.setattr("agent.api.labels.require_free", lambda _vmid: None)
     firewall = SimpleNamespace(settings=FirewallConfig(enabled=True, pool={"shop": {}}))
     monkeypatch.setattr(nics, "call_as_reader", lambda *_: firewall)
     monkeypatch.setattr(nics, "can_have_exceptions", lambda _config: True)
