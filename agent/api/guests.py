@@ -14,7 +14,13 @@ from agent.api.errors import ApiError
 from agent.api.inventory import call_as_reader
 from agent.core.caller import Role, current_caller
 from agent.core.operation import Request
-from agent.guests.numbers.operations import list_guest_numbers, list_used_numbers
+from agent.guests.numbers.model import NumberedGuest
+from agent.guests.numbers.operations import (
+    NumberRequest,
+    find_numbered_guest,
+    list_guest_numbers,
+    list_used_numbers,
+)
 from agent.ownership.keys import GuestKind
 
 # A guest's kind, as paths and answers name it.
@@ -42,7 +48,8 @@ class GuestRef:
 def list_guests() -> list[GuestRef]:
     """Return the guests that the caller may see, by VMID. Raises SlipwayError."""
     rights, caller = read_rights(), current_caller()
-    return [x for x in _list_all_guests() if rights.role_for_guest(caller, x.key) >= Role.VIEWER]
+    guests = map(_make_reference, call_as_reader(list_guest_numbers, Request()))
+    return [x for x in guests if rights.role_for_guest(caller, x.key) >= Role.VIEWER]
 
 
 def find_guest(vmid: int, kind: GuestKind | None = None, node: str | None = None) -> GuestRef:
@@ -50,12 +57,15 @@ def find_guest(vmid: int, kind: GuestKind | None = None, node: str | None = None
 
     Raises ApiError if there is none, or if the caller may not see it.
     """
-    guest, caller = next((x for x in _list_all_guests() if x.vmid == vmid), None), current_caller()
+    guest, caller = (
+        call_as_reader(find_numbered_guest, NumberRequest(number=vmid)),
+        current_caller(),
+    )
     if guest and read_rights().role_for_guest(caller, guest.key) < Role.VIEWER:
         message = f"Permission check failed: {caller.name} has no role on the guest {vmid}"
         raise ApiError(HTTPStatus.FORBIDDEN, message)
     if guest and kind in (None, guest.kind) and node in (None, guest.node):
-        return guest
+        return _make_reference(guest)
     what = {"vm": "VM", "container": "container", None: "guest"}[kind]
     where = f" on node {node}" if node else ""
     # Clients match the end of this text.
@@ -68,6 +78,5 @@ def require_free(vmid: int) -> None:
         raise ApiError(HTTPStatus.INTERNAL_SERVER_ERROR, f"VM {vmid} already exists")
 
 
-def _list_all_guests() -> list[GuestRef]:
-    guests = call_as_reader(list_guest_numbers, Request())
-    return [GuestRef(x.number, x.kind, x.name, x.key, x.node) for x in guests]
+def _make_reference(guest: NumberedGuest) -> GuestRef:
+    return GuestRef(guest.number, guest.kind, guest.name, guest.key, guest.node)

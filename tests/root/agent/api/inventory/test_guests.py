@@ -5,6 +5,7 @@ import pytest
 from agent.api.errors import ApiError
 from agent.api.guests import GuestRef, find_guest, list_guests, require_free
 from agent.core.caller import Caller, Role, acting_as
+from agent.guests.numbers import table
 from tests.unit.agent.guests.numbers.conftest import cluster  # noqa: F401
 
 
@@ -17,6 +18,19 @@ def guests(cluster):  # noqa: F811
 def test_a_guest_is_found_by_its_vmid():
     assert find_guest(101, "vm", "node1") == GuestRef(101, "vm", "my web", "vm-my_20web", "node1")
     assert [(x.vmid, x.type) for x in list_guests()] == [(100, "lxc"), (101, "qemu")]
+
+
+def test_a_numbered_guest_is_found_without_the_list(monkeypatch):
+    list_guests()
+    monkeypatch.setattr(table, "read_numbered_snapshot", None)
+    assert find_guest(100) == GuestRef(100, "container", "mail", "container-mail", "node2")
+
+
+def test_a_vmid_follows_a_vm_that_libvirt_has_renamed(cluster):  # noqa: F811
+    list_guests()
+    cluster.define("vm-shop", like="vm-my_20web")
+    cluster.define("vm-my_20web")
+    assert find_guest(101).name == "shop"
 
 
 @pytest.mark.parametrize("wanted", [(102,), (100, "vm"), (100, "container", "node1")])

@@ -12,7 +12,8 @@ from agent.api import guests
 from agent.api.inventory import announce_change, view
 from agent.backup import job_operations as backups
 from agent.backup.job_model import BackupJob
-from agent.cluster.pacemaker import corosync_conf, crm_mon
+from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Caller, Role
 from agent.core.errors import CommandFailed, TransientError
 from agent.guests.numbers import table
@@ -103,8 +104,12 @@ def lab(cluster, monkeypatch):  # noqa: F811
     for module, name, value in (
         (router, "call", call_member),
         (corosync_conf, "read_corosync_conf", lambda: CONF),
-        (crm_mon, "read_resources", lambda: [crm_mon.ResourceState("r", True, "started", "")]),
-        (collection, "read_section", lambda _: fromstring(RESOURCES)),
+        (ClusterSnapshot, "status", fromstring('<resource id="r" active="true" role="Started"/>')),
+        (
+            ClusterSnapshot,
+            "configuration",
+            fromstring(f"<cib><configuration>{RESOURCES}</configuration></cib>"),
+        ),
         (collection, "local_node_name", lambda: "node1"),
         (collection, "run", run_quorumtool),
         (collection, "COLLECTION_SECONDS", 30),
@@ -240,7 +245,7 @@ def test_replication_jobs(api, lab, monkeypatch):
         jobs.ReplicaStatus(**done, target="node1", last="1970-01-01T00:10:00+00:00", error=""),
         jobs.ReplicaStatus(**done, target="node3", last=None, error="it is full"),
     )
-    monkeypatch.setattr(jobs, "read_replication_status", lambda: SimpleNamespace(jobs=replicas))
+    monkeypatch.setattr(jobs, "read_replication_status", lambda _: SimpleNamespace(jobs=replicas))
     good, bad = api.get("/nodes/node2/replication").data
     assert (good["id"], good["vmtype"], good["next_sync"]) == ("101-0", "qemu", 660)
     assert (bad["target"], bad["fail_count"], bad["last_sync"]) == ("node3", 1, 0)

@@ -11,6 +11,7 @@ from agent.cluster import local_daemons
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.guard import NoQuorumError
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.operation import Request
 from agent.guests.numbers import holding, local, table
 from agent.guests.numbers.operations import list_guest_numbers
@@ -98,7 +99,8 @@ def cluster(tmp_path, monkeypatch):
         (crm_mon, "read_pacemaker", lambda: SimpleNamespace(online=made.online)),
         (router, "call_in_parallel", made.ask),
         (owner, "list_members", lambda: set(NODES)),
-        (owner, "read_active_nodes", lambda _keys: {}),
+        (owner, "read_active_nodes", lambda _keys, _cluster: {}),
+        (ClusterSnapshot, "texts", lambda _self: made.texts()),
         (table, "Cib", lambda: made),
         (table, "read_known_definition", read_definition),
         (table, "local_node_name", OWN.get),
