@@ -15,6 +15,11 @@ from agent.storage.sources import DeviceSource
 # libvirt has the same limit.
 MAX_CHAIN = 200
 TIMEOUT_SECONDS = 60
+QCOW, QCOW_DATA_FILE = b"QFI\xfb", 1 << 2
+# The other formats that can name a backing file: QED, and VMDK in its binary and textual forms.
+OTHER_MAGIC, VMDK_DESCRIPTOR = (b"QED\0", b"KDMV", b"COWD"), b"version="
+# QEMU detects a format from this much of a file.
+PROBED_BYTES = 2048
 
 
 def list_devices_with_backing_files(
@@ -35,6 +40,21 @@ def list_devices_with_backing_files(
     return tuple(found)
 
 
+def may_have_bases(path: str) -> bool:
+    """Return False if a regular file's header shows that it depends on no other file."""
+    try:
+        with open(path, "rb", buffering=0) as file:
+            header = file.read(PROBED_BYTES)
+    except OSError:
+        return True
+    if not header.startswith(QCOW):
+        return header.startswith(OTHER_MAGIC) or VMDK_DESCRIPTOR in header
+    version, backing_offset, features = (
+        int.from_bytes(header[start:end]) for start, end in ((4, 8), (8, 16), (72, 80))
+    )
+    return bool(backing_offset or (version >= 3 and features & QCOW_DATA_FILE))
+
+
 def read_backing_chain(path: str, image_format: str = "") -> Iterator[DeviceSource]:
     """Yield the files that an image depends on, nearest first. Raises CommandTimeout.
 
@@ -42,6 +62,8 @@ def read_backing_chain(path: str, image_format: str = "") -> Iterator[DeviceSour
     """
     for _ in range(MAX_CHAIN):
         if image_format == "raw" or not path.startswith("/") or not Path(path).exists():
+            return
+        if Path(path).is_file() and not may_have_bases(path):
             return
         named = ("-f", image_format) if image_format else ()
         argv = ["qemu-img", "info", "--force-share", "--output=json", *named, path]

@@ -149,14 +149,17 @@ class DomainDefinition:
     xml: str
 
 
-def list_domain_definitions(uri: str = SYSTEM_URI) -> tuple[DomainDefinition, ...]:
-    """Return every defined or running VM with its XML definition. Raises TransientError."""
+def list_domain_definitions(
+    uri: str = SYSTEM_URI, *, skipped: Collection[str] = ()
+) -> tuple[DomainDefinition, ...]:
+    """Return the defined or running VMs, except those with these names. Raises TransientError."""
     with connect(uri) as connection:
         return tuple(
             DomainDefinition(
                 one.name(), bool(one.isActive()), _starts_with_node(one), one.XMLDesc(0)
             )
             for one in connection.listAllDomains()
+            if one.name() not in skipped
         )
 
 

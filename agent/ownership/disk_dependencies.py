@@ -6,8 +6,9 @@ system and volume that store them, and on every underlying disk.
 
 from __future__ import annotations
 
+import os
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import cache, cached_property
 from pathlib import Path
@@ -21,16 +22,12 @@ from agent.guest_model.lxc.model import ContainerDisk
 from agent.guest_model.lxc.record import parse_metadata
 from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.guest_model.vm import DRIVES, Vm
-from agent.guest_model.volume_record import (
-    RECORD,
-    list_recorded_sources,
-    read_volume_record,
-    without_volume_record,
-)
+from agent.guest_model.volume_record import list_recorded_sources, read_volume_record
 from agent.node import hypervisor
 from agent.node.disk.block_stack import BlockStack, canonical_name
 from agent.ownership import query as definitions
 from agent.ownership.keys import SUFFIXES, definition_copy_path, format_guest_key, parse_guest_key
+from agent.ownership.vm_search import may_lead_to_other_files, read_vms, search_vms
 from agent.storage.model import Storage
 from agent.storage.mounts import get_mount_name
 from agent.storage.reachability import is_dead_share, make_no_server_error
@@ -54,45 +51,83 @@ def check_unused_by_guests(place: str | Path, *, but: str = "") -> None:
 
 def list_dependent_guests(place: str | Path, *, but: str = "") -> tuple[str, ...]:
     """Return the display names of all guests, running or not, with a disk stored on the path."""
-    return DiskUsers().list_users(DeviceSource(str(place)), but=but)
+    source = DeviceSource(str(place))
+    return DiskUsers(source).list_users(source, but=but)
 
 
 class DiskUsers:
     """What each guest depends on. It is read once, so one instance is a snapshot in time."""
 
-    def __init__(self) -> None:
-        self._is_dead = cache(is_dead_share)
+    def __init__(self, *expected: DeviceSource) -> None:
+        """expected: the sources that the caller will ask about, which is faster for files."""
+        self._is_dead, self._expected = cache(is_dead_share), expected
 
     def list_users(self, source: DeviceSource, *, but: str = "") -> tuple[str, ...]:
         """Return the display names of the guests that depend on a path or a disk on a server."""
         if source.protocol:
-            users = self._on_servers.get((source.protocol, source.name), set())
+            users = self._find_on_server(source)
         elif self._is_dead(share := get_mount_name(source.path)):
             raise make_no_server_error(share)
+        elif (path := canonical_name(source.path)) in self._files:
+            users = self._on_files.get(path, set())
         else:
-            users = self._on_node.get(canonical_name(source.path), set())
+            users = self._on_node.get(path, set())
         return tuple(sorted(map(format_guest_key, users - {but})))
+
+    def _find_on_server(self, source: DeviceSource) -> set[str]:
+        if source not in self._expected:
+            return self._on_servers.get((source.protocol, source.name), set())
+        return _map_servers(read_vms(source.name)).get((source.protocol, source.name), set())
+
+    @cached_property
+    def _on_servers(self) -> dict[tuple[str, str], set[str]]:
+        return _map_servers(read_vms())
 
     @cached_property
     def _on_node(self) -> dict[str, set[str]]:
-        stack, users = BlockStack(), defaultdict(set)
-        for key, disk, is_raw in _disks():
+        return self._map_places(read_vms(), BlockStack().below)
+
+    @cached_property
+    def _files(self) -> set[str]:
+        paths = (x.path for x in self._expected if x.path and not self._is_unreachable(x.path))
+        return {canonical_name(path) for path in paths if Path(path).is_file()}
+
+    @cached_property
+    def _on_files(self) -> dict[str, set[str]]:
+        """A disk depends on a file only if it is that file, or is based on it."""
+        names = [os.fsencode(Path(path).name) for path in self._files]
+
+        def may_use(xml: bytes) -> bool:
+            is_named = any(name in xml for name in names)
+            return is_named or may_lead_to_other_files(xml, self._is_unreachable)
+
+        vms = ((key, Vm(xml)) for key, xml in search_vms(may_use))
+        return self._map_places(vms, lambda path: [canonical_name(path)])
+
+    def _is_unreachable(self, path: str) -> bool:
+        return self._is_dead(get_mount_name(path))
+
+    def _map_places(
+        self, vms: Iterable[tuple[str, Vm]], list_below: Callable[[str], Iterable[str]]
+    ) -> dict[str, set[str]]:
+        users = defaultdict(set)
+        for key, disk, is_raw in _disks(vms):
             if self._is_dead(share := get_mount_name(disk)):
                 if is_raw:
                     continue
                 hint = f"An image of {format_guest_key(key)} there may be based on other disks."
                 raise make_no_server_error(share, hint)
-            for place in (below for each in _with_bases(disk) for below in stack.below(each)):
+            for place in (below for each in _with_bases(disk) for below in list_below(each)):
                 users[place].add(key)
         return users
 
-    @cached_property
-    def _on_servers(self) -> dict[tuple[str, str], set[str]]:
-        users = defaultdict(set)
-        for key, vm in read_vms():
-            for source in _list_sources(vm):
-                users[source.protocol, source.name].add(key)
-        return users
+
+def _map_servers(vms: Iterable[tuple[str, Vm]]) -> dict[tuple[str, str], set[str]]:
+    users = defaultdict(set)
+    for key, vm in vms:
+        for source in _list_sources(vm):
+            users[source.protocol, source.name].add(key)
+    return users
 
 
 def list_vm_sources(mentioning: str = "") -> list[DeviceSource]:
@@ -122,31 +157,9 @@ def _list_sources(vm: Vm) -> list[DeviceSource]:
     return sources
 
 
-def read_vms(mentioning: str = "") -> Iterator[tuple[str, Vm]]:
-    """Yield the key and the definitions of every VM known to this node whose XML has a text."""
-    return ((key, Vm(xml)) for key, xml in _read_vm_texts() if mentioning in xml)
-
-
-def _read_vm_texts() -> Iterator[tuple[str, str]]:
-    known, copies = hypervisor.list_domain_definitions(), definitions.read_copy_digests()
-    for one in known:
-        key, xml = f"vm-{one.name}", one.xml
-        # A running VM may get other disks at its next start.
-        stored = hypervisor.read_definition(one.name, stored=True) if one.active else None
-        if one.active and (stored or key in copies) and f"urn:slipway:{RECORD}" in xml:
-            # Its live definition has the record from its start.
-            xml = without_volume_record(Vm(xml)).xml
-        yield from ((key, text) for text in (xml, stored) if text)
-    # Pacemaker starts VMs from copies, so libvirt knows them only while they run.
-    stopped = {f"vm-{one.name}" for one in known if not one.active}
-    for key in copies:
-        if parse_guest_key(key)[0] == "vm" and key not in stopped:
-            yield key, definition_copy_path(key).read_text()
-
-
-def _disks() -> Iterator[tuple[str, str, bool]]:
-    """Yield the guest key and path of every disk known to this node, and whether it is raw."""
-    for key, source in {(key, x) for key, vm in read_vms() for x in _list_sources(vm)}:
+def _disks(vms: Iterable[tuple[str, Vm]]) -> Iterator[tuple[str, str, bool]]:
+    """Yield the key, the path and whether it is raw for each disk of these VMs and of containers."""
+    for key, source in {(key, x) for key, vm in vms for x in _list_sources(vm)}:
         if path := resolve_disk_path(str(source)):
             yield key, path, source.format == "raw"
     for name, each in list_container_disks():

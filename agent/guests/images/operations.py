@@ -28,8 +28,9 @@ from agent.guests.images.formats import require_regular_file
 from agent.guests.templates.operations import AvailableList, AvailableTemplate
 from agent.guests.vm.model import DriveChange, SetRequest, VmQuery
 from agent.guests.vm.operations import change_vm_settings, read_vm_configuration
-from agent.ownership.disk_dependencies import list_dependent_guests, read_vms
+from agent.ownership.disk_dependencies import list_dependent_guests
 from agent.ownership.keys import format_guest_key
+from agent.ownership.vm_search import read_vms
 from agent.runtime.dispatch.router import call
 
 

@@ -9,7 +9,6 @@ from uuid import UUID, uuid4
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
-from agent.cluster.paths import COPIES
 from agent.core.command_plan import Command, command, delete_tree_argv, plan_described_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.file_calls import delete_files
@@ -39,6 +38,7 @@ from agent.ownership.firmware_sharing import ANNOUNCED
 from agent.ownership.keys import make_guest_key
 from agent.ownership.query import LIBVIRT_DEFINITIONS_DIR
 from agent.ownership.replication_records import parse_replicated_disks
+from agent.ownership.vm_search import read_vms
 from agent.runtime.dispatch import router
 from agent.storage.sources import DeviceSource
 from agent.storage.volumes.query import read_storages
@@ -165,7 +165,6 @@ def find_own_variables(vm: Vm) -> Path | None:
     path = firmware.state_files(vm).get(firmware.VARIABLES)
     if path is None or path.parent != firmware.VARIABLES_FOLDER:
         return None
-    copies = (each.read_text() for each in COPIES.glob("vm-*.xml"))
-    texts = (*(each.xml for each in hypervisor.list_domain_definitions()), *copies)
-    others = (other for other in map(Vm, texts) if other.uuid != vm.uuid)
+    # A definition without the path has the name from which libvirt derives it.
+    others = (x for _, x in read_vms(path.name.partition("_VARS")[0]) if x.uuid != vm.uuid)
     return None if any(path in firmware.state_files(x).values() for x in others) else path

@@ -83,7 +83,8 @@ def relax_format(form: str | None) -> str | None:
 
 def check_exclusive(vm: VmState, volumes: Iterable[Volume], users: DiskUsers | None = None) -> None:
     """Raise SlipwayError if another guest has one of the volumes as a disk, or as a disk's base."""
-    users = users or DiskUsers()
+    volumes = tuple(volumes)
+    users = users or DiskUsers(*(each.source for each in volumes))
     for volume in volumes:
         seen = volume.inspect() if isinstance(volume, ZfsVolume) else None
         if others := users.list_users(volume.source, but=vm.key) or (seen.clones if seen else ()):
@@ -102,8 +103,9 @@ def plan_delete_volumes(vm: VmState) -> tuple[Command, ...]:
     Run the commands when the definition is gone. Raises SlipwayError if the VM has linked clones,
     or if one of its storages is not available.
     """
-    users = DiskUsers()
     volumes = dict.fromkeys(map(read_storages().find_volume, list_owned_sources(vm)))
+    auxiliary = list_auxiliary_volumes(vm)
+    users = DiskUsers(*(each.source for each in (*volumes, *auxiliary)))
     if read_metadata(vm.stored).template:
         check_exclusive(vm, volumes, users)
     for source in _list_snapshot_sources(vm, users):
@@ -111,7 +113,7 @@ def plan_delete_volumes(vm: VmState) -> tuple[Command, ...]:
             volumes[read_storages().find_volume(source)] = None
     # A power loss during a snapshot may have left its work directory.
     left = [plan_delete_work_directory(vm.stored)] if get_work_directory(vm.stored).exists() else []
-    volumes |= dict.fromkeys(list_auxiliary_volumes(vm))
+    volumes |= dict.fromkeys(auxiliary)
     return *plan_delete_or_keep(vm, volumes, users), *left
 
 
@@ -145,7 +147,8 @@ def plan_delete_or_keep(
     vm: VmState, volumes: Iterable[Volume], users: DiskUsers | None = None
 ) -> tuple[Command, ...]:
     """Plan to delete volumes that a VM releases, and warn about those that stay."""
-    users, commands = users or DiskUsers(), list[Command]()
+    volumes, commands = tuple(volumes), list[Command]()
+    users = users or DiskUsers(*(each.source for each in volumes))
     for volume in volumes:
         if not is_managed(volume):
             warn(f"{volume} is kept, because it is not a volume that Slipway can create")

@@ -28,9 +28,9 @@ from agent.node import config
 from agent.ownership.disk_dependencies import (
     list_container_disks,
     list_foreign_container_disks,
-    read_vms,
 )
 from agent.ownership.keys import make_guest_key
+from agent.ownership.vm_search import read_vms
 from agent.storage.reachability import check_share_answers
 from agent.storage.sources import DeviceSource, is_independent, is_stored_on
 from agent.storage.volumes.files import FileVolume

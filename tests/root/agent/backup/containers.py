@@ -56,7 +56,7 @@ def disks(
 @pytest.fixture
 def mail(disks: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """The disk of a container, the only guest of its node."""
-    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: ())
     disk = disks / "container-mail"
     run(["btrfs", "subvolume", "create", disk])
     fill(disk)

@@ -49,7 +49,7 @@ def disks(tmp_path_factory):
 @pytest.fixture
 def root(disks, monkeypatch):
     """The empty root file system of the container `mail`."""
-    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: ())
     monkeypatch.setattr(query, "check_bridge", lambda _: None)
     record = ContainerMetadata(storage=Directory(path=disks), disk_bytes=1 << 30, template="debian")
     volume = query.read_container_volumes(record.storage)["mail"]

@@ -48,7 +48,7 @@ CLAIMS = {"guest-container-mail__2": "node1:" + "1" * 64, "guest-vm-db__1": "nod
 def member(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     monkeypatch.setattr(Cib, "texts", lambda _: CLAIMS)
     db = DomainDefinition("db", active=False, autostart=False, xml="<domain/>")
-    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: (db,))
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: (db,))
     monkeypatch.setattr(hypervisor, "list_vms", tuple)
     monkeypatch.setattr(hypervisor, "read_definition", lambda *_, **__: db.xml)
     with own_folders(tmp_path):

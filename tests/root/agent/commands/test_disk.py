@@ -37,7 +37,7 @@ kernel_parameters = []
 @pytest.fixture
 def disks(tmp_path_factory, monkeypatch):
     """Two with a btrfs, and an empty one."""
-    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: ())
     with own_folders(tmp_path_factory.mktemp("node")):
         config.PATH.parent.mkdir(exist_ok=True)
         config.PATH.write_text(SETTINGS)
@@ -89,7 +89,7 @@ def test_a_disk_that_a_machine_has_is_left_alone(disks, monkeypatch, capsys):
     xml = f"""<domain><devices><disk type='block' device='disk'><source dev='{new}'/>
     <target dev='vda'/></disk></devices></domain>"""
     web = DomainDefinition("web", active=False, autostart=False, xml=xml)
-    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: (web,))
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: (web,))
     before = content(new)
     assert main(("disk", "replace", old, new, "--wipe")) == 1
     assert f"{new}: it is in use by these guests: vm web" in capsys.readouterr().err

@@ -33,6 +33,6 @@ def _folders(tmp_path_factory):
 @pytest.fixture
 def node_in_memory(_folders, monkeypatch):
     """No machines, and a network for containers; see disks_in_memory.new_node."""
-    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: ())
     monkeypatch.setattr(query, "check_bridge", lambda _: None)
     monkeypatch.setattr(process, "execute", None)

@@ -53,7 +53,7 @@ def test_containers_with_another_id_range_can_still_reach_their_files(tmp_path, 
 
 def test_a_container_works_and_its_files_are_closed(tmp_path_factory, monkeypatch):
     omit_host_features(monkeypatch)
-    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: ())
     monkeypatch.setattr(local_guests, "list_vms", lambda: ())
     name = make_name("private")
     with real_node(tmp_path_factory.mktemp("node"), tmp_path_factory.mktemp("nas")):

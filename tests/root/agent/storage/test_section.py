@@ -74,7 +74,7 @@ class Cluster:
             self.pools[self.members.name].discard(name)
         return Plan()
 
-    def _list_vms(self):
+    def _list_vms(self, **_):
         vm = hypervisor.DomainDefinition("web", active=False, autostart=False, xml=VM + "</domain>")
         return (vm,) if self.members.name in self.busy else ()
 

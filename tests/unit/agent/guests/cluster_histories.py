@@ -123,7 +123,7 @@ class Years(World):
     def members(self, known: Sequence[SimpleNamespace]) -> list[SimpleNamespace]:
         return [each for each in known if each.name in self.nodes]
 
-    def machines(self) -> list[hypervisor.DomainDefinition]:
+    def machines(self, **_) -> list[hypervisor.DomainDefinition]:
         """What libvirt of this node has."""
         node = self.nodes[self.here]
         names = {each.removeprefix("vm-") for each in {*node.definitions, *node.active}}

@@ -138,7 +138,7 @@ def destroy(api):
 
 @pytest.fixture
 def container_node(tmp_path_factory, monkeypatch):
-    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: ())
     monkeypatch.setattr(local_guests, "list_vms", lambda: ())
     monkeypatch.setattr(volume_ids, "call", lambda *_: ())
     containers.omit_host_features(monkeypatch)

@@ -58,7 +58,7 @@ def create_container(name):
     (folder / "config").write_text(lxc.render_config(spec, rootfs))
 
 
-def list_domains():
+def list_domains(**_):
     paths = sorted(LIBVIRT_DEFINITIONS_DIR.glob("*.xml"))
     return [SimpleNamespace(name=x.stem, xml=x.read_text(), active=False) for x in paths]
 

@@ -64,7 +64,7 @@ def slipway(tmp_path, monkeypatch, capsys, caplog):
     caplog.set_level(logging.DEBUG)
     monkeypatch.setattr(paths, "STATE", tmp_path / "configuration")
     monkeypatch.setattr(hypervisor, "list_pools", list)
-    monkeypatch.setattr(hypervisor, "list_domain_definitions", list)
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: ())
     (tmp_path / "node").mkdir()
     with own_folders(tmp_path / "node"):
         disaster_recovery.NODE_CONFIG_PATH.parent.mkdir(exist_ok=True)

@@ -42,7 +42,7 @@ IMAGES = MOUNTS / "nas/containers"
 @pytest.fixture(autouse=True)
 def node(tmp_path_factory, monkeypatch):
     omit_host_features(monkeypatch)
-    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: ())
     monkeypatch.setattr(local_guests, "list_vms", lambda: ())
     with real_node(tmp_path_factory.mktemp("node"), tmp_path_factory.mktemp("nas")):
         yield

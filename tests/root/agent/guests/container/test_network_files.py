@@ -24,7 +24,7 @@ NETWORKD = ETC / "systemd/network/05-slipway.network"
 @pytest.fixture(autouse=True)
 def node(tmp_path_factory, monkeypatch):
     omit_host_features(monkeypatch)
-    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: ())
     monkeypatch.setattr(query, "list_name_servers", lambda: ("192.0.2.53",))
     with real_node(tmp_path_factory.mktemp("node"), tmp_path_factory.mktemp("nas")):
         yield

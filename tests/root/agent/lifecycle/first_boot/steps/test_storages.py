@@ -40,7 +40,7 @@ class Node:
         monkeypatch.setattr(self.systemd, "bring_up", self.waiting.extend)
         monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: False)
         monkeypatch.setattr(hypervisor, "read_pool_states", lambda: dict(self.active))
-        monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: tuple(self.guests))
+        monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: tuple(self.guests))
         monkeypatch.setattr(reachability, "_answers", lambda _host, _port: self.answers)
         monkeypatch.setattr(connection, "apply_plan", self.execute)
         monkeypatch.setattr(states, "USED", folder / "used")

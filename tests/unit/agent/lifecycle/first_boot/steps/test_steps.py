@@ -219,7 +219,7 @@ def test_an_extra_pool_is_attached_and_registered(
     monkeypatch.setattr(local_pools, "list_arrays", lambda: (mirror_without_a_disk(),))
     monkeypatch.setattr(zvols, "is_thin_for_new_zvols", thin.__contains__)
     monkeypatch.setattr(zvols, "enable_thin_for_new_zvols", thin.append)
-    monkeypatch.setattr(hypervisor, "list_domain_definitions", tuple)
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: ())
     machine.systemd.fakes["libvirtd.socket"] = FakeUnit("active")
     timers = [f"zfs-{what}-monthly@tank.timer" for what in ("scrub", "trim")]
     for timer in timers:
