@@ -35,9 +35,10 @@ DELAY = """from agent.cluster.pacemaker import controller
 controller.is_idle, controller.report_note = lambda _, x=[True, False]: x.pop(), print
 controller.wait_for_failover()"""
 # Treats three nodes as a large cluster.
-NARROW = """from agent.ha.placement import constraints, enforcement
+NARROW = """from agent.cluster.snapshot import ClusterSnapshot
+from agent.ha.placement import constraints, enforcement
 constraints.CANDIDATES, constraints.MANY_PROBES = 1, 0
-assert not enforcement.reconcile_constraints(sys.argv[1])"""
+assert not enforcement.reconcile_constraints(sys.argv[1], ClusterSnapshot())"""
 
 
 @pytest.fixture(scope="module")

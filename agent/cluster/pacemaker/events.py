@@ -16,10 +16,12 @@ from agent.core.process import PIPE_BYTES, Program, start_program
 
 T = TypeVar("T")
 
-# With an interval, which only concerns reconnecting, crm_mon keeps running in the foreground.
+# crm_mon keeps running in the foreground only with an output file and an interval, which is that
+# of its attempts to connect.
 WATCH = (
     *("setpriv", "--pdeathsig=TERM"),
-    *("crm_mon", "--interval=1s", "--output-as=none", "--external-agent=/usr/bin/env"),
+    *("crm_mon", "--interval=1s", "--output-as=none", "--output-to=/dev/null"),
+    "--external-agent=/usr/bin/env",
 )
 # There is no event before crm_mon has connected, and none when a node is fenced.
 POLL_SECONDS = 2.0

@@ -22,6 +22,7 @@ from agent.cluster import floating_ip
 from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.membership_lock import lock_membership
 from agent.cluster.pacemaker.cib import SAVED, Cib, extract_records
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.trust import authority, identity
 from agent.cluster.trust.records import IssuedCertificate, PendingEnrolment, TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
@@ -283,7 +284,7 @@ def test_ha() -> None:
         "vm-web": ha.HaResource("vm-web", "prod", "started", True, True),
     }
     assert definitions.list_ha_guests() == KEYS
-    assert str(floating_ip.read_virtual_ip()) == "192.0.2.10/24"
+    assert str(floating_ip.read_virtual_ip(ClusterSnapshot())) == "192.0.2.10/24"
 
 
 def test_containers(node1: config.NodeConfig) -> None:

@@ -96,7 +96,7 @@ def test_a_member_lets_another_go_with_its_guests(
     }
     members = {each.name: each.addresses for each in cluster.members}
     server = pcsd.Pcsd(tmp_path / "pcsd", **members)
-    monkeypatch.setattr(leave, "read_cluster", lambda _: (cluster, view))
+    monkeypatch.setattr(leave, "read_cluster", lambda *_: (cluster, view))
     monkeypatch.setattr(leave.crm_mon, "read_pacemaker", lambda: view)
     monkeypatch.setattr(remove_node, "Cib", lambda: shared)
     monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
@@ -151,10 +151,10 @@ def test_the_last_member_ends_the_cluster_and_others_wait_to_be_let_go(
     monkeypatch.setattr(wait, "time", time)
     monkeypatch.setattr(leave.pcs, "destroy_local_cluster", lambda: destroyed.append(True))
     monkeypatch.setattr(leave.local_daemons, "is_cluster_configured", lambda: len(time.slept) < 3)
-    monkeypatch.setattr(leave, "read_cluster", lambda _: (state(True), None))
+    monkeypatch.setattr(leave, "read_cluster", lambda *_: (state(True), None))
     leave.request_removal("node1", shared)
     assert (destroyed, shared.texts()) == ([True], {})
-    monkeypatch.setattr(leave, "read_cluster", lambda _: (state(True, True), None))
+    monkeypatch.setattr(leave, "read_cluster", lambda *_: (state(True, True), None))
     leave.request_removal("node1", shared)
     assert (destroyed, list(shared.texts()), len(time.slept)) == ([True], ["parting-node1"], 3)
 
@@ -177,7 +177,7 @@ def test_a_device_counts_while_it_votes() -> None:
 def test_nobody_is_let_go_whom_the_others_need(monkeypatch: pytest.MonkeyPatch) -> None:
     shared, view = Memory(), parse_status((DATA / "cluster/crm_mon.xml").read_text())
     shared.replace("parting-node2", "yes")
-    monkeypatch.setattr(leave, "read_cluster", lambda _: (state(True, True, False), view))
+    monkeypatch.setattr(leave, "read_cluster", lambda *_: (state(True, True, False), view))
     monkeypatch.setattr(leave.crm_mon, "read_pacemaker", lambda: view)
     assert leave.remove_leaving_members("node3", shared) is False
     with pytest.raises(OperatorRequiredError, match="no quorum without node2"):

@@ -12,6 +12,7 @@ import pytest
 from agent.cluster import ha, membership_lock, qdevice, readdress, status
 from agent.cluster.pacemaker import cib, fencing, sbd
 from agent.cluster.qdevice import QuorumDeviceServer
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import process, wait
 from agent.core.errors import OperatorRequiredError, SlipwayError, TransientError
@@ -43,7 +44,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Daemons
 
 
 def seen() -> status.ClusterState:
-    return status.read_cluster("node1")[0]
+    return status.read_cluster("node1", ClusterSnapshot())[0]
 
 
 def times() -> tuple[int, int]:

@@ -10,6 +10,7 @@ import pytest
 from agent.cluster import local_daemons, view
 from agent.cluster.pacemaker import corosync_conf, crm_mon, knet, restart, sbd
 from agent.cluster.pacemaker.pcs import Pcsd
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import TransientError
 from agent.node.systemd import Systemd
 from tests.places import DATA
@@ -85,14 +86,14 @@ def test_without_the_clusters_software(tmp_path: Path) -> None:
     with own_folders(tmp_path):
         assert crm_mon.read_pacemaker() is None and knet.read_failed_links() == {}
         assert not view.has_quorum() and not view.is_device_voting()
-        assert sbd.read_fencing_timeout() == 0
+        assert sbd.read_fencing_timeout(ClusterSnapshot()) == 0
 
 
 def test_how_a_node_is_fenced(node: pcsd.Pcsd, machine: Machine) -> None:
     machine.systemd.fakes = {sbd.UNIT: FakeUnit("active")}
     systemd = Systemd(lambda: machine.bus)
     sbd.SETTINGS.write_text('# SBD_WATCHDOG_TIMEOUT=5\nSBD_WATCHDOG_TIMEOUT="10"\n')
-    assert sbd.read_sbd_state(systemd) == sbd.SbdState(True, True, 10, 30)
+    assert sbd.read_sbd_state(ClusterSnapshot(), systemd) == sbd.SbdState(True, True, 10, 30)
     machine.systemd.fakes = {sbd.UNIT: FakeUnit("inactive", enabled="disabled")}
     sbd.SETTINGS.unlink()
-    assert sbd.read_sbd_state(systemd) == sbd.SbdState(False, False, 0, 30)
+    assert sbd.read_sbd_state(ClusterSnapshot(), systemd) == sbd.SbdState(False, False, 0, 30)

@@ -11,6 +11,7 @@ import pytest
 
 from agent.cluster.network.csync2 import SHARED_SECRET
 from agent.cluster.pacemaker.guard import add_property
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.ownership import limits, query, report, start_guard, sync
@@ -126,7 +127,9 @@ def test_a_definition_that_grows_too_large_is_reported_and_outdates_the_copies(s
     assert (claim.digests, claim.sealed) == ((hash_definition(large),), "")
     cluster = SimpleNamespace(texts=shared.texts, configuration=Element("cib"))
     monkeypatch.setattr(report, "ClusterSnapshot", lambda: cluster)
-    (line,) = report.format_definitions_report(report.read_definitions_report("node2"))
+    (line,) = report.format_definitions_report(
+        report.read_definitions_report("node2", ClusterSnapshot())
+    )
     assert "container mail: starts on no other member" in line and "32 KiB" in line
 
 

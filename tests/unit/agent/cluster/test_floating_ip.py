@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ipaddress import ip_interface
 from pathlib import Path
+from xml.etree.ElementTree import XML
 
 import pytest
 
@@ -11,6 +12,7 @@ from agent.cluster import floating_ip, status
 from agent.cluster.floating_ip import VirtualIp
 from agent.cluster.pacemaker.corosync_conf import READER
 from agent.cluster.pacemaker.crm_mon import parse_status
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.status import ClusterState
 from agent.core import process
 from agent.core.errors import SlipwayError
@@ -86,13 +88,13 @@ def test_the_address_that_is_set_and_who_has_it() -> None:
     ]
     with pytest.raises(SlipwayError, match="no virtual IP"):
         floating_ip.plan_remove(None)
-    assert floating_ip.find_holder(RUNNING) == "node2"
-    assert floating_ip.find_holder(RUNNING.replace("true", "false")) == ""
-    assert floating_ip.find_holder("<pacemaker-result/>") == ""
+    assert floating_ip.find_holder(XML(RUNNING)) == "node2"
+    assert floating_ip.find_holder(XML(RUNNING.replace("true", "false"))) == ""
+    assert floating_ip.find_holder(XML("<pacemaker-result/>")) == ""
 
 
 def test_it_is_read_from_the_cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     own = RESOURCES.replace('id="web"', 'id="web" class="ocf" provider="heartbeat" type="Dummy"')
     (tmp_path / "cib.xml").write_text(EMPTY.replace("<resources/>", own))
     monkeypatch.setitem(process.ENVIRONMENT, "CIB_file", str(tmp_path / "cib.xml"))
-    assert floating_ip.read_virtual_ip() == VirtualIp("10.77.0.9", "24")
+    assert floating_ip.read_virtual_ip(ClusterSnapshot()) == VirtualIp("10.77.0.9", "24")

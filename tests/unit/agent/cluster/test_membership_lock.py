@@ -12,7 +12,7 @@ __all__ = ["events"]
 def test_the_authority_is_renewed_after_another_member_has_released_the_lock(monkeypatch, events):
     state = SimpleNamespace(name="lab", quorum=SimpleNamespace(quorate=True))
     monkeypatch.setattr(operations, "local_node_name", lambda: "node1")
-    monkeypatch.setattr(operations.status, "read_cluster", lambda _own: (state, None))
+    monkeypatch.setattr(operations.status, "read_cluster", lambda *_: (state, None))
     monkeypatch.setattr(operations.renewal, "replace_authority", lambda *_: events.append("new"))
     operations.renew_authority(Request())
     assert events == [WAITING, "new"]

@@ -16,6 +16,7 @@ from agent.cluster.pacemaker import corosync_conf, crm_mon, fencing, knet, quoru
 from agent.cluster.pacemaker.corosync_conf import READER, CorosyncConf
 from agent.cluster.pacemaker.crm_mon import PacemakerView, parse_status
 from agent.cluster.pacemaker.sbd import SbdState
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
 from agent.core.process import ProcessResult
@@ -139,7 +140,7 @@ def test_pcs_is_asked_once_for_each_configuration(
 def test_the_words_of_a_node_without_a_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(corosync_conf, "read_corosync_conf", lambda: None)
     with pytest.raises(SlipwayError, match="belongs to no cluster"):
-        status.read_cluster("node1")
+        status.read_cluster("node1", ClusterSnapshot())
 
 
 def test_settings_of_sbd(tmp_path: Path) -> None:
@@ -237,7 +238,7 @@ def test_all_that_is_read_is_told(made: CorosyncConf, view: PacemakerView, monke
     ends = ExpiryDates(certificate_ends=datetime.now(UTC), authority_ends=datetime.now(UTC))
     for module, name, value in (
         (corosync_conf, "read_corosync_conf", made),
-        (crm_mon, "read_pacemaker", view),
+        (status, "read_view", view),
         (crm_mon, "find_recently_fenced", ("node3",)),
         (knet, "read_failed_links", {2: (1,)}),
         (sbd, "read_sbd_state", ON),
@@ -246,7 +247,7 @@ def test_all_that_is_read_is_told(made: CorosyncConf, view: PacemakerView, monke
         (status, "describe_hostname_mismatch", "give it its name back"),
     ):
         monkeypatch.setattr(module, name, lambda *_, value=value: value)
-    found, seen = status.read_cluster("node1")
+    found, seen = status.read_cluster("node1", ClusterSnapshot())
     assert seen == view and found.ha and found.members[1].lost_links == (1,)
     assert (found.fenced, found.credentials) == (("node3",), ends)
     assert found.advice[-1] == "give it its name back"
@@ -255,8 +256,8 @@ def test_all_that_is_read_is_told(made: CorosyncConf, view: PacemakerView, monke
 
 def test_the_status_operation_keeps_the_json_across_the_service(made, view, monkeypatch):
     found, guests = state(made, view), report.DefinitionsReport(known=2, stale=("vm web",))
-    monkeypatch.setattr(status, "read_cluster", lambda _own: (found, view))
-    monkeypatch.setattr(report, "read_definitions_report", lambda _own: guests)
+    monkeypatch.setattr(status, "read_cluster", lambda *_: (found, view))
+    monkeypatch.setattr(report, "read_definitions_report", lambda *_: guests)
     sent = read_cluster_status.dump_result(read_cluster_status(Request()))
     expected = found.model_copy(update={"guests": guests}).model_dump_json()
     received = read_cluster_status.parse_result(sent)

@@ -7,6 +7,7 @@ from xml.etree.ElementTree import Element
 import pytest
 
 from agent.cluster.pacemaker.crm_mon import NodeState
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
 from agent.guest_model.lxc.model import ContainerMetadata
@@ -55,7 +56,7 @@ def node(monkeypatch):
     here = SimpleNamespace(running={name: vm.xml for name, vm in VMS.items()}, snapshots="")
     here.texts, here.managed, here.cib = dict(TEXTS), {}, {}
 
-    def known(name):
+    def known(name, _cluster):
         return next(key for key in TEXTS if key.endswith(f"-{name}")), OwnershipClaim(
             "node1", ("0" * 64,)
         )
@@ -69,12 +70,13 @@ def node(monkeypatch):
         )
     )
     started = SimpleNamespace(node="node1", state="started")
-    cib = SimpleNamespace(texts=lambda: here.cib)
     for module, name, value in (
         (ha, "find_guest_claim", known),
         (ha, "read_storage_kinds", lambda: STORAGES),
-        (ha, "read_cib", lambda: Element("cib")),
-        (ha, "read_crm_mon", lambda: None),
+        (ClusterSnapshot, "configuration", Element("cib")),
+        (ClusterSnapshot, "status", Element("status")),
+        (ClusterSnapshot, "texts", lambda _: here.cib),
+        (definitions, "read_local_definition", lambda key: here.texts.get(key)),
         (ha, "read_owned_container", lambda _name, managed: record),
         (definitions, "read_local_definitions", lambda: here.texts),
         (definitions, "list_autostart_guests", frozenset),
@@ -87,16 +89,14 @@ def node(monkeypatch):
         (hypervisor, "list_active_vms", lambda: here.running),
         (hypervisor, "list_vm_snapshots_and_saved_state", lambda *_: ()),
         (hypervisor, "find_volume", volume),
-        (migration_query, "Cib", lambda: cib),
         (migration_query, "parse_ha_resources", lambda _cib: here.managed),
         (migration_query, "build_ha_status", lambda *_: (started,)),
         (migration_query, "run", lambda _argv: SimpleNamespace(stdout=here.snapshots)),
-        (maintenance, "Cib", lambda: cib),
         (maintenance, "check_encryption", lambda _node: None),
-        (maintenance, "read_migration_members", lambda _own: CLUSTER),
+        (maintenance, "read_migration_members", lambda *_: CLUSTER),
         (maintenance, "survey_cluster", lambda: SimpleNamespace(layout=None)),
         (maintenance, "read_migration_target", lambda _node: TARGET),
-        (maintenance, "list_local_ha_guests", lambda _own: frozenset(here.managed)),
+        (maintenance, "list_local_ha_guests", lambda *_: frozenset(here.managed)),
         (maintenance, "parse_replica_nodes", lambda _texts: dict.fromkeys(TEXTS, MEMBERS)),
     ):
         monkeypatch.setattr(module, name, value)
@@ -106,20 +106,22 @@ def node(monkeypatch):
 def add_to_ha(name):
     situation = ha_plan.HaClusterState("node1", MEMBERS, disks=dict.fromkeys(TEXTS, MEMBERS))
     return format_plan(
-        ha_plan.plan_ha_add(ha.read_ha_candidate(name), None, situation, failback=False)
+        ha_plan.plan_ha_add(
+            ha.read_ha_candidate(name, ClusterSnapshot()), None, situation, failback=False
+        )
     )
 
 
 def migrate(name):
     return format_plan(
         migration.plan_migration(
-            migration_query.read_migrating_guest(name), "node2", CLUSTER, TARGET
+            migration_query.read_migrating_guest(name, ClusterSnapshot()), "node2", CLUSTER, TARGET
         ).begin
     )
 
 
 def fates():
-    return {row.name: row for row in maintenance.read_drain_plan("node1").rows}
+    return {row.name: row for row in maintenance.read_drain_plan("node1", ClusterSnapshot()).rows}
 
 
 @pytest.mark.parametrize("planner", [add_to_ha, migrate])
@@ -225,12 +227,14 @@ def test_a_migration_to_a_diverged_disk_begins_with_replication(node, managed):
 
 def test_the_time_limit_of_a_migration_grows_with_its_disks(node):
     limits = [
-        migration.compute_migration_timeout(migration_query.read_migrating_guest(name))
+        migration.compute_migration_timeout(
+            migration_query.read_migrating_guest(name, ClusterSnapshot())
+        )
         for name in ("windows11", "several-disks")
     ]
     assert limits == [3600, 3600 + 200_000]
 
 
 def test_a_requested_live_migration_leaves_hugepages_and_pinning_to_the_target(node):
-    ties = " ".join(read_migrating_guest("passthrough", may_fail=True).ties)
+    ties = " ".join(read_migrating_guest("passthrough", ClusterSnapshot(), may_fail=True).ties)
     assert [part for part in TIES["passthrough"] if part not in ties] == ["hugepages", "pin"]

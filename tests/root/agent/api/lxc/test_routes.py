@@ -249,7 +249,7 @@ def test_without_purge_an_ha_managed_or_replicated_container_stays(api, monkeypa
         assert "purge parameter not set" in api.delete(path, force=1).message
     monkeypatch.setattr(guest, "list_members", lambda: {"node1", "node2"})
     status = SimpleNamespace(jobs=[SimpleNamespace(guest=name)])
-    monkeypatch.setattr(jobs, "read_replication_status", lambda: status)
+    monkeypatch.setattr(jobs, "read_replication_status", lambda _: status)
     assert "set purge=1" in api.delete(path).message and container_dir(name).exists()
     api.finish(api.delete(path, purge=1))
 

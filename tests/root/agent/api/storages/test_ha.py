@@ -8,9 +8,10 @@ from xml.etree.ElementTree import XML
 import pytest
 
 from agent.api.ha import state
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.files import write_atomically
 from agent.core.operation import Plan
-from agent.ha import failed_starts, operations, plan, query
+from agent.ha import operations, plan, query
 from agent.ha.model import HaOverview, HaResource, _shown
 from agent.ha.placement import operations as placement
 from agent.ownership.keys import OwnershipClaim
@@ -39,13 +40,13 @@ def cluster(monkeypatch):
 
         monkeypatch.setattr(plan, name, planned)
 
-    def add(guest, group, _now, *, failback, stopped, max_restarts):
+    def add(guest, group, _now, *, failback, stopped, max_restarts, version):
         wanted = "stopped" if stopped else "started"
         now.resources[guest.key] = HaResource(
             guest.key, group, wanted, failback, False, max_restarts
         )
 
-    def read_overview(_own):
+    def read_overview(*_):
         guests = [_shown(key, each, None) for key, each in now.resources.items()]
         return HaOverview(enabled=True, why_off="", guests=guests, groups=now.groups.values())
 
@@ -56,20 +57,23 @@ def cluster(monkeypatch):
     follow("plan_remove_group", lambda name, _: now.groups.pop(name))
     for module, name, value in (
         (state, "local_daemons", SimpleNamespace(is_cluster_configured=lambda: True)),
-        (query, "read_ha_cluster_state", lambda _: replace(now, groups=dict(now.groups))),
+        (query, "read_ha_cluster_state", lambda *_: replace(now, groups=dict(now.groups))),
         (query, "read_ha_overview", read_overview),
-        (query, "read_ha_candidate", lambda name: plan.HaCandidate(f"vm-{name}", CLAIM)),
-        (query, "find_guest_claim", lambda name: (f"vm-{name}", CLAIM)),
-        (failed_starts, "read_crm_mon", lambda: XML("<status/>")),
-        (query, "locate_if_responding", lambda _: ""),
+        (query, "read_ha_candidate", lambda name, _: plan.HaCandidate(f"vm-{name}", CLAIM)),
+        (query, "find_guest_claim", lambda name, _: (f"vm-{name}", CLAIM)),
+        (ClusterSnapshot, "status", XML("<status/>")),
+        (query, "read_placement", lambda *_: None),
+        (query, "locate_if_responding", lambda *_: ""),
         (operations.definitions, "read_copy_digest", {"vm-web": ""}.get),
         (operations, "lock_ha_configuration", lambda *_, **__: nullcontext()),
         (operations, "apply_plan", lambda steps, **_: commands.extend(map(str, steps)) or Plan()),
-        (operations, "sync_definitions", lambda: None),
+        (operations, "change_in_one_write", lambda _name, _guest, change, _cluster: change(False)),
+        (operations, "publish", lambda *_: None),
+        (ClusterSnapshot, "texts", lambda _: {}),
         (operations, "read_ha_network_needs", lambda _: ()),
         (operations, "check_networks_on_members", lambda *_: None),
-        (operations.handover, "send_firmware_to_members", lambda _: None),
-        (operations.handover, "refresh_copy_before_ha_removal", lambda _: None),
+        (operations.handover, "send_firmware_to_members", lambda *_: None),
+        (operations.handover, "refresh_copy_before_ha_removal", lambda *_: None),
     ):
         monkeypatch.setattr(module, name, value)
     return SimpleNamespace(groups=now.groups, resources=now.resources, commands=commands)
@@ -171,7 +175,7 @@ def test_a_rule_of_node_affinity_is_a_group(api, cluster):
 def test_the_state_started_retries_a_guest_that_could_start_nowhere(api, cluster, monkeypatch):
     history = '<resource_history id="vm-web" migration-threshold="2" fail-count="1000000"/>'
     status = XML(f"<status><node_history><node>{history}</node></node_history></status>")
-    monkeypatch.setattr(failed_starts, "read_crm_mon", lambda: status)
+    monkeypatch.setattr("read_crm_mon", lambda: status)
     assert api.post(RESOURCES, sid=WEB).data is None
     assert api.put(f"{RESOURCES}/{WEB}", max_restart=3).data is None
     assert "--cleanup" not in str(cluster.commands)

@@ -10,6 +10,7 @@ import pytest
 
 from agent.cluster.pacemaker import corosync_conf, query, sbd
 from agent.cluster.pacemaker.corosync_conf import READER
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from tests.unit.agent.own_node import own_folders, stand_in
 
@@ -51,8 +52,8 @@ def test_pcs_reads_a_copy_and_what_is_not_understood_is_not_kept(tmp_path: Path)
 
 @pytest.mark.parametrize(("value", "seconds"), [("30", 30), ("30s", 30), (" 30 ", 30), ("-1", 0)])
 def test_how_long_the_members_wait(monkeypatch, value: str, seconds: int) -> None:
-    monkeypatch.setattr(sbd.cib, "read_properties", lambda: {"stonith-watchdog-timeout": value})
-    assert sbd.read_fencing_timeout() == seconds
+    monkeypatch.setattr(ClusterSnapshot, "properties", {"stonith-watchdog-timeout": value})
+    assert sbd.read_fencing_timeout(ClusterSnapshot()) == seconds
 
 
 def test_one_look_hears_of_one_moment() -> None:

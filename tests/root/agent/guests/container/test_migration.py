@@ -121,7 +121,7 @@ def cluster(tmp_path_factory, monkeypatch):
             monkeypatch.setattr(Cib, name, staticmethod(getattr(made.cib, name)))
         monkeypatch.setattr(router, "call", made.call)
         monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: True)
-        monkeypatch.setattr(departure, "read_migration_members", lambda _: members)
+        monkeypatch.setattr(departure, "read_migration_members", lambda *_: members)
         for module, name in (
             (departure, "sync_definitions"),
             (vm_definition, "sync_definitions"),

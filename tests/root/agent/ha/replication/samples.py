@@ -9,10 +9,9 @@ from xml.etree import ElementTree
 
 import pytest
 
-from agent.cluster.pacemaker import corosync_conf, sbd
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker import corosync_conf, guard, sbd
+from agent.cluster.pacemaker.cib import PREFIX, Cib
 from agent.core.template import TEMPLATES
-from agent.ha import query as ha
 from agent.ha.replication import ssh_keys
 from agent.node import config
 from tests.places import DATA, TOP
@@ -21,8 +20,8 @@ from tests.unit.agent.own_node import PROGRAMS, install, own_folders, stand_in
 
 HERE, THERE = Path("/etc/zfs/node1/tank"), Path("/etc/zfs/node2/tank")
 GUARD = Path("/etc/slipway/guard")
-# A CIB without guests under HA.
-EMPTY = "<cib><configuration><resources/><constraints/></configuration></cib>"
+READ_CONFIGURATION = "agent.cluster.pacemaker.cib.read_configuration"
+EMPTY = "<cib><configuration><crm_config/><resources/><constraints/></configuration></cib>"
 SETTINGS = """fqdn = "node1.example.org"
 [storage]
 kind = "zfs"
@@ -48,15 +47,24 @@ MACHINE = """<domain type='kvm'><name>web</name><devices><disk type='block' devi
 <source dev='/dev/zvol/tank/web'/><target dev='vda'/></disk></devices></domain>"""
 
 
+def build_configuration(shared: Memory) -> ElementTree.Element:
+    """Return a CIB with these records, and without HA-managed guests."""
+    root = ElementTree.fromstring(EMPTY)
+    for name, text in shared.texts().items():
+        guard.add_property(root[0][0], PREFIX + name, text)
+    return root
+
+
 @pytest.fixture
 def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Memory]:
     """This is node1 of three; its machine `web` has a disk on ZFS. node3 is off."""
     with own_folders(tmp_path):
         shared = Memory()
-        for name in ("texts", "commit", "create", "replace", "delete"):
+        for name in ("texts", "commit", "delete"):
             monkeypatch.setattr(Cib, name, getattr(shared, name))
-        monkeypatch.setattr(ha, "read_cib", lambda: ElementTree.fromstring(EMPTY))
-        monkeypatch.setattr(sbd, "read_sbd_state", lambda: sbd.SbdState(True, True, 10, 30))
+        monkeypatch.setattr(READ_CONFIGURATION, lambda _known: build_configuration(shared))
+        monkeypatch.setattr(guard, "read_membership", lambda: guard.Membership(1, quorate=True))
+        monkeypatch.setattr(sbd, "read_sbd_state", lambda _: sbd.SbdState(True, True, 10, 30))
         install("crm_mon", "ssh", "systemctl", "zfs", "zpool")
         # syncoid looks for a process that writes to the same dataset: those of other tests do.
         stand_in("ps", "")

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import dispatch
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.process import ENVIRONMENT, run
 from agent.core.template import TEMPLATES
@@ -45,7 +46,7 @@ def add_second_disk(pool="tank"):
 
 @pytest.fixture
 def job(cib):
-    jobs.save_job("web", ["node2"], 900)
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
     return cib
 
 
@@ -63,7 +64,7 @@ def list_snapshots(place):
 
 
 def replicate():
-    jobs.replicate_guest("web")
+    jobs.replicate_guest("web", ClusterSnapshot())
 
 
 def test_only_the_final_run_has_no_bandwidth_limit(job, monkeypatch):
@@ -74,7 +75,7 @@ def test_only_the_final_run_has_no_bandwidth_limit(job, monkeypatch):
     assert "-R 50M" in calls.read_text()
     calls.unlink()
     (HERE / "web/data").write_text("last")
-    jobs.run_final_replication("vm-web")
+    jobs.run_final_replication("vm-web", ClusterSnapshot())
     assert "-R" not in calls.read_text() and (THERE / "web/data").read_text() == "last"
 
 
@@ -153,7 +154,7 @@ def test_the_hook_aligns_once_and_never_after_a_migration(cib):
 
 def test_a_replica_with_syncoids_own_snapshots_continues(job):
     add_second_disk()
-    for each in plan.plan_send(jobs.read_guest_disks("web"), "node2"):
+    for each in plan.plan_send(jobs.read_guest_disks("web", ClusterSnapshot()), "node2"):
         run([word.replace("--no-sync-snap", "--identifier=node2") for word in each.argv])
     stand_in("syncoid", f'{SYNCOID} "$@" | tee -a /etc/said')
     write("second")
@@ -217,10 +218,10 @@ def test_a_final_replication_that_is_killed_is_listed_as_failed(job, monkeypatch
     replicate()
     with monkeypatch.context() as patched, pytest.raises(SystemExit):
         patched.setattr(jobs, "update_replica", lambda *_: sys.exit())
-        jobs.run_final_replication("vm-web")
-    assert jobs.read_replication_status().jobs[0].error == jobs.UNFINISHED_MESSAGE
-    jobs.run_final_replication("vm-web")
-    assert jobs.read_replication_status().jobs[0].error == ""
+        jobs.run_final_replication("vm-web", ClusterSnapshot())
+    assert jobs.read_replication_status(ClusterSnapshot()).jobs[0].error == jobs.UNFINISHED_MESSAGE
+    jobs.run_final_replication("vm-web", ClusterSnapshot())
+    assert jobs.read_replication_status(ClusterSnapshot()).jobs[0].error == ""
 
 
 def test_no_replica_is_complete_after_a_disk_was_added(job):
@@ -249,8 +250,12 @@ def test_ha_needs_a_successful_replica_of_todays_disks(job, monkeypatch):
 
     def add():
         pair = frozenset({"node1", "node2"})
-        situation = replace(ha.read_ha_cluster_state("node1"), members=pair, why_off="")
-        return ha_plan.plan_ha_add(ha.read_ha_candidate("web"), None, situation, failback=False)
+        situation = replace(
+            ha.read_ha_cluster_state("node1", ClusterSnapshot()), members=pair, why_off=""
+        )
+        return ha_plan.plan_ha_add(
+            ha.read_ha_candidate("web", ClusterSnapshot()), None, situation, failback=False
+        )
 
     job.replace("disks-vm-web", "node1:tank/web")
     job.replace("replicated-vm-web__node2", "node1:1000:4096:")

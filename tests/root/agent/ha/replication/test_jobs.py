@@ -14,6 +14,7 @@ import pytest
 
 from agent.__main__ import main
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core import process
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
@@ -62,15 +63,15 @@ def replica() -> str:
 
 
 def test_a_replica_follows_its_disk_and_is_kept_when_a_run_fails(cib: Memory) -> None:
-    jobs.save_job("web", ["node2"], 900)
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
     assert "OnUnitActiveSec=900\n" in (ACTIVE / TIMER).read_text()
-    (row,) = jobs.read_replication_status().jobs
+    (row,) = jobs.read_replication_status(ClusterSnapshot()).jobs
     assert (row.guest, row.source, row.target) == ("web", "node1", "node2")
     assert (row.last, row.age, row.bytes, row.error) == (None, None, None, "")
     begin = int(time.time())
-    jobs.replicate_guest("web")
+    jobs.replicate_guest("web", ClusterSnapshot())
     assert replica() == "first"
-    (before,) = jobs.read_replication_status().jobs
+    (before,) = jobs.read_replication_status(ClusterSnapshot()).jobs
     assert before.last and datetime.fromisoformat(before.last).timestamp() >= begin
     assert before.age is not None and before.age <= time.time() - begin
     assert (before.bytes, before.error) == (4096, "")
@@ -80,58 +81,63 @@ def test_a_replica_follows_its_disk_and_is_kept_when_a_run_fails(cib: Memory) ->
     arrived.touch()
     try:
         with pytest.raises(SlipwayError, match="web: not replicated to node2: tank/web is in use"):
-            jobs.replicate_guest("web")
+            jobs.replicate_guest("web", ClusterSnapshot())
     finally:
         arrived.unlink()
     assert replica() == "first"
-    (after,) = jobs.read_replication_status().jobs
+    (after,) = jobs.read_replication_status(ClusterSnapshot()).jobs
     assert (after.last, after.bytes) == (before.last, before.bytes)
     assert "tank/web is in use" in after.error
-    jobs.replicate_guest("web")
-    assert replica() == "second" and jobs.read_replication_status().jobs[0].error == ""
+    jobs.replicate_guest("web", ClusterSnapshot())
+    assert (
+        replica() == "second"
+        and jobs.read_replication_status(ClusterSnapshot()).jobs[0].error == ""
+    )
 
 
 @pytest.mark.usefixtures("unguarded")
 def test_replicas_to_a_node_in_maintenance_pause(cib: Memory) -> None:
-    jobs.save_job("web", ["node2"], 900)
-    jobs.replicate_guest("web")
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
+    jobs.replicate_guest("web", ClusterSnapshot())
     (HERE / "web/data").write_text("second")
     cib.replace("maintenance-node2", "empty:5:return:")
-    jobs.replicate_guest("web")
-    assert replica() == "first" and jobs.read_replication_status().jobs[0].error == ""
+    jobs.replicate_guest("web", ClusterSnapshot())
+    assert (
+        replica() == "first" and jobs.read_replication_status(ClusterSnapshot()).jobs[0].error == ""
+    )
     cib.delete("maintenance-node2")
-    jobs.replicate_guest("web")
+    jobs.replicate_guest("web", ClusterSnapshot())
     assert replica() == "second"
 
 
 def test_a_disk_that_is_no_replica_is_not_written_over(cib: Memory) -> None:
     (THERE / "web").mkdir(parents=True)
     (THERE / "web/data").write_text("another machine")
-    jobs.save_job("web", ["node2"], 900)
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
     with pytest.raises(SlipwayError, match="not replicated to node2"):
-        jobs.replicate_guest("web")
+        jobs.replicate_guest("web", ClusterSnapshot())
     assert replica() == "another machine"
-    (row,) = jobs.read_replication_status().jobs
+    (row,) = jobs.read_replication_status(ClusterSnapshot()).jobs
     assert row.last is None and row.error
 
 
 @pytest.mark.usefixtures("unguarded")
 def test_a_disk_that_left_zfs_makes_replication_fail(cib: Memory) -> None:
-    jobs.save_job("web", ["node2"], 900)
-    jobs.replicate_guest("web")
-    (before,) = jobs.read_replication_status().jobs
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
+    jobs.replicate_guest("web", ClusterSnapshot())
+    (before,) = jobs.read_replication_status(ClusterSnapshot()).jobs
     moved = MACHINE.replace("dev='/dev/zvol/tank/web'", "file='/var/lib/libvirt/images/web.qcow2'")
     Path("/etc/libvirt/qemu/web.xml").write_text(moved.replace("'block'", "'file'"))
     with pytest.raises(SlipwayError, match="disks that are not on ZFS: vda"):
-        jobs.replicate_guest("web")
-    (after,) = jobs.read_replication_status().jobs
+        jobs.replicate_guest("web", ClusterSnapshot())
+    (after,) = jobs.read_replication_status(ClusterSnapshot()).jobs
     assert after.last == before.last and "not on ZFS: vda" in after.error
 
 
 def test_a_disk_that_returns_is_kept_before_a_replica_is_received_over_it(cib: Memory) -> None:
     """The guest ran on node2, which failed; it has started here from the replica."""
-    jobs.save_job("web", ["node2"], 900)
-    jobs.replicate_guest("web")
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
+    jobs.replicate_guest("web", ClusterSnapshot())
     (THERE / "web/data").write_text("written after the last replica")
     cib.replace("guest-vm-web__2", "node2:" + "1" * 64)
     newer = plan_divergence_record(
@@ -141,21 +147,23 @@ def test_a_disk_that_returns_is_kept_before_a_replica_is_received_over_it(cib: M
     cib.replace(select_divergence_record("vm-web", "node2").name, str(newer))
     cib.replace("guest-vm-web__3", "node1:" + "1" * 64)
     (HERE / "web/data").write_text("goes on")
-    (row,) = jobs.read_replication_status().newer
+    (row,) = jobs.read_replication_status(ClusterSnapshot()).newer
     assert (row.guest, row.node, row.lost, row.kept) == ("web", "node2", 60, ())
-    jobs.replicate_guest("web")
+    jobs.replicate_guest("web", ClusterSnapshot())
     assert replica() == "goes on"
     kept = THERE / "web.returned-19700101T001640Z"
     assert (kept / "data").read_text() == "written after the last replica"
-    assert jobs.read_replication_status().newer[0].kept == ("tank/web.returned-19700101T001640Z",)
+    assert jobs.read_replication_status(ClusterSnapshot()).newer[0].kept == (
+        "tank/web.returned-19700101T001640Z",
+    )
     (HERE / "web/data").write_text("and on")
-    jobs.replicate_guest("web")
+    jobs.replicate_guest("web", ClusterSnapshot())
     assert replica() == "and on" and (kept / "data").exists()
 
 
 def test_a_disk_that_returns_is_kept_before_the_guest_fails_back(cib, monkeypatch, capsys):
-    jobs.save_job("web", ["node2"], 900)
-    jobs.replicate_guest("web")
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
+    jobs.replicate_guest("web", ClusterSnapshot())
     (THERE / "web/data").write_text("written after the last replica")
     cib.replace(select_divergence_record("vm-web", "node2").name, str(Divergence(1000, 940)))
     # The other node was the last one to replicate.
@@ -166,24 +174,28 @@ def test_a_disk_that_returns_is_kept_before_the_guest_fails_back(cib, monkeypatc
     assert replica() == "first" and cib.texts()["disks-vm-web"] == "node1:tank/web"
     kept = THERE / "web.returned-19700101T001640Z"
     assert (kept / "data").read_text() == "written after the last replica"
-    assert jobs.read_replication_status().newer[0].kept == (f"tank/{kept.name}",)
+    assert jobs.read_replication_status(ClusterSnapshot()).newer[0].kept == (f"tank/{kept.name}",)
 
 
 @pytest.mark.usefixtures("unguarded")
 def test_a_kept_disk_is_still_reported_when_its_guest_has_returned(cib):
-    jobs.save_job("web", ["node2"], 900)
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
     left = Divergence(1000, 940, ("tank/web.returned",))
     cib.replace(select_divergence_record("vm-web", "node1").name, str(left))
-    jobs.replicate_guest("web")
-    assert [row.kept for row in jobs.read_replication_status().newer] == [left.kept]
+    jobs.replicate_guest("web", ClusterSnapshot())
+    assert [row.kept for row in jobs.read_replication_status(ClusterSnapshot()).newer] == [
+        left.kept
+    ]
 
 
 def test_a_disk_that_returns_with_nothing_newer_is_not_told_of(cib: Memory) -> None:
-    jobs.save_job("web", ["node2"], 900)
-    jobs.replicate_guest("web")
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
+    jobs.replicate_guest("web", ClusterSnapshot())
     cib.replace(select_divergence_record("vm-web", "node2").name, str(Divergence(1000, 940)))
-    jobs.replicate_guest("web")
-    assert jobs.read_replication_status().newer == () and list(THERE.iterdir()) == [THERE / "web"]
+    jobs.replicate_guest("web", ClusterSnapshot())
+    assert jobs.read_replication_status(ClusterSnapshot()).newer == () and list(
+        THERE.iterdir()
+    ) == [THERE / "web"]
 
 
 def test_timers_that_were_written_stay_when_one_does_not_start(cib: Memory) -> None:
@@ -204,16 +216,16 @@ def test_snapshots_stay_as_many_as_needed(cib: Memory, runs: int) -> None:
     """
     for before in ("node8", "node9"):
         process.run(["zfs", "snapshot", f"tank/web@syncoid_node2_{before}_2026-01-01:00:00:00"])
-    jobs.save_job("web", ["node2", "node3"], 900)
+    jobs.save_job("web", ["node2", "node3"], 900, ClusterSnapshot())
     for _ in range(runs):
-        jobs.replicate_guest("web")
+        jobs.replicate_guest("web", ClusterSnapshot())
         seen = [len(list(Path(f"/etc/zfs/{node}/tank/web").glob("@*"))) for node in NODES]
         assert seen == [2, 1, 2]
 
 
 def test_a_member_with_a_job_tells_its_keys_and_lets_the_others_in(cib: Memory) -> None:
     cib.replace("ssh-node2", "AAAAkey AAAAother")
-    jobs.save_job("web", ["node2"], 900)
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
     assert cib.texts()["ssh-node1"].endswith(" AAAAhost")
     assert "AAAAkey" in ssh_keys.AUTHORIZED_KEYS.read_text()
 
@@ -231,65 +243,73 @@ def test_a_run_holds_the_guest_and_its_transfer(
         return 0
 
     monkeypatch.setattr(jobs, "update_replica", transfer)
-    jobs.save_job("web", ["node2"], 900)
-    jobs.replicate_guest("web")
-    jobs.run_final_replication("vm-web")
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
+    jobs.replicate_guest("web", ClusterSnapshot())
+    jobs.run_final_replication("vm-web", ClusterSnapshot())
     assert held == [[True, True], [False, True]]
 
 
 @pytest.mark.usefixtures("unguarded")
 def test_what_a_guest_wrote_last_is_replicated_when_it_has_been_stopped(cib: Memory) -> None:
-    jobs.run_final_replication("vm-web")
-    jobs.save_job("web", ["node2"], 900)
-    jobs.replicate_guest("web")
+    jobs.run_final_replication("vm-web", ClusterSnapshot())
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
+    jobs.replicate_guest("web", ClusterSnapshot())
     (HERE / "web/data").write_text("last")
-    jobs.run_final_replication("vm-web")
+    jobs.run_final_replication("vm-web", ClusterSnapshot())
     assert replica() == "last"
 
 
 def test_an_ended_job_leaves_the_replica_alone(cib: Memory) -> None:
-    jobs.save_job("web", ["node2", "node3"], 900)
+    jobs.save_job("web", ["node2", "node3"], 900, ClusterSnapshot())
     for node in ("node2", "node3"):
         cib.replace(select_outcome_record("vm-web", node).name, "node1:1:4096:")
     (THERE / "web").mkdir(parents=True)
     (THERE / "web/data").write_text("first")
-    jobs.save_job("web", ["node2"], 60)
+    jobs.save_job("web", ["node2"], 60, ClusterSnapshot())
     assert "OnUnitActiveSec=60\n" in (ACTIVE / TIMER).read_text()
     assert set(parse_replication_outcomes(cib.texts())) == {("vm-web", "node2")}
     cib.replace("disks-vm-web", "node1:tank/web")
-    jobs.delete_job("web")
+    jobs.delete_job("web", ClusterSnapshot())
     assert replica() == "first"
-    assert list(ACTIVE.iterdir()) == [] and jobs.read_replication_status().jobs == ()
+    assert (
+        list(ACTIVE.iterdir()) == [] and jobs.read_replication_status(ClusterSnapshot()).jobs == ()
+    )
     assert not [name for name in cib.texts() if name.startswith(("replica", "disks"))]
 
 
 def test_what_would_be_done_is_only_told(cib: Memory) -> None:
-    said = str(jobs.save_job("web", ["node2"], 900, dry_run=True).commands)
+    said = str(jobs.save_job("web", ["node2"], 900, ClusterSnapshot(), dry_run=True).commands)
     assert f"systemctl enable {TIMER}" in said and "root@node2:tank/web" in said
-    assert jobs.read_replication_status().jobs == ()
-    jobs.save_job("web", ["node2"], 900)
-    assert "root@node2:tank/web" in str(jobs.replicate_guest("web", dry_run=True).commands)
+    assert jobs.read_replication_status(ClusterSnapshot()).jobs == ()
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
+    assert "root@node2:tank/web" in str(
+        jobs.replicate_guest("web", ClusterSnapshot(), dry_run=True).commands
+    )
     assert not THERE.exists()
-    assert f"systemctl disable --now {TIMER}" in str(jobs.delete_job("web", dry_run=True).commands)
-    assert len(jobs.read_replication_status().jobs) == 1
+    assert f"systemctl disable --now {TIMER}" in str(
+        jobs.delete_job("web", ClusterSnapshot(), dry_run=True).commands
+    )
+    assert len(jobs.read_replication_status(ClusterSnapshot()).jobs) == 1
 
 
 def test_containers_on_zfs_are_replicated(cib: Memory) -> None:
     cib.replace("guest-container-mail__1", "node1:" + "1" * 64)
     # It came from another node: its record stayed there, and its disk is where the node's own are.
-    assert jobs.read_guest_disks("mail").datasets == ("tank/container-mail",)
+    assert jobs.read_guest_disks("mail", ClusterSnapshot()).datasets == ("tank/container-mail",)
     cib.replace("guest-container-mail__2", "node2:" + "1" * 64)
-    assert jobs.read_guest_disks("mail").datasets == ()
+    assert jobs.read_guest_disks("mail", ClusterSnapshot()).datasets == ()
     text = config.PATH.read_text().replace('"zfs"', '"directory"').replace("dataset", "path")
     config.PATH.write_text(text.replace('"tank"', '"/tank"'))
     cib.replace("guest-container-mail__3", "node1:" + "1" * 64)
-    assert jobs.read_guest_disks("mail").others == ("the container's files (directory)",)
+    assert jobs.read_guest_disks("mail", ClusterSnapshot()).others == (
+        "the container's files (directory)",
+    )
 
 
 def test_a_container_that_runs_from_a_replica_in_an_extra_pool_is_replicated(cib: Memory) -> None:
     cib.replace("guest-container-mail__2", "node1:" + "1" * 64)
     cib.replace("disks-container-mail", "node2:extra/container-mail")
-    assert jobs.read_guest_disks("mail").datasets == ("extra/container-mail",)
+    assert jobs.read_guest_disks("mail", ClusterSnapshot()).datasets == ("extra/container-mail",)
 
 
 def test_a_volume_that_an_ha_container_got_on_another_node_is_replicated(cib, monkeypatch):
@@ -302,7 +322,7 @@ def test_a_volume_that_an_ha_container_got_on_another_node_is_replicated(cib, mo
     write_atomically(copy, with_disks(old, "mail", record))
     monkeypatch.setattr(jobs, "parse_ha_resources", lambda _: {"container-mail"})
     datasets = ("tank/container-mail", "tank/container-mail_disk1")
-    assert jobs.read_guest_disks("mail").datasets == datasets
+    assert jobs.read_guest_disks("mail", ClusterSnapshot()).datasets == datasets
 
 
 def cut() -> None:
@@ -314,7 +334,7 @@ def test_nothing_is_lost_by_random_runs(cib: Memory, monkeypatch: pytest.MonkeyP
     print(f"SLIPWAY_RANDOM_SEED={SEED}")
     chance, newest, only_there, even = random.Random(SEED), "first", set(), False
     end = time.monotonic() + SECONDS
-    jobs.save_job("web", ["node2"], 900)
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
     for number in count():
         step = chance.choice(["write", "fail over", "run", "run"])
         if step == "write":
@@ -326,7 +346,7 @@ def test_nothing_is_lost_by_random_runs(cib: Memory, monkeypatch: pytest.MonkeyP
             with monkeypatch.context() as patched:
                 patched.setattr(process, "execute", Programs(accident, bytearray(1), cut))
                 try:
-                    jobs.replicate_guest("web")
+                    jobs.replicate_guest("web", ClusterSnapshot())
                     even = replica() == newest
                     assert even
                 except (SlipwayError, PowerCut):
@@ -348,10 +368,10 @@ def test_nothing_is_lost_by_random_runs(cib: Memory, monkeypatch: pytest.MonkeyP
 
 @pytest.mark.usefixtures("unguarded")
 def test_when_all_targets_were_reached_the_source_keeps_what_they_need(cib: Memory) -> None:
-    jobs.save_job("web", ["node2"], 900)
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
     for before in ("node8", "node9"):
         process.run(["zfs", "snapshot", f"tank/web@syncoid_node2_{before}_2026-01-01:00:00:00"])
-    jobs.replicate_guest("web")
+    jobs.replicate_guest("web", ClusterSnapshot())
     (here,), (there,) = ((place / "web").glob("@*") for place in (HERE, THERE))
     assert here.name == there.name and here.name.startswith("@syncoid_node2_node1_")
 
@@ -359,7 +379,7 @@ def test_when_all_targets_were_reached_the_source_keeps_what_they_need(cib: Memo
 def test_a_replica_that_never_came_has_no_time(cib: Memory) -> None:
     cib.replace("replica-vm-web", "900:node1,node2")
     cib.replace(select_outcome_record("vm-web", "node2").name, "node1:0:0:no route")
-    (row,) = jobs.read_replication_status().jobs
+    (row,) = jobs.read_replication_status(ClusterSnapshot()).jobs
     assert (row.last, row.age, row.bytes, row.error) == (None, None, None, "no route")
 
 
@@ -375,10 +395,13 @@ def test_newer_disks_are_told_of_until_somebody_has_removed_them(cib: Memory) ->
         str(Divergence(1000, 940, ("tank/elsewhere",))),
     )
     reconcile_replication()
-    assert [row.node for row in jobs.read_replication_status().newer] == ["node1", "node2"]
+    assert [row.node for row in jobs.read_replication_status(ClusterSnapshot()).newer] == [
+        "node1",
+        "node2",
+    ]
     shutil.rmtree(HERE / "web.returned")
     reconcile_replication()
-    assert [row.node for row in jobs.read_replication_status().newer] == ["node2"]
+    assert [row.node for row in jobs.read_replication_status(ClusterSnapshot()).newer] == ["node2"]
     assert "ssh-node1" not in cib.texts()
 
 
@@ -386,19 +409,19 @@ def test_the_job_of_another_members_guest_is_not_run_here(cib: Memory) -> None:
     cib.replace("replica-vm-web", "900:node1,node2")
     cib.replace("guest-vm-web__2", "node2:" + "1" * 64)
     with pytest.raises(SlipwayError, match="vm web belongs to node2"):
-        jobs.replicate_guest("web")
+        jobs.replicate_guest("web", ClusterSnapshot())
     reconcile_replication()
     assert not list(Path("/etc/systemd/system").glob("slipway-replicate-*"))
 
 
 def test_nothing_is_told_twice(cib: Memory, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each change of the CIB has every member look."""
-    jobs.save_job("web", ["node2"], 900)
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
     cib.replace("disks-vm-web", "node1:tank/web")
     cib.replace("maintenance-node2", "empty:5:return:")
     monkeypatch.setattr(Cib, "replace", lambda _, name, _text: pytest.fail(name))
     reconcile_replication()
-    jobs.replicate_guest("web")
+    jobs.replicate_guest("web", ClusterSnapshot())
 
 
 def test_a_guest_under_ha_needs_its_disks_where_it_may_start(
@@ -411,8 +434,8 @@ def test_a_guest_under_ha_needs_its_disks_where_it_may_start(
         for key, (group, local) in guests.items()
     }
     seen = HaClusterState("node1", frozenset(NODES), groups={"pair": pair}, resources=resources)
-    monkeypatch.setattr(ha, "read_ha_cluster_state", lambda _: seen)
-    assert jobs.read_replication_cluster_state("node1").needed == {
+    monkeypatch.setattr(ha, "read_ha_cluster_state", lambda *_: seen)
+    assert jobs.read_replication_cluster_state("node1", ClusterSnapshot()).needed == {
         "vm-web": {"node1", "node3"},
         "vm-any": set(NODES),
     }
@@ -423,25 +446,25 @@ def test_times_of_a_member_whose_clock_is_ahead(cib: Memory) -> None:
     cib.replace(select_outcome_record("vm-web", "node2").name, f"node1:{2**32}:7:")
     cib.replace(select_divergence_record("vm-web", "node2").name, str(Divergence(60, 61)))
     cib.replace(select_divergence_record("vm-web", "node3").name, str(Divergence(60, 0)))
-    found = jobs.read_replication_status()
+    found = jobs.read_replication_status(ClusterSnapshot())
     assert [(row.every, row.age, row.bytes) for row in found.jobs] == [(900, 0, 7)]
     assert [(row.started, row.lost) for row in found.newer] == [
         ("1970-01-01T00:01:00+00:00", 0),
         ("1970-01-01T00:01:00+00:00", None),
     ]
-    jobs.delete_job("web")
-    assert [row.node for row in jobs.read_replication_status().newer] == ["node3"]
+    jobs.delete_job("web", ClusterSnapshot())
+    assert [row.node for row in jobs.read_replication_status(ClusterSnapshot()).newer] == ["node3"]
 
 
 def test_every_target_that_fails_is_told_of_in_a_line(cib: Memory) -> None:
     """Also when the guest has been stopped. Nothing is removed that one of them may need."""
     stand_in("syncoid", "printf '%0400d' 0 | tr 0 x >&2; exit 2")
     process.run(["zfs", "snapshot", "tank/web@syncoid_node9_node1_2026-01-01:00:00:00"])
-    jobs.save_job("web", ["node2", "node3"], 900)
+    jobs.save_job("web", ["node2", "node3"], 900, ClusterSnapshot())
     cib.replace(select_divergence_record("vm-web", "node1").name, str(Divergence(1000, 940)))
     for run in (
-        lambda: jobs.replicate_guest("web"),
-        lambda: jobs.run_final_replication("vm-web"),
+        lambda: jobs.replicate_guest("web", ClusterSnapshot()),
+        lambda: jobs.run_final_replication("vm-web", ClusterSnapshot()),
     ):
         with pytest.raises(SlipwayError) as raised:
             run()
@@ -449,12 +472,13 @@ def test_every_target_that_fails_is_told_of_in_a_line(cib: Memory) -> None:
         assert str(raised.value).splitlines() == said
     assert list((HERE / "web").glob("@syncoid_node9_*"))
     assert (
-        cib.texts()["disks-vm-web"] == "node1:tank/web" and not jobs.read_replication_status().newer
+        cib.texts()["disks-vm-web"] == "node1:tank/web"
+        and not jobs.read_replication_status(ClusterSnapshot()).newer
     )
 
 
 def test_a_command_and_the_reconciler_change_timers_one_at_a_time(cib: Memory) -> None:
-    jobs.save_job("web", ["node2"], 900)
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
     for path in plan.UNIT_DIR.glob(f"{plan.UNIT_PREFIX}*"):
         path.unlink()
     with ThreadPoolExecutor(1) as pool, file_lock(reconcile.LOCK):
@@ -465,15 +489,15 @@ def test_a_command_and_the_reconciler_change_timers_one_at_a_time(cib: Memory) -
 
 
 def test_only_root_reads_who_may_come(cib: Memory) -> None:
-    jobs.save_job("web", ["node2"], 900)
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
     assert ssh_keys.AUTHORIZED_KEYS.stat().st_mode & 0o777 == 0o600
 
 
 @pytest.mark.parametrize("program", ["false", "no-such-program"])
 def test_snapshots_that_cannot_be_removed_fail_no_run(cib, monkeypatch, caplog, program):
     monkeypatch.setattr(jobs.snapshots, "prune", lambda *_: process.run([program]))
-    jobs.save_job("web", ["node2"], 900)
-    jobs.replicate_guest("web")
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
+    jobs.replicate_guest("web", ClusterSnapshot())
     assert "snapshots of vm web stay until the next run" in caplog.text
 
 
@@ -481,7 +505,7 @@ def test_a_machine_under_ha_that_is_off_has_the_disks_of_its_copy(cib: Memory) -
     definition_copy_path("vm-web").parent.mkdir(parents=True, exist_ok=True)
     definition_copy_path("vm-web").write_text(MACHINE)
     Path("/etc/libvirt/qemu/web.xml").unlink()
-    assert jobs.read_guest_disks("web").datasets == ("tank/web",)
+    assert jobs.read_guest_disks("web", ClusterSnapshot()).datasets == ("tank/web",)
 
 
 def test_a_key_is_made_wherever_its_folder_is_or_is_not(cib: Memory, tmp_path: Path) -> None:

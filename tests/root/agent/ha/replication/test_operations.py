@@ -3,6 +3,7 @@
 import pytest
 
 from agent.__main__ import make_parser
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.commands import replicate
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
@@ -17,7 +18,7 @@ __all__ = ["cib"]
     ("caller", "error"), [("", "belongs to node2"), ("root", "elsewhere is not a member")]
 )
 def test_a_timer_is_not_forwarded_to_the_guests_new_node(cib, monkeypatch, caller, error):
-    jobs.save_job("web", ["node2"], 900)
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
     cib.replace("guest-vm-web__2", "node2:" + "1" * 64)
     monkeypatch.setattr(operations, "locate_guest", lambda _name: "elsewhere")
     options = make_parser("replicate").parse_args(["replicate", "run", "web"])
@@ -27,8 +28,8 @@ def test_a_timer_is_not_forwarded_to_the_guests_new_node(cib, monkeypatch, calle
 
 def test_a_run_reports_the_bytes_that_it_has_sent(cib):
     messages = []
-    jobs.save_job("web", ["node2"], 900)
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
     with listening(messages.append):
-        jobs.replicate_guest("web")
+        jobs.replicate_guest("web", ClusterSnapshot())
     last = [each for each in messages if each.kind == "progress"][-1]
     assert last.text == "Replicating tank/web to node2" and 0 < last.done <= last.total

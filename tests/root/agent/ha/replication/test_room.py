@@ -2,6 +2,7 @@
 
 import pytest
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.ha.replication import jobs
 from agent.ha.transfers import room
@@ -20,18 +21,18 @@ def test_only_the_final_run_may_use_the_reserve(cib, monkeypatch):
     (HERE / "web/data").write_bytes(b"a" * 3 * MIB)
     leave_free(7)
     with pytest.raises(SlipwayError, match=refusal):
-        jobs.save_job("web", ["node2"], 900, dry_run=True)
+        jobs.save_job("web", ["node2"], 900, ClusterSnapshot(), dry_run=True)
     leave_free(8)
-    jobs.save_job("web", ["node2"], 900)
-    jobs.replicate_guest("web")
+    jobs.save_job("web", ["node2"], 900, ClusterSnapshot())
+    jobs.replicate_guest("web", ClusterSnapshot())
     leave_free(7)
     # What the replica has does not count.
-    jobs.replicate_guest("web", dry_run=True)
+    jobs.replicate_guest("web", ClusterSnapshot(), dry_run=True)
     (HERE / "web/data").write_bytes(b"b" * 3 * MIB)
     for dry_run in (True, False):
         with pytest.raises(SlipwayError, match=refusal):
-            jobs.replicate_guest("web", dry_run=dry_run)
-    assert refusal in jobs.read_replication_status().jobs[0].error
+            jobs.replicate_guest("web", ClusterSnapshot(), dry_run=dry_run)
+    assert refusal in jobs.read_replication_status(ClusterSnapshot()).jobs[0].error
     assert (THERE / "web/data").read_bytes()[:1] == b"a"
-    jobs.run_final_replication("vm-web")
+    jobs.run_final_replication("vm-web", ClusterSnapshot())
     assert (THERE / "web/data").read_bytes()[:1] == b"b"

@@ -49,7 +49,7 @@ class Cluster:
         return {y: x for x, y in re.findall(r"(?m)^  \* ([A-Z]\w+) +vm-(\S+) +\(", self.said)}
 
     def settle(self):
-        assert enforcement.reconcile_constraints("node1") == []
+        assert enforcement.reconcile_constraints("node1", ClusterSnapshot()) == []
         assert self.step() == {}
 
     def set_role(self, name, role):
@@ -57,10 +57,10 @@ class Cluster:
         return self.step()
 
     def move(self, name, node):
-        enforcement.update_constraints({f"vm-{name}": node})
-        enforcement.update_constraints()
+        enforcement.update_constraints(ClusterSnapshot(), {f"vm-{name}": node})
+        enforcement.update_constraints(ClusterSnapshot())
         run(["crm_resource", "-r", f"vm-{name}", "--move", "--node", node])
-        enforcement.update_constraints()
+        enforcement.update_constraints(ClusterSnapshot())
         actions = self.step()
         self.delete("//rsc_location[starts-with(@id,'cli-')]")
         assert self.step() == {}
@@ -68,7 +68,7 @@ class Cluster:
 
     @property
     def state(self):
-        return state.read_state(self.rules)
+        return state.read_state(self.rules, ClusterSnapshot())
 
     @property
     def places(self):
@@ -160,7 +160,7 @@ def test_the_constraints_go_with_their_rule_or_guest(cluster):
     cluster.start(3, "apart a b c", a=1, b=2, c=3)
     run_plan([resource_xml.plan_delete_resource("vm-b")])
     cluster.rules.clear()
-    enforcement.update_constraints()
+    enforcement.update_constraints(ClusterSnapshot())
     assert not len(cluster.state.constraints)
 
 
@@ -168,7 +168,7 @@ def test_a_plan_is_dropped_after_a_concurrent_change(cluster, monkeypatch):
     cluster.start(3, a=1, b=2)
     cluster.rules["far"] = Rule(keep="apart", guests=("a", "b"))
     monkeypatch.setattr(enforcement, "_must_narrow", lambda _: cluster.delete("//*[@id='vm-b']"))
-    enforcement.update_constraints()
+    enforcement.update_constraints(ClusterSnapshot())
     assert {x.get("rsc") for x in cluster.state.constraints} == {"vm-a"}
 
 
@@ -190,7 +190,7 @@ def test_a_group_that_leaves_no_node_is_refused(cluster):
     cluster.start(3, "apart a b", a=1, b=2)
     group = HaGroup(name="one", nodes={"node2": 1}, restricted=True)
     with pytest.raises(SlipwayError, match="node2: the rule rule0 keeps a apart from b"):
-        enforcement.prepare_groups({"vm-a": group}, dry_run=True)
+        enforcement.prepare_groups({"vm-a": group}, ClusterSnapshot(), dry_run=True)
 
 
 def test_capacity_counts_other_guests_and_rules(cluster):
@@ -213,7 +213,7 @@ def test_a_guest_is_probed_on_each_node_on_which_it_can_start(large):
     assert len(nodes) == constraints.CANDIDATES and "node1" in nodes
     large.step(*(f"--node-fail={node}" for node in nodes))
     assert large.places["a"] == 0
-    enforcement.reconcile_constraints("node1")
+    enforcement.reconcile_constraints("node1", ClusterSnapshot())
     assert large.step()["a"] == "Start"
 
 
@@ -230,15 +230,17 @@ def test_a_running_guest_is_found_again_after_any_move(large):
 def test_the_owner_stays_a_candidate_while_pacemaker_does_not_know_the_guest(large):
     large.others["a"] = min(n for n in range(1, 10) if f"node{n}" not in large.candidates["vm-a"])
     large.delete("//lrm")
-    enforcement.reconcile_constraints("node1")
+    enforcement.reconcile_constraints("node1", ClusterSnapshot())
     assert f"node{large.others['a']}" in large.candidates["vm-a"]
 
 
 def test_no_candidate_is_removed_while_pacemaker_works(large, monkeypatch):
     before = set(large.candidates["vm-a"])
     monkeypatch.setattr(enforcement.controller, "read_state", lambda _: "S_TRANSITION_ENGINE")
-    enforcement.update_constraints({"vm-a": min(set(large.state.members) - before)})
-    assert enforcement.reconcile_constraints("node1") == ["Pacemaker to be idle"]
+    enforcement.update_constraints(
+        ClusterSnapshot(), {"vm-a": min(set(large.state.members) - before)}
+    )
+    assert enforcement.reconcile_constraints("node1", ClusterSnapshot()) == ["Pacemaker to be idle"]
     assert set(large.candidates["vm-a"]) > before
 
 
@@ -253,14 +255,14 @@ def test_history_is_discarded_only_where_the_guest_is_not(large):
 
 def test_a_new_guest_has_its_candidates_at_once_or_is_refused(large, monkeypatch):
     large.others["new"] = 7
-    own = enforcement.plan_admission("vm-new", None)
+    own = enforcement.plan_admission("vm-new", None, ClusterSnapshot())
     run_plan([resource_xml.plan_create_resource(build_resource("vm-new"), own, {})])
     large.step()
     probed = re.findall(r"vm-new +monitor on (\w+)", large.said)
     assert len(probed) == constraints.CANDIDATES and "node7" in probed
     monkeypatch.setattr(constraints, "MAX_PROBES", 15)
     with pytest.raises(SlipwayError, match="16 pairs of a guest and a node, but the limit is 15"):
-        enforcement.plan_admission("vm-more", None)
+        enforcement.plan_admission("vm-more", None, ClusterSnapshot())
 
 
 def test_a_guest_with_another_constraint_gets_all_nodes_in_one_write(large, monkeypatch):

@@ -48,15 +48,15 @@ class Node:
         monkeypatch.setattr(
             drain.query,
             "read_drain_plan",
-            lambda own: plan_drain(own, self.residents, ["node2"]),
+            lambda own, _: plan_drain(own, self.residents, ["node2"]),
         )
-        monkeypatch.setattr(drain, "update_constraints", lambda: None)
+        monkeypatch.setattr(drain, "update_constraints", lambda _: None)
         monkeypatch.setattr(drain, "forget_migrations", lambda: None)
         monkeypatch.setattr(drain, "has_rules", lambda _name: False)
         monkeypatch.setattr(drain, "check_move", lambda *_, **__: None)
         self.home = set[str]()
-        monkeypatch.setattr(drain.query, "is_on_node", lambda one, _node: one in self.home)
-        monkeypatch.setattr(drain.query, "list_local_ha_guests", lambda _own: frozenset())
+        monkeypatch.setattr(drain.query, "is_on_node", lambda one, *_: one in self.home)
+        monkeypatch.setattr(drain.query, "list_local_ha_guests", lambda *_: frozenset())
         monkeypatch.setattr(drain.shutdown, "shut_down_local_guests", self.shut_down)
         monkeypatch.setattr(
             drain, "migrate_guest", lambda name, node, *_: self.say(f"{name} {node}")
@@ -260,7 +260,7 @@ def reached(node: Node, monkeypatch: pytest.MonkeyPatch) -> set[str]:
     monkeypatch.setattr(
         drain,
         "read_migration_members",
-        lambda own: MigrationMembers(own, frozenset(nodes), nodes),
+        lambda own, _: MigrationMembers(own, frozenset(nodes), nodes),
     )
     monkeypatch.setattr(drain, "RETURN_RETRIES", Backoff(first=0, longest=0, total=0.1))
     monkeypatch.setattr(drain, "migrate_container", migrate_container)

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
@@ -60,9 +61,9 @@ def test_a_dry_run_names_both_sizes(monkeypatch, release, runs):
         answer(monkeypatch, release, free)
         message = rf"storage local on node2: .* 12\.\d MiB are needed, but only {spare} are free"
         with pytest.raises(StorageFullError, match=message):
-            executor.migrate_guest("web", "node2", "node1", dry_run=True)
+            executor.migrate_guest("web", "node2", "node1", ClusterSnapshot(), dry_run=True)
     answer(monkeypatch, release, 18)
-    assert executor.migrate_guest("web", "node2", "node1", dry_run=True)
+    assert executor.migrate_guest("web", "node2", "node1", ClusterSnapshot(), dry_run=True)
 
 
 def test_a_live_migration_also_copies_the_base_of_a_linked_clone(image):

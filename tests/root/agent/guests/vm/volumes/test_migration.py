@@ -65,10 +65,9 @@ def there(second, vm, monkeypatch):
     claim = OwnershipClaim("node1", ("1" * 64,))
     for module in (allocation, offline):
         monkeypatch.setattr(module, "router", type("Router", (), {"call": staticmethod(call)}))
-    monkeypatch.setattr(executor, "read_migration_members", lambda _own: members)
-    monkeypatch.setattr(query.ha, "find_guest_claim", lambda name: (f"vm-{name}", claim))
-    monkeypatch.setattr(query.ha, "read_cib", lambda: Element("cib"))
-    monkeypatch.setattr(query.Cib, "texts", lambda _self: {})
+    monkeypatch.setattr(executor, "read_migration_members", lambda *_: members)
+    monkeypatch.setattr(query.ha, "find_guest_claim", lambda name, _: (f"vm-{name}", claim))
+    monkeypatch.setattr("agent.cluster.pacemaker.cib.read_configuration", lambda _: Element("cib"))
     monkeypatch.setattr(plan, "transfer_claim", lambda *_words: None)
     return uri, root
 

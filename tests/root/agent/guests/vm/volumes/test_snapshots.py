@@ -213,7 +213,7 @@ def managed(vm, monkeypatch, tmp_path):
     monkeypatch.setattr(definition, "find_resource", lambda _kind, name: "vm-web" * (name == "web"))
     monkeypatch.setattr(definition.owner, "read_active_nodes", lambda _keys: {})
     monkeypatch.setattr(power, "plan_target_role", set_role)
-    monkeypatch.setattr(rollback, "plan_retry", lambda _resource: ())
+    monkeypatch.setattr(rollback, "plan_retry", lambda *_: ())
     monkeypatch.setattr(power, "plan_pcs_cib_write", lambda *_words: plan_call(lambda: None))
     monkeypatch.setattr(power, "read_placement", lambda _key: HaPlacement("node1", "started"))
     for module in (checks, power):
@@ -258,7 +258,7 @@ def test_a_snapshot_that_cannot_be_published_is_discarded(vm, managed, monkeypat
 def test_a_rollback_clears_failed_starts_before_ha_starts_the_vm(vm, managed, monkeypatch):
     seen = []
     retry = plan_call(lambda: seen.append((read("web"), state("web"))))
-    monkeypatch.setattr(rollback, "plan_retry", lambda _resource: (retry,))
+    monkeypatch.setattr(rollback, "plan_retry", lambda *_: (retry,))
     vm("snapshot web one")
     write("web", 2)
     vm("rollback web one --start")
@@ -268,7 +268,7 @@ def test_a_rollback_clears_failed_starts_before_ha_starts_the_vm(vm, managed, mo
 def test_a_rollback_reaches_the_replicas_before_ha_starts_the_vm(vm, managed, monkeypatch):
     seen = []
 
-    def replicate(key):
+    def replicate(key, _cluster):
         seen.append((key, read("web"), state("web")))
 
     monkeypatch.setattr(registry, "load", dict)

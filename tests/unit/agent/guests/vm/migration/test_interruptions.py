@@ -13,6 +13,7 @@ import pytest
 
 from agent.cluster.network.libvirt import member_uri
 from agent.cluster.pacemaker.crm_mon import NodeState
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.cancellation import Cancelled
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import ProcessResult
@@ -51,7 +52,7 @@ class Both:
         self.twin = False
         for name, stand_in in (
             ("run", self.run),
-            ("read_migration_members", lambda own: replace(CLUSTER, own=own)),
+            ("read_migration_members", lambda own, _: replace(CLUSTER, own=own)),
             ("read_migrating_guest", self.moving),
             ("read_migration_target", self.look_at),
             ("check_target_room", lambda _node: None),
@@ -74,7 +75,7 @@ class Both:
         node = next(node for name, node in self.nodes.items() if member_uri(name) == at)
         return {name: True for name, runs in node.guests.items() if runs}
 
-    def moving(self, _name, **_options):
+    def moving(self, _name, _cluster, **_options):
         volume = Volume("local", "web", 1 << 30, "raw")
         runs = self.nodes[self.own].guests.get("web", False)
         claim = OwnershipClaim(self.owner, ("1" * 64,))
@@ -110,7 +111,7 @@ class Both:
         return ProcessResult(tuple(argv), 0, "", "")
 
     def migrate(self):
-        executor.migrate_guest("web", self.other, self.own)
+        executor.migrate_guest("web", self.other, self.own, ClusterSnapshot())
 
     def settle(self):
         """The members know again where it runs, and a person goes there, who has removed what an
@@ -193,7 +194,7 @@ def test_a_migration_that_does_not_converge_is_cancelled(monkeypatch):
     monkeypatch.setattr(executor, "run", run)
     monkeypatch.setattr(executor, "compute_migration_timeout", lambda *_: 0.01)
     with pytest.raises(SlipwayError, match="was cancelled"):
-        executor.migrate_guest("web", "node2", "node1")
+        executor.migrate_guest("web", "node2", "node1", ClusterSnapshot())
     assert both.nodes["node1"].guests["web"] and "web" not in both.nodes["node2"].volumes
 
 

@@ -19,8 +19,8 @@ def test_only_an_ha_managed_vm_migrates_without_its_nodes_service(
 ):
     placement = HaPlacement("node2", "started") if managed else None
     for module in (operations, ha):
-        monkeypatch.setattr(module, "locate_guest", lambda _name: "node2")
-    monkeypatch.setattr(operations, "read_placement", lambda _key: placement)
+        monkeypatch.setattr(module, "locate_guest", lambda *_: "node2")
+    monkeypatch.setattr(operations, "read_placement", lambda *_: placement)
     monkeypatch.setattr(ha, "is_member_responding", lambda _node: responds)
     assert migrate_vm.locate(MigrateRequest(guest="web", node="node3")) == node
 

@@ -109,7 +109,7 @@ def test_a_stopped_vm_moves_to_its_replica_by_replication(monkeypatch) -> None:
     move = plan_migration(stopped, "node2", HERE, there)
     assert str(move.begin[0]) == "slipway replicate run web" and move.forget == ()
     # A run succeeds without sending anything to a member that is shutting down.
-    monkeypatch.setattr(offline, "replicate_guest", lambda _name: None)
+    monkeypatch.setattr(offline, "replicate_guest", lambda *_: None)
     monkeypatch.setattr(offline.Cib, "texts", lambda _self: {})
     with pytest.raises(SlipwayError, match="on node2 could not be brought up to date"):
         move.begin[0].call()

@@ -43,9 +43,9 @@ def cluster(monkeypatch):
     monkeypatch.setattr(registration, "sync_definitions", lambda: None)
     monkeypatch.setattr(registration.ha, "remove_ha_guest", lambda _: seen.calls.append("leave"))
     monkeypatch.setattr(registration.ha, "add_ha_guest", add)
-    monkeypatch.setattr(ha.jobs, "read_guest_disks", lambda _: seen)
-    monkeypatch.setattr(ha.jobs, "replicate_guest", lambda _: seen.calls.append("replicate"))
-    monkeypatch.setattr(ha.jobs, "delete_job", lambda _: seen.calls.append("delete job"))
+    monkeypatch.setattr(ha.jobs, "read_guest_disks", lambda *_: seen)
+    monkeypatch.setattr(ha.jobs, "replicate_guest", lambda *_: seen.calls.append("replicate"))
+    monkeypatch.setattr(ha.jobs, "delete_job", lambda *_: seen.calls.append("delete job"))
     return seen
 
 

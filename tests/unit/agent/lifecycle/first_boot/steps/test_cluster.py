@@ -170,7 +170,7 @@ def test_a_member_that_others_do_not_see_says_why(
     state = SimpleNamespace(obstacle=ProblemWithRemedy(what="no quorum, node1 is missing"))
     monkeypatch.setattr(local_daemons, "is_online", lambda _name: False)
     monkeypatch.setattr(local_daemons, "ONLINE_SECONDS", 0.0)
-    monkeypatch.setattr(status, "read_cluster", lambda _name: (state, None))
+    monkeypatch.setattr(status, "read_cluster", lambda *_: (state, None))
     made = step(tmp_path, mode="join")
     assert any("inactive" in line for line in made.observe())
     with pytest.raises(TransientError, match="no quorum, node1 is missing"):
