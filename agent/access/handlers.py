@@ -10,6 +10,7 @@ from agent.access.changes import change_access
 from agent.access.model import AccessConfig, Grant
 from agent.access.references import digest_identity, format_reference, parse_reference
 from agent.access.section import SECTION
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import read_section
 from agent.ownership.handler import Handler
 from agent.ownership.identity import GuestId
@@ -33,8 +34,8 @@ def _match(guest: GuestId) -> Callable[[str], bool]:
     return is_own
 
 
-def _read(guest: GuestId) -> dict[str, Any] | None:
-    config, is_own = read_section(SECTION), _match(guest)
+def _read(guest: GuestId, cluster: ClusterSnapshot) -> dict[str, Any] | None:
+    config, is_own = read_section(SECTION, cluster), _match(guest)
     pool = next((name for name, x in config.pools.items() if any(map(is_own, x.guests))), "")
     own = (x for x in config.grants if x.guest and is_own(x.guest))
     grants = [x.model_dump(exclude_defaults=True, exclude={"guest"}) for x in own]
@@ -52,7 +53,7 @@ def _attach(guest: GuestId, value: dict[str, Any]) -> None:
             config = plan.with_grant(config, Grant(**each, guest=reference))
         return config
 
-    if _read(guest) != value:
+    if _read(guest, ClusterSnapshot()) != value:
         change_access(edit, f"give {format_reference(guest.key)} its pool and its grants")
 
 
@@ -61,8 +62,8 @@ def _detach(guest: GuestId) -> None:
     change_access(lambda config: plan.without_references(config, _match(guest)), summary)
 
 
-def _join_pool(pool: str) -> dict[str, Any]:
-    plan.find_pool(read_section(SECTION), pool)
+def _join_pool(pool: str, cluster: ClusterSnapshot) -> dict[str, Any]:
+    plan.find_pool(read_section(SECTION, cluster), pool)
     return {"pool": pool, "grants": []}
 
 

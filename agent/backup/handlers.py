@@ -9,15 +9,16 @@ from agent.backup.model import DEFAULT_RETENTION
 from agent.backup.repository.model import Repositories
 from agent.backup.repository.section import SECTION as REPOSITORIES
 from agent.backup.section import SECTION, read_jobs
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import change_section, read_section
 from agent.core.progress import report_note
 from agent.ownership.handler import Handler
 from agent.ownership.identity import GuestId
 
 
-def _read_jobs(guest: GuestId) -> dict[str, Any] | None:
+def _read_jobs(guest: GuestId, cluster: ClusterSnapshot) -> dict[str, Any] | None:
     """A schedule ends with its last guest, so its settings are kept too."""
-    jobs = read_jobs().items()
+    jobs = read_jobs(cluster).items()
     return {x: y.model_dump(exclude={"guests"}) for x, y in jobs if guest.name in y.guests} or None
 
 
@@ -50,10 +51,9 @@ def _leave_jobs(guest: GuestId) -> None:
         report_note(f"The backup schedule {name} had no other guest, and is removed.")
 
 
-def _read_tests(guest: GuestId) -> list[str] | None:
-    return (
-        sorted(x for x, y in read_section(REPOSITORIES).items() if guest.name in y.test_vms) or None
-    )
+def _read_tests(guest: GuestId, cluster: ClusterSnapshot) -> list[str] | None:
+    repositories = read_section(REPOSITORIES, cluster).items()
+    return sorted(x for x, y in repositories if guest.name in y.test_vms) or None
 
 
 def _set_tests(guest: GuestId, *, added: list[str]) -> None:

@@ -6,6 +6,7 @@ from agent.backup import job_migration, schedule
 from agent.backup.job_model import BackupJob, BackupJobs, JobName
 from agent.backup.job_references import check_job_references
 from agent.cluster.names import local_node_name
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import FeatureRecords, Section, read_local_section, read_section
 from agent.configuration.store import decode_section, read_local_origin, read_local_snapshot
 from agent.ownership.keys import check_name
@@ -37,9 +38,9 @@ def take_over_jobs(jobs: BackupJobs, node: str) -> BackupJobs:
     return jobs
 
 
-def read_jobs() -> BackupJobs:
+def read_jobs(cluster: ClusterSnapshot | None = None) -> BackupJobs:
     """Return all jobs, also before this node's own are taken over. Raises SlipwayError."""
-    return _with_own_jobs(read_section(SECTION))
+    return _with_own_jobs(read_section(SECTION, cluster))
 
 
 def list_own_jobs() -> BackupJobs:

@@ -24,12 +24,12 @@ def rename_guest(
         driver.lock(name, "rename", cluster, skip=dry_run),
     ):
         if not driver.is_renaming(name, new):
-            check_name_free(kind, new)
+            check_name_free(kind, new, cluster)
         commands = driver.plan_rename(name, new, cluster, dry_run=dry_run)
         registration = find_registration(key, cluster)
         with (
-            events.renaming(identify(key), new, dry_run=dry_run),
-            carrying_number(kind, name, new, skip=dry_run),
+            events.renaming(identify(key), new, cluster, dry_run=dry_run),
+            carrying_number(kind, name, new, cluster, skip=dry_run),
         ):
             plan = apply_plan(registration.plan_removal(key, cluster), dry_run=dry_run)
             plan += apply_plan(commands, dry_run=dry_run, undo=True)
@@ -41,7 +41,7 @@ def delete_guest(kind: GuestKind, name: str, cluster: ClusterSnapshot, *, dry_ru
     driver, key = load_driver(kind), make_guest_key(kind, name)
     with driver.lock(name, "delete", cluster, skip=dry_run):
         commands = driver.plan_deletion(name, cluster, dry_run=dry_run)
-        with events.deleting(identify(key), dry_run=dry_run):
+        with events.deleting(identify(key), cluster, dry_run=dry_run):
             plan = apply_plan(
                 find_registration(key, cluster).plan_removal(key, cluster), dry_run=dry_run
             )

@@ -114,8 +114,8 @@ def find_registration(key: str, cluster: ClusterSnapshot) -> Registration:
     return Registration(resource, parse_replication_jobs(cluster.texts()).get(key))
 
 
-def _read(guest: GuestId) -> Any:
-    found = find_registration(guest.key, ClusterSnapshot())
+def _read(guest: GuestId, cluster: ClusterSnapshot) -> Any:
+    found = find_registration(guest.key, cluster)
     return None if found == Registration() else _JSON.dump_python(found, mode="json")
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.operation import Plan, apply_plan
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.lxc import model, nics, query
@@ -52,9 +53,11 @@ def create_container(source: ContainerSource, storage: str | None, *, dry_run: b
         record = record.with_disks((*record.disks, disk))
     with (
         lock_guest(container.name, "guest import", skip=dry_run),
-        reserving_number(foreign.number or None, "container", container.name, dry_run=dry_run),
+        reserving_number(
+            foreign.number or None, "container", container.name, ClusterSnapshot(), dry_run=dry_run
+        ),
     ):
-        check_name_free("container", container.name)
+        check_name_free("container", container.name, ClusterSnapshot())
         adaptation.check_identity_unused(foreign)
         decompressor = find_decompressor(source.path)
         commands = plan.plan_create(
@@ -69,7 +72,9 @@ def create_container(source: ContainerSource, storage: str | None, *, dry_run: b
             edit=lambda text: _configure(text, foreign),
         )
         settings = prepare_firewall(foreign)
-        with creating("container", container.name, None, dry_run=dry_run, settings=settings):
+        with creating(
+            "container", container.name, None, ClusterSnapshot(), dry_run=dry_run, settings=settings
+        ):
             return apply_plan(recheck_name(container.name, commands), dry_run=dry_run, undo=True)
 
 

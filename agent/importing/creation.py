@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command
 from agent.core.operation import Plan, apply_plan
 from agent.guest_model.disks import list_disks
@@ -69,9 +70,9 @@ def _create_vm(source: VmSource, storage: str | None, *, dry_run: bool) -> Plan:
     # Two imports of one source under different names would share the directory of its TPM state.
     with (
         lock_guests({vm.name, vm.uuid}, "guest import", skip=dry_run),
-        reserving_number(vm.number or None, "vm", vm.name, dry_run=dry_run),
+        reserving_number(vm.number or None, "vm", vm.name, ClusterSnapshot(), dry_run=dry_run),
     ):
-        check_name_free("vm", vm.name)
+        check_name_free("vm", vm.name, ClusterSnapshot())
         adaptation.check_identity_unused(vm)
         vm.cloud_init = vm.cloud_init and with_node_name_servers(vm.cloud_init)
         has_kvm, storages = adaptation.adapt_to_hypervisor(vm), read_storages()
@@ -95,5 +96,7 @@ def _create_vm(source: VmSource, storage: str | None, *, dry_run: bool) -> Plan:
             commands.append(firmware.plan_write_state(definition, source.read_state))
         *define, publish = plan_new_definition(definition)
         autostart = [Command((*VIRSH, "autostart", vm.uuid))] if vm.start_at_boot else []
-        with creating("vm", vm.name, None, dry_run=dry_run, settings=prepare_firewall(vm)):
+        with creating(
+            "vm", vm.name, None, ClusterSnapshot(), dry_run=dry_run, settings=prepare_firewall(vm)
+        ):
             return apply_plan((*commands, *define, *autostart, publish), dry_run=dry_run, undo=True)

@@ -158,7 +158,7 @@ def _list_sources(vm: Vm) -> list[DeviceSource]:
 
 
 def _disks(vms: Iterable[tuple[str, Vm]]) -> Iterator[tuple[str, str, bool]]:
-    """Yield the key, the path and whether it is raw for each disk of these VMs and of containers."""
+    """Yield the guest key and path of these VMs' and all containers' disks, and if each is raw."""
     for key, source in {(key, x) for key, vm in vms for x in _list_sources(vm)}:
         if path := resolve_disk_path(str(source)):
             yield key, path, source.format == "raw"

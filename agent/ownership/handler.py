@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.features import GUEST_HANDLERS
 from agent.ownership.identity import GuestId
 
@@ -17,7 +18,7 @@ class Handler:
 
     A guest keeps the settings when it is renamed or replaced, and loses them when it is deleted. A
     new guest or a clone has only those of `for_pool`. The functions must be safe to repeat, and
-    raise SlipwayError or OSError.
+    raise SlipwayError or OSError. Those that change settings read the cluster themselves.
 
     Attributes:
         name: The key under which the settings are stored while they are detached.
@@ -35,12 +36,12 @@ class Handler:
     name: str
     title: str
     covers: tuple[str, ...]
-    read: Callable[[GuestId], Any]
+    read: Callable[[GuestId, ClusterSnapshot], Any]
     attach: Callable[[GuestId, Any], None]
     detach: Callable[[GuestId], None]
     protects: bool = False
     is_exclusive: bool = False
-    for_pool: Callable[[str], Any] = lambda _pool: None
+    for_pool: Callable[[str, ClusterSnapshot], Any] = lambda _pool, _cluster: None
 
 
 def load_handlers() -> list[Handler]:

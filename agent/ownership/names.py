@@ -30,9 +30,12 @@ def is_name_on_this_node(name: str) -> bool:
     return any(is_on_this_node(kind, name) for kind in SUFFIXES)
 
 
-def check_name_free(kind: GuestKind, name: str) -> None:
-    """Raise SlipwayError unless a new guest can have this name. Hold the name's lock first."""
-    if is_name_on_this_node(name) or _is_ha_managed(name):
+def check_name_free(kind: GuestKind, name: str, cluster: ClusterSnapshot) -> None:
+    """Raise SlipwayError unless a new guest can have this name.
+
+    Take the name's lock before the snapshot is read.
+    """
+    if is_name_on_this_node(name) or _is_ha_managed(name, cluster):
         raise SlipwayError(
             f"a guest named {name} already exists",
             hint="Choose another name, or delete that guest; see: slipway guest list --cluster",
@@ -41,13 +44,14 @@ def check_name_free(kind: GuestKind, name: str) -> None:
         )
     if kind == "container":
         containers.check_name_unused(name)
-    owner.check_name_unused_elsewhere(name, ClusterSnapshot())
-    check_guest_limit(make_guest_key(kind, name))
+    owner.check_name_unused_elsewhere(name, cluster)
+    check_guest_limit(make_guest_key(kind, name), cluster)
 
 
-def _is_ha_managed(name: str) -> bool:
+def _is_ha_managed(name: str, cluster: ClusterSnapshot) -> bool:
     """Such a guest may have no files yet on the node to which Pacemaker has moved it."""
     with suppress(CommandFailed, CommandTimeout):
         keys = {make_guest_key(kind, name) for kind in SUFFIXES}
-        return local_daemons.is_cluster_configured() and bool(keys & query.list_ha_guests())
+        if local_daemons.is_cluster_configured():
+            return bool(keys & query.parse_ha_guests(cluster.get_section("resources")))
     return False

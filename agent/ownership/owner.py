@@ -19,7 +19,8 @@ from agent.ownership.keys import (
     definition_copy_path,
     format_guest_key,
     make_guest_key,
-    parse_claims,
+    parse_claim,
+    select_claims,
 )
 from agent.ownership.operations import list_local_keys
 from agent.runtime.dispatch import router
@@ -87,8 +88,7 @@ def _read_owners(
     keys: Collection[str], members: Collection[str], cluster: ClusterSnapshot
 ) -> dict[str, str]:
     """Return the node of each claimed guest. The claim of a removed member does not count."""
-    claims = parse_claims(cluster.texts())
-    owners = {key: claims[key].node for key in keys if key in claims}
+    owners = {key: claim.node for key, claim in select_claims(cluster.texts(), keys).items()}
     # A claim follows only some seconds after Pacemaker has moved its guest.
     owners |= read_active_nodes(owners, cluster) if owners else {}
     return {key: node for key, node in owners.items() if node in members}
@@ -122,7 +122,7 @@ def check_owned_locally(kind: GuestKind, name: str, shared: RecordStore) -> None
         return
     guest, own = make_guest_key(kind, name), local_node_name()
     try:
-        claim = parse_claims(shared.texts()).get(guest)
+        claim = parse_claim(shared.texts(), guest)
     except (CommandFailed, CommandTimeout) as error:
         raise SlipwayError(
             f"cannot determine which node owns {format_guest_key(guest)}",

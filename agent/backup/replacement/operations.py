@@ -131,7 +131,8 @@ def replace_guest(request: ReplaceRequest) -> Plan:
     ):
         if identify(key) != guest:
             raise SlipwayError(f"{guest.name} has changed meanwhile", code=ErrorCode.CONFLICT)
-        defaults = attachment.list_pool_settings(pool) if pool != (pool_of(key) or None) else {}
+        new_pool = pool if pool != (pool_of(key) or None) else None
+        defaults = attachment.list_pool_settings(new_pool, ClusterSnapshot())
         renaming = (
             rename_guest(guest.kind, old.name, name, ClusterSnapshot(), dry_run=True)
             if name != old.name
@@ -142,7 +143,7 @@ def replace_guest(request: ReplaceRequest) -> Plan:
             return plan + (renaming or Plan())
         with uninterruptible():
             provide_tag_networks(key)
-            attachment.attach(identify(key), defaults)
+            attachment.attach(identify(key), defaults, ClusterSnapshot())
             if renaming:
                 rename_guest(guest.kind, old.name, name, ClusterSnapshot(), dry_run=False)
     return plan

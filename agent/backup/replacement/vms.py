@@ -139,7 +139,8 @@ class _Switch:
 
         vm = self._vm
         guest = GuestId(vm.key, vm.stored.uuid)
-        with events.keeping_settings(guest) if vm.resource and not dry_run else nullcontext():
+        keeping = events.keeping_settings(guest, vm.cluster)
+        with keeping if vm.resource and not dry_run else nullcontext():
             return apply_disk_change(
                 vm,
                 change,

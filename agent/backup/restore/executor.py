@@ -14,6 +14,7 @@ from agent.backup.restore.model import RestoreChanges
 from agent.backup.restore.source import Source
 from agent.backup.restore.vms import prepare_vm
 from agent.cluster import local_daemons
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
@@ -47,7 +48,7 @@ def restore_guest(
     backup = source.backup
     with (
         lock_guest(check_name(name), "restore", skip=dry_run),
-        reserving_number(number, backup.kind, name, dry_run=dry_run),
+        reserving_number(number, backup.kind, name, ClusterSnapshot(), dry_run=dry_run),
     ):
         _check_possible(backup, name, changes)
         backup = replace(backup, restored_as=choose_identity(backup, name))
@@ -57,7 +58,9 @@ def restore_guest(
         def create(commands: Sequence[Command]) -> Plan:
             if not dry_run:
                 verify_checksums(backup.path)
-            with creating(backup.kind, name, pool, dry_run=dry_run, former=former):
+            with creating(
+                backup.kind, name, pool, ClusterSnapshot(), dry_run=dry_run, former=former
+            ):
                 return _apply(commands, dry_run=dry_run)
 
         def create_container(record: ContainerMetadata, config: ContainerConfig) -> Plan:
@@ -85,7 +88,8 @@ def choose_identity(backup: Backup, name: str) -> str:
     """Return a restored guest's identity. It returns under its own name; no two share one."""
     saved = GuestId(make_guest_key(backup.kind, name), identify_backup(backup))
     # The kept settings await a guest that a failed replacement has deleted.
-    is_awaited = saved.identity and (record := read_kept(saved)) and saved.key in record.keys
+    record = read_kept(saved, ClusterSnapshot()) if saved.identity else None
+    is_awaited = record and saved.key in record.keys
     if name == backup.guest or is_awaited:
         # The name is free, so a claim of that name is the lost guest's own.
         if (holder := find_guests(saved.identity).get(saved.identity, saved.key)) == saved.key:
@@ -96,7 +100,7 @@ def choose_identity(backup: Backup, name: str) -> str:
 
 def _check_possible(backup: Backup, name: str, changes: RestoreChanges) -> None:
     try:
-        check_name_free(backup.kind, name)
+        check_name_free(backup.kind, name, ClusterSnapshot())
     except SlipwayError as error:
         if error.code is ErrorCode.CONFLICT:
             error.hint = (

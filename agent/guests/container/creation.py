@@ -60,7 +60,7 @@ def choose_node_for(request: CreateRequest) -> str:
     if request.binds or request.devices:
         return ""
     is_shared = isinstance(registry.load().get(request.storage or ""), RemoteStorage)
-    if not (request.any_node or is_shared or has_rules(request.name)):
+    if not (request.any_node or is_shared or has_rules(request.name, ClusterSnapshot())):
         return ""
     with suppress(SlipwayError):
         storages = (request.storage, *(volume.storage for volume in request.volumes))
@@ -106,9 +106,11 @@ def create_container(request: CreateRequest) -> Plan:
 
     with (
         lock_guest(container.name, "container create", skip=request.dry_run),
-        reserving_number(request.number, "container", container.name, dry_run=request.dry_run),
+        reserving_number(
+            request.number, "container", container.name, ClusterSnapshot(), dry_run=request.dry_run
+        ),
     ):
-        check_name_free("container", container.name)
+        check_name_free("container", container.name, ClusterSnapshot())
         archive = TemplateStore().get(request.template).path
         volumes = query.read_container_volumes(record.storage)
         root = volumes[container.name].path
@@ -125,7 +127,9 @@ def create_container(request: CreateRequest) -> Plan:
             customize=customize,
             edit=edit,
         )
-        with creating("container", container.name, request.pool, dry_run=request.dry_run):
+        with creating(
+            "container", container.name, request.pool, ClusterSnapshot(), dry_run=request.dry_run
+        ):
             return apply_plan(
                 recheck_name(container.name, commands), dry_run=request.dry_run, undo=True
             )
@@ -174,7 +178,9 @@ def clone_container(request: CloneRequest) -> Plan:
     """Clone a container, and warn about the parts that are not copied."""
     new = model.check_name(request.new)
     with (
-        reserving_number(request.number, "container", new, dry_run=request.dry_run),
+        reserving_number(
+            request.number, "container", new, ClusterSnapshot(), dry_run=request.dry_run
+        ),
         lock_guests((request.name, new), "container clone", skip=request.dry_run),
     ):
         source = read_container(request.name)
@@ -187,7 +193,7 @@ def clone_container(request: CloneRequest) -> Plan:
         if request.interface:
             networks.check_conflicts(first, own)
         container = ContainerSpec(new, first, 0, 0, False, more)
-        check_name_free("container", new)
+        check_name_free("container", new, ClusterSnapshot())
         storage = query.choose_storage(config.load(), request.storage) if request.storage else None
         target = (storage, query.read_container_volumes(storage)) if storage else None
         seen, release = attachment.plan_release(source.seen)
@@ -197,7 +203,7 @@ def clone_container(request: CloneRequest) -> Plan:
             seen, container, source.volumes, linked=request.linked, target=target
         )
         _warn_about_uncopied_parts(source, new)
-        with creating("container", new, request.pool, dry_run=request.dry_run):
+        with creating("container", new, request.pool, ClusterSnapshot(), dry_run=request.dry_run):
             return apply_plan(recheck_name(new, commands), dry_run=request.dry_run, undo=True)
 
 

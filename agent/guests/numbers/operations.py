@@ -25,9 +25,9 @@ class NumberRequest(Request):
     changes=False,
     scope=ListScope(lambda rows, visible: tuple(x for x in rows if visible.has_key(x.key))),
 )
-def list_guest_numbers(_request: Request) -> tuple[NumberedGuest, ...]:
+def list_guest_numbers(_request: Request, cluster: ClusterSnapshot) -> tuple[NumberedGuest, ...]:
     """List the cluster's guests by number. Without quorum, those that have none are left out."""
-    return table.list_numbered_guests(table.read_numbered_snapshot())
+    return table.list_numbered_guests(table.read_numbered_snapshot(cluster))
 
 
 @operation("guest.numbers.find", role=Role.VIEWER, changes=False)
@@ -53,7 +53,7 @@ def _find_settled(number: int, cluster: ClusterSnapshot) -> NumberedGuest | None
 
 
 @operation("guest.numbers.used", role=Role.VIEWER, changes=False, scope=SHARED)
-def list_used_numbers(_request: Request) -> frozenset[int]:
+def list_used_numbers(_request: Request, cluster: ClusterSnapshot) -> frozenset[int]:
     """List the numbers that a new guest cannot have."""
-    seen = table.read_snapshot()
+    seen = table.read_snapshot(cluster)
     return frozenset(plan.list_used_numbers(table.plan_entries(seen), seen.owners))

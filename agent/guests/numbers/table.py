@@ -12,8 +12,6 @@ from agent.access.references import digest_identity
 from agent.cluster import local_daemons
 from agent.cluster.local_store import choose_store
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker import crm_mon
-from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
@@ -43,6 +41,7 @@ class Snapshot:
     claims: Mapping[str, OwnershipClaim] | None
     owners: Mapping[str, str]
     members: Collection[str]
+    cluster: ClusterSnapshot
 
     @property
     def table(self) -> NumberTable:
@@ -52,17 +51,19 @@ class Snapshot:
     @property
     def store(self) -> RecordStore:
         """The store from which it was read."""
-        return local.STORE if self.claims is None else Cib()
+        return local.STORE if self.claims is None else self.cluster
 
 
-def read_snapshot() -> Snapshot:
+def read_snapshot(cluster: ClusterSnapshot) -> Snapshot:
     """Read the store. Raises SlipwayError if the CIB is unreachable."""
     if not local_daemons.is_cluster_configured():
         own, texts = local_node_name(), local.STORE.texts()
-        return Snapshot(texts, None, dict.fromkeys(local.list_defined_keys(), own), {own})
-    texts, members = Cib().texts(), owner.list_members()
+        return Snapshot(texts, None, dict.fromkeys(local.list_defined_keys(), own), {own}, cluster)
+    texts, members = cluster.texts(), owner.list_members()
     claims = {key: claim for key, claim in parse_claims(texts).items() if claim.node in members}
-    return Snapshot(texts, claims, {key: claim.node for key, claim in claims.items()}, members)
+    return Snapshot(
+        texts, claims, {key: claim.node for key, claim in claims.items()}, members, cluster
+    )
 
 
 def read_number(key: str) -> int | None:
@@ -86,7 +87,8 @@ def plan_entries(seen: Snapshot) -> tuple[Entry, ...]:
                 return digest_identity(parse_identity(key, text or ""))
         return ""
 
-    answers = _ask_members(nodes) if seen.claims is not None else _ask_standalone_node(nodes)
+    is_member = seen.claims is not None
+    answers = _ask_members(nodes, seen.cluster) if is_member else _ask_standalone_node(nodes)
     return plan.plan_numbers(entries, plan.Guests(seen.owners, seen.members, answers, identify))
 
 
@@ -95,11 +97,11 @@ def _ask_standalone_node(nodes: Collection[str]) -> dict[str, NodeNumbers]:
     return dict.fromkeys(nodes, local.read_node_numbers()) if nodes else {}
 
 
-def _ask_members(nodes: Collection[str]) -> dict[str, NodeNumbers]:
+def _ask_members(nodes: Collection[str], cluster: ClusterSnapshot) -> dict[str, NodeNumbers]:
     """Members that are offline or do not respond are left out."""
     own = local_node_name()
     answers = {own: local.read_node_numbers()} if own in nodes else {}
-    view = crm_mon.read_pacemaker() if set(nodes) - {own} else None
+    view = cluster.view if set(nodes) - {own} else None
     others = [node for node in (view.online if view else ()) if node in nodes and node != own]
     for node, call in router.call_in_parallel(describe_local_numbers, Request(), others).items():
         with suppress(SlipwayError, OSError):
@@ -107,14 +109,17 @@ def _ask_members(nodes: Collection[str]) -> dict[str, NodeNumbers]:
     return answers
 
 
-def update_table(change: Change = lambda entries, _keys: entries) -> Snapshot:
+def update_table(
+    cluster: ClusterSnapshot, change: Change = lambda entries, _keys: entries
+) -> Snapshot:
     """Number all guests and apply a change, in at most one write. Returns the new state.
 
     Raises SlipwayError, also without quorum.
     """
     with local.lock_table():
         for _ in range(UPDATE_ATTEMPTS):
-            seen = read_snapshot()
+            cluster.refresh()
+            seen = read_snapshot(cluster)
             before, entries = seen.table, tuple(change(plan_entries(seen), seen.owners))
             if entries == before.entries:
                 return seen
@@ -125,19 +130,19 @@ def update_table(change: Change = lambda entries, _keys: entries) -> Snapshot:
                 transaction.require_unchanged(TABLE, seen.texts)
             transaction.write(TABLE, NumberTable(before.revision + 1, entries))
             if transaction.commit(seen.store):
-                return read_snapshot()
+                return read_snapshot(cluster)
     raise TransientError(
         "the guests' numbers were not changed because other members kept changing them",
         hint="Repeat the command.",
     )
 
 
-def read_numbered_snapshot() -> Snapshot:
+def read_numbered_snapshot(cluster: ClusterSnapshot) -> Snapshot:
     """Read the store, and first number any new guests if that is possible. Raises SlipwayError."""
-    seen = read_snapshot()
+    seen = read_snapshot(cluster)
     if seen.owners.keys() - {entry.key for entry in seen.table.entries}:
         try:
-            return update_table()
+            return update_table(cluster)
         except NoQuorumError:
             pass
         except (SlipwayError, OSError) as error:
@@ -150,7 +155,7 @@ def list_numbered_guests(seen: Snapshot) -> tuple[NumberedGuest, ...]:
     # A claim follows only some seconds after Pacemaker has moved its guest.
     nodes = {
         **seen.owners,
-        **(owner.read_active_nodes(seen.owners, ClusterSnapshot()) if seen.claims else {}),
+        **(owner.read_active_nodes(seen.owners, seen.cluster) if seen.claims else {}),
     }
     entries = sorted(seen.table.entries, key=lambda entry: entry.number)
     keys = {x.number: x.key if x.key in nodes else x.new_key for x in entries}

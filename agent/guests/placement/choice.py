@@ -8,8 +8,7 @@ from dataclasses import replace
 
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker import crm_mon
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import read_section
 from agent.core.errors import SlipwayError
 from agent.guest_model import mappings
@@ -33,14 +32,17 @@ def choose_node(
     """
     if not local_daemons.is_cluster_configured():
         return ""
-    known, rooms = read_section(mappings.SECTION) if mapped else {}, {}
+    cluster = ClusterSnapshot()
+    known, rooms = read_section(mappings.SECTION, cluster) if mapped else {}, {}
     nodes = [
-        x for x in _list_available() if all(y in known and x in known[y].nodes for y in mapped)
+        x
+        for x in _list_available(cluster)
+        if all(y in known and x in known[y].nodes for y in mapped)
     ]
     for node, answer in router.call_in_parallel(measure_room, needs, nodes).items():
         with suppress(SlipwayError, OSError):
             rooms[node] = answer.result()
-    partners = read_partners(guest.name) if rooms and guest.name else None
+    partners = read_partners(guest.name, cluster) if rooms and guest.name else None
     return select_roomiest(rooms, local_node_name(), guest, partners)
 
 
@@ -61,9 +63,9 @@ def select_roomiest(
     return select_node(known.revise(hosts, [guest]).rank([guest.key]))
 
 
-def _list_available() -> list[str]:
+def _list_available(cluster: ClusterSnapshot) -> list[str]:
     try:
-        view, busy = crm_mon.read_pacemaker(), parse_unavailable_nodes(Cib().texts())
+        view, busy = cluster.view, parse_unavailable_nodes(cluster.texts())
     except SlipwayError:
         return []
     return [node for node in view.online if node not in busy] if view else []

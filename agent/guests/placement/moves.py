@@ -23,7 +23,8 @@ def check_move(key: str, node: str, *, others_follow: bool = False) -> None:
     others_follow: the caller will also move the guests that must stay together with this one.
     """
     name = parse_guest_key(key)[1]
-    state = read_state(read_rules(), ClusterSnapshot()) if has_rules(name) else None
+    cluster = ClusterSnapshot()
+    state = read_state(read_rules(cluster), cluster) if has_rules(name, cluster) else None
     # The migration itself reports these cases.
     if not state or node not in state.layout.hosts or state.layout.places.get(key, node) == node:
         return

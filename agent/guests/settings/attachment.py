@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
-from contextlib import suppress
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from typing import Any
 
 from agent.access.references import list_existing_keys
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import current_caller
 from agent.core.errors import CommandFailed, CommandTimeout, ErrorCode, SlipwayError
 from agent.core.progress import listening, warn
@@ -19,21 +20,21 @@ from agent.ownership.keys import SUFFIXES, make_guest_key
 Settings = dict[str, Any]
 
 
-def read_settings(guest: GuestId) -> Settings:
+def read_settings(guest: GuestId, cluster: ClusterSnapshot) -> Settings:
     """Return the settings under a guest's name. Raises SlipwayError or OSError."""
-    found = {each.name: each.read(guest) for each in load_handlers()}
+    found = {each.name: each.read(guest, cluster) for each in load_handlers()}
     return {name: value for name, value in found.items() if value is not None}
 
 
-def read_own_settings(guest: GuestId) -> Settings:
+def read_own_settings(guest: GuestId, cluster: ClusterSnapshot) -> Settings:
     """Like `read_settings`, with those that the guest has not got back yet."""
-    owed = kept.read_kept(guest)
-    return (owed.settings if owed else {}) | read_settings(guest)
+    owed = kept.read_kept(guest, cluster)
+    return (owed.settings if owed else {}) | read_settings(guest, cluster)
 
 
-def list_pool_settings(pool: str | None) -> Settings:
+def list_pool_settings(pool: str | None, cluster: ClusterSnapshot) -> Settings:
     """Return the settings of a new guest. Raises SlipwayError if the pool does not exist."""
-    found = {each.name: each.for_pool(pool) for each in load_handlers()} if pool else {}
+    found = {each.name: each.for_pool(pool, cluster) for each in load_handlers()} if pool else {}
     return {name: value for name, value in found.items() if value is not None}
 
 
@@ -42,14 +43,14 @@ def select_protections(settings: Mapping[str, Any]) -> Settings:
     return {x.name: settings[x.name] for x in load_handlers() if x.protects and x.name in settings}
 
 
-def check_new_name(new: GuestId, own: Mapping[str, Any]) -> bool:
+def check_new_name(new: GuestId, own: Mapping[str, Any], cluster: ClusterSnapshot) -> bool:
     """Return whether settings are prepared for a free name. Raises SlipwayError.
 
     `own` has those of the guest that is to get the name. A pool's user cannot take others.
     """
     is_prepared = False
     for handler in load_handlers():
-        if handler.protects and (found := handler.read(new)) is not None:
+        if handler.protects and (found := handler.read(new, cluster)) is not None:
             is_prepared, mine = True, own.get(handler.name)
             is_clash = handler.is_exclusive and mine is not None
             if found != mine and (is_clash or current_caller().is_delegated):
@@ -61,29 +62,31 @@ def check_new_name(new: GuestId, own: Mapping[str, Any]) -> bool:
     return is_prepared
 
 
-def warn_of_replaced(new: GuestId, own: Mapping[str, Any]) -> None:
+def warn_of_replaced(new: GuestId, own: Mapping[str, Any], cluster: ClusterSnapshot) -> None:
     """Name the settings that a restored guest loses, because its name has others."""
     for each in load_handlers():
-        if each.is_exclusive and each.name in own and each.read(new) not in (None, own[each.name]):
+        is_held = each.is_exclusive and each.name in own
+        if is_held and each.read(new, cluster) not in (None, own[each.name]):
             warn(f"{new.name} gets the {each.title} that its name has now, not its former ones")
 
 
-def clear_name(new: GuestId) -> None:
+def clear_name(new: GuestId, cluster: ClusterSnapshot) -> None:
     """Remove what a guest that another tool has deleted has left under a free name."""
     for handler in load_handlers():
         # A guest can be restored while Pacemaker is down.
         with suppress(CommandFailed, CommandTimeout):
-            if not handler.protects and handler.read(new) is not None:
-                handler.detach(new)
+            if not handler.protects and handler.read(new, cluster) is not None:
+                with _changing(cluster):
+                    handler.detach(new)
 
 
-def attach(guest: GuestId, settings: Mapping[str, Any]) -> None:
+def attach(guest: GuestId, settings: Mapping[str, Any], cluster: ClusterSnapshot) -> None:
     """Add settings to a guest, in order. Raises SlipwayError at the first failure."""
     for handler in load_handlers():
         try:
             if handler.name in settings:
                 # A section would warn that the guest does not exist yet.
-                with listening(lambda _message: None):
+                with listening(lambda _message: None), _changing(cluster):
                     handler.attach(guest, settings[handler.name])
         except (SlipwayError, OSError) as error:
             raise SlipwayError(
@@ -92,7 +95,7 @@ def attach(guest: GuestId, settings: Mapping[str, Any]) -> None:
             ) from error
 
 
-def detach(former: GuestId, *, but: Collection[str] = ()) -> None:
+def detach(former: GuestId, cluster: ClusterSnapshot, *, but: Collection[str] = ()) -> None:
     """Remove the settings under a name that the guest no longer has. Raises SlipwayError, OSError.
 
     Another guest may have that name now, and loses nothing.
@@ -100,9 +103,19 @@ def detach(former: GuestId, *, but: Collection[str] = ()) -> None:
     if identify(former.key).identity not in ("", former.identity):
         return
     for handler in load_handlers():
-        if handler.name not in but and handler.read(former) is not None:
+        if handler.name not in but and handler.read(former, cluster) is not None:
             if not (handler.protects and has_twin(former)):
-                handler.detach(former)
+                with _changing(cluster):
+                    handler.detach(former)
+
+
+@contextmanager
+def _changing(cluster: ClusterSnapshot) -> Iterator[None]:
+    """A handler does not write through the snapshot."""
+    try:
+        yield
+    finally:
+        cluster.refresh()
 
 
 def has_twin(guest: GuestId) -> bool:
@@ -111,7 +124,7 @@ def has_twin(guest: GuestId) -> bool:
     return not keys.isdisjoint(list_existing_keys())
 
 
-def settle(guest: GuestId, record: kept.Kept) -> None:
+def settle(guest: GuestId, record: kept.Kept, cluster: ClusterSnapshot) -> None:
     """Give a guest its kept settings, and remove them from its other names. Raises SlipwayError.
 
     After a failure the record has only the missing ones, so a retry undoes no later change.
@@ -120,9 +133,9 @@ def settle(guest: GuestId, record: kept.Kept) -> None:
     try:
         for handler in load_handlers():
             if handler.name in left:
-                attach(guest, {handler.name: left[handler.name]})
+                attach(guest, {handler.name: left[handler.name]}, cluster)
                 del left[handler.name]
     finally:
         for key in set(record.keys) - {guest.key}:
-            detach(GuestId(key, guest.identity), but=left)
-        kept.save(guest, record.model_copy(update={"settings": left}))
+            detach(GuestId(key, guest.identity), cluster, but=left)
+        kept.save(guest, record.model_copy(update={"settings": left}), cluster)

@@ -11,7 +11,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Literal
 
-from agent.cluster.local_store import LocalRecordStore, choose_store
+from agent.cluster import local_daemons
+from agent.cluster.local_store import LocalRecordStore
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.records import Record
 from agent.cluster.store.registry import KEPT_SETTINGS
@@ -42,23 +44,16 @@ class Kept(LenientModel):
 RECORDS = KEPT_SETTINGS.with_codec(Kept.model_validate_json, Kept.model_dump_json)
 
 
-def read_kept(guest: GuestId) -> Kept | None:
+def read_kept(guest: GuestId, cluster: ClusterSnapshot) -> Kept | None:
     """Return a guest's record; None also while Pacemaker is down."""
     with suppress(CommandFailed, CommandTimeout):
-        return _select_record(guest).read(_open_store().texts())
+        return _select_record(guest).read(_open_store(cluster).texts())
     return None
 
 
-def list_kept() -> list[Kept]:
+def list_kept(cluster: ClusterSnapshot) -> list[Kept]:
     """Return all records. Raises SlipwayError or OSError."""
-    return list(RECORDS.read_all(_open_store().texts()).values())
-
-
-def keep(guest: GuestId, settings: dict[str, Any], *keys: str) -> Kept:
-    """Store a guest's settings, or without any delete its record. Raises SlipwayError, OSError."""
-    record = make_record(guest, settings, *keys)
-    save(guest, record)
-    return record
+    return list(RECORDS.read_all(_open_store(cluster).texts()).values())
 
 
 def make_record(guest: GuestId, settings: dict[str, Any], *keys: str) -> Kept:
@@ -66,23 +61,23 @@ def make_record(guest: GuestId, settings: dict[str, Any], *keys: str) -> Kept:
     return Kept(identity=guest.identity, keys=keys, time=int(time.time()), settings=settings)
 
 
-def save(guest: GuestId, record: Kept) -> None:
+def save(guest: GuestId, record: Kept, cluster: ClusterSnapshot) -> None:
     """Store a guest's record, or delete it if it is empty. Raises SlipwayError or OSError."""
     if record.settings:
-        _select_record(guest).write(_open_store(), record)
+        _select_record(guest).write(_open_store(cluster), record)
     else:
-        forget(guest)
+        forget(guest, cluster)
 
 
-def forget(guest: GuestId) -> None:
+def forget(guest: GuestId, cluster: ClusterSnapshot) -> None:
     """Delete a guest's record. Raises SlipwayError or OSError."""
-    if read_kept(guest):
-        _select_record(guest).delete(_open_store())
+    if read_kept(guest, cluster):
+        _select_record(guest).delete(_open_store(cluster))
 
 
-def delete_oldest() -> None:
+def delete_oldest(cluster: ClusterSnapshot) -> None:
     """Enforce the limits. Raises SlipwayError or OSError."""
-    store, size = _open_store(), 0
+    store, size = _open_store(cluster), 0
     texts = store.texts()
     records = RECORDS.read_all(texts)
     for index, name in enumerate(sorted(records, key=lambda x: -records[x].time)):
@@ -95,5 +90,5 @@ def _select_record(guest: GuestId) -> Record[Kept]:
     return RECORDS[hashlib.sha256((guest.identity or guest.key).encode()).hexdigest()[:32]]
 
 
-def _open_store() -> RecordStore:
-    return choose_store(LocalRecordStore(FOLDER))
+def _open_store(cluster: ClusterSnapshot) -> RecordStore:
+    return cluster if local_daemons.is_cluster_configured() else LocalRecordStore(FOLDER)

@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import ExitStack
 from pathlib import Path
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.guests.settings import attachment, kept, known
 from agent.node.guest_lock import GuestBusy, lock_guest
@@ -64,7 +65,9 @@ def _reconcile(
             else:
                 _keep_settings(old, new)
         known.update_known(lambda _old: now)
-        owed = [guests[x.identity] for x in kept.list_kept() if x.identity in guests]
+        owed = [
+            guests[x.identity] for x in kept.list_kept(ClusterSnapshot()) if x.identity in guests
+        ]
     except CommandFailed:
         return ["Pacemaker to run"]
     except GuestBusy as busy:
@@ -78,21 +81,23 @@ def _keep_settings(old: GuestId, new: GuestId) -> None:
     with ExitStack() as locks:
         for name in sorted((old.name, new.name)):
             locks.enter_context(lock_guest(name, "reconcile", timeout=0))
-        if old.key in known.read_known() and not kept.read_kept(new):
+        cluster = ClusterSnapshot()
+        if old.key in known.read_known() and not kept.read_kept(new, cluster):
             log.info("%s was renamed to %s", old.name, new.name)
-            kept.keep(new, attachment.read_settings(old), old.key)
+            settings = attachment.read_settings(old, cluster)
+            kept.save(new, kept.make_record(new, settings, old.key), cluster)
 
 
 def _settle(guest: GuestId) -> Iterator[str]:
-    record = None
+    record, cluster = None, ClusterSnapshot()
     try:
         with lock_guest(guest.name, "reconcile", timeout=0):
             is_same = is_on_this_node(guest.kind, guest.name) and identify(guest.key) == guest
-            if is_same and (record := kept.read_kept(guest)):
-                attachment.settle(guest, record)
+            if is_same and (record := kept.read_kept(guest, cluster)):
+                attachment.settle(guest, record, cluster)
     except GuestBusy:
         return
     except SlipwayError as error:
         if record and time.time() - record.time > MAX_RETRY_SECONDS:
-            kept.forget(guest)
+            kept.forget(guest, cluster)
         yield error.message

@@ -17,6 +17,7 @@ from agent.guest_model.hardware import HOST_CPU_MODES
 from agent.guest_model.hardware_change import PORTABLE_CPU, HardwareChange, make_cpu
 from agent.guests.vm.migration import cpu_model
 from agent.node.hypervisor import VIRSH
+from agent.node.vm_calls import call_libvirt
 
 CLUSTER_CPU = "cluster"
 CPU_FEATURES = Path("/usr/share/libvirt/cpu_map/x86_features.xml")
@@ -29,7 +30,8 @@ NESTING = {
 def read_capabilities(kind: str = "") -> Capabilities:
     """Return what libvirt offers to VMs of a type, "kvm" or "qemu"; by default, of the best one."""
     argv = (*VIRSH, "domcapabilities", *(("--virttype", kind) if kind else ()))
-    return parse_capabilities(run(argv, timeout=cpu_model.TIMEOUT_SECONDS).stdout)
+    query = call_libvirt(argv, lambda each: each.getDomainCapabilities(virttype=kind or None))
+    return parse_capabilities(run(query).stdout)
 
 
 def require_kvm() -> None:

@@ -79,10 +79,10 @@ def create_vm(request: CreateRequest, cluster: ClusterSnapshot) -> Plan:
     """Create a VM, whose lock the caller holds. A failure leaves only a downloaded image."""
     if local_daemons.is_cluster_configured():
         cluster.require_quorum()
-    check_name_free("vm", request.name)
+    check_name_free("vm", request.name, cluster)
     plan = _plan_recommended_vm if request.slot_disks is None else _plan_exact_vm
     commands = plan(request, _choose_kind(request), cluster)
-    with creating("vm", request.name, request.pool, dry_run=request.dry_run):
+    with creating("vm", request.name, request.pool, cluster, dry_run=request.dry_run):
         created = apply_plan(commands, dry_run=request.dry_run, undo=True)
         if request.start_at_boot:
             # Planned only now, because libvirt must know the VM to identify it.

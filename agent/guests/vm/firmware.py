@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker.cib import Cib
 from agent.core.command_plan import Command, plan_create_with_undo, plan_write_secret
 from agent.guest_model import firmware
 from agent.guest_model.vm import Vm
@@ -33,7 +32,8 @@ def replace_firmware_state(vm: VmState, definition: Vm, state: Mapping[str, byte
     """
     firmware.write_state(definition, state)
     if vm.resource and state:
-        announced = parse_announced_version(Cib().texts(), vm.key)
+        vm.cluster.refresh()
+        announced = parse_announced_version(vm.cluster.texts(), vm.key)
         FirmwareState(definition, local_node_name()).begin(announced)
 
 

@@ -63,7 +63,7 @@ def create_new_vm(request: model.CreateRequest, cluster: ClusterSnapshot) -> Pla
     """Create a VM, and start it if it has something to boot."""
     with (
         lock_guest(request.name, "vm create", skip=request.dry_run),
-        reserving_number(request.number, "vm", request.name, dry_run=request.dry_run),
+        reserving_number(request.number, "vm", request.name, cluster, dry_run=request.dry_run),
     ):
         return creation.create_vm(request, cluster)
 

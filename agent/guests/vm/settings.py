@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 
-from agent.core.command_plan import Command, command
+from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.progress import report_note
@@ -41,8 +41,8 @@ from agent.ha.query import check_still_fails_over
 from agent.network.baseline.enforcement import update_ports
 from agent.network.baseline.query import list_running_vm_ports
 from agent.network.firewall.bridges import check_filterable
-from agent.node.hypervisor import make_vm_argv
 from agent.node.ovs import query as ovs
+from agent.node.vm_calls import call_vm
 
 
 def prepare_edit(request: SetRequest, vm: Vm) -> Edit:
@@ -178,7 +178,8 @@ def set_vm(vm: VmState, request: SetRequest) -> Plan:
 
 def plan_autostart(name: str, enabled: bool) -> Command:
     """Plan to set whether a VM starts when its node boots."""
-    return command(*make_vm_argv("autostart", name, *(() if enabled else ("--disable",))))
+    options = () if enabled else ("--disable",)
+    return Command(call_vm("autostart", name, *options, function=lambda x: x.setAutostart(enabled)))
 
 
 def add_nic(vm: VmState, settings: NicSettings, *, dry_run: bool) -> Plan:

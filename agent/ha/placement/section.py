@@ -52,13 +52,14 @@ SECTION = Section(
 )
 
 
-def read_rules() -> dict[str, Rule]:
+def read_rules(cluster: ClusterSnapshot | None = None) -> dict[str, Rule]:
     """Return the enabled rules. A standalone node has none. Raises SlipwayError."""
-    return read_section(SECTION).active if local_daemons.is_cluster_configured() else {}
+    return read_section(SECTION, cluster).active if local_daemons.is_cluster_configured() else {}
 
 
-def _read(guest: GuestId) -> dict[str, Any] | None:
-    names = [name for name, x in read_section(SECTION).rules.items() if guest.name in x.guests]
+def _read(guest: GuestId, cluster: ClusterSnapshot) -> dict[str, Any] | None:
+    rules = read_section(SECTION, cluster).rules
+    names = [name for name, x in rules.items() if guest.name in x.guests]
     return {"guest": guest.name, "rules": names} if names else None
 
 

@@ -194,7 +194,8 @@ def _give(
 
 def _move(one: str, node: str, own: str, shared: RecordStore, stopped: Path) -> None:
     # Pacemaker may have moved it together with another guest.
-    if has_rules(parse_guest_key(one)[1]) and query.is_on_node(one, node, ClusterSnapshot()):
+    cluster = ClusterSnapshot()
+    if has_rules(parse_guest_key(one)[1], cluster) and query.is_on_node(one, node, cluster):
         return
     check_move(one, node, others_follow=True)
     if parse_guest_key(one)[0] == "vm":

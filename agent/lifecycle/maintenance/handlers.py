@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.records import RecordFamily
 from agent.cluster.store.registry import DRAIN_RULES, HOME_NODES
 from agent.ownership.handler import Handler
@@ -11,9 +12,9 @@ from agent.ownership.identity import GuestId
 
 
 def _make_handler(name: str, records: RecordFamily[str]) -> Handler:
-    def read(guest: GuestId) -> str | None:
+    def read(guest: GuestId, cluster: ClusterSnapshot) -> str | None:
         is_member = local_daemons.is_cluster_configured()
-        return records[guest.key].read(Cib().texts()) if is_member else None
+        return records[guest.key].read(cluster.texts()) if is_member else None
 
     def attach(guest: GuestId, value: str) -> None:
         records[guest.key].create(Cib(), value)

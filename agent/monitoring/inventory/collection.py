@@ -57,7 +57,7 @@ def collect_inventory(cluster: ClusterSnapshot) -> Inventory:
     summaries: Mapping[str, GuestSettings] = {}
     ha_states: Mapping[str, str] = {}
     with suppress(CommandFailed, CommandTimeout):
-        seen = table.read_numbered_snapshot()
+        seen = table.read_numbered_snapshot(cluster)
         if seen.claims is None:
             summaries = settings.summarize_local(read_owned_definitions())
         else:

@@ -35,11 +35,11 @@ HANDLERS = (
         "firewall",
         "firewall rules",
         (SECTION.name,),
-        lambda guest: _dump(read_section(SECTION).guest.get(guest.name)),
+        lambda guest, cluster: _dump(read_section(SECTION, cluster).guest.get(guest.name)),
         _attach,
         _detach,
         protects=True,
         is_exclusive=True,
-        for_pool=lambda pool: _dump(read_section(SECTION).pool.get(pool)),
+        for_pool=lambda pool, cluster: _dump(read_section(SECTION, cluster).pool.get(pool)),
     ),
 )

@@ -16,7 +16,9 @@ import pytest
 
 from agent.__main__ import main
 from agent.cluster.pacemaker import cib, corosync_conf
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import process
+from agent.core.files import write_atomically
 from agent.core.library_call import LibraryCall
 from agent.guest_model.lxc import query
 from agent.node import hypervisor
@@ -139,6 +141,7 @@ def _join_cluster() -> Path:
         own_node.stand_in(name, script)
     corosync_conf.PATH.write_text(COROSYNC)
     corosync_conf.PATH.with_name("authkey").write_bytes(os.urandom(256))
+    write_atomically(ClusterStateDir().member, "")
     live = Path("/var/lib/live-cib.xml")
     live.write_text(CIB)
     cib.SAVED.parent.mkdir(parents=True, exist_ok=True)

@@ -319,7 +319,7 @@ def test_templates_schedules_and_second_factors() -> None:
 def test_a_container_comes_back_from_its_backup(
     node1: config.NodeConfig, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda **_: ())
     install("btrfs")
     place = node1.data_pools["archive"].path
     place.mkdir(parents=True)

@@ -17,6 +17,7 @@ from agent.backup.repository.restore_tests import SCHEDULED
 from agent.bmc.nodes import IDENTITIES
 from agent.cluster.forming.grants import GRANTS
 from agent.cluster.kit_state import KIT
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration.store import decode_section
 from agent.core.process import run
 from agent.guests.numbers.model import TABLE
@@ -194,7 +195,7 @@ def test_notes_and_kept_settings(tmp_path):
     with own_folders(tmp_path):
         shutil.copytree(SAMPLES / "0.4.0/node1/var", "/var", dirs_exist_ok=True)
         shutil.copytree(SAMPLES / "0.4.0/unfinished", unfinished.FOLDER)
-        (note,), (kept,) = unfinished.list_notes(), list_kept()
+        (note,), (kept,) = unfinished.list_notes(), list_kept(ClusterSnapshot())
     assert list_changes(read(SAMPLES / "0.4.0/unfinished/0a1b.json"), dump(note)) == []
     assert kept.settings == {"firewall": {"policy-out": "drop"}}
 

@@ -28,8 +28,8 @@ from agent.guests.vm.disks.changes import apply_with_new_volumes
 from agent.guests.vm.disks.orphans import noting_creation
 from agent.guests.vm.disks.ownership import check_exclusive, list_owned_sources
 from agent.guests.vm.model import NewName, StorageName, VmRequest, VolumeNaming, locate_vm
+from agent.guests.vm.settings import plan_autostart
 from agent.node.guest_lock import lock_guests
-from agent.node.hypervisor import make_vm_argv
 from agent.ownership.keys import make_guest_key
 from agent.ownership.names import check_name_free
 from agent.storage.volumes.query import read_storages
@@ -73,13 +73,13 @@ def clone_vm(request: CloneRequest, cluster: ClusterSnapshot) -> Plan:
     is_template = read_start_metadata(make_guest_key("vm", request.name)).template
     shared = [request.name] if is_template else []
     with (
-        reserving_number(request.number, "vm", name, dry_run=dry_run),
+        reserving_number(request.number, "vm", name, cluster, dry_run=dry_run),
         lock_guests((request.name, name), "vm clone", skip=dry_run, shared=shared),
         lock_vm(request.name, "vm clone", cluster, skip=dry_run or is_template) as vm,
     ):
         if is_template and (vm.running or not read_metadata(vm.stored).template):
             raise TransientError(f"{vm.name} is no longer a stopped template", hint="Try again.")
-        check_name_free("vm", name)
+        check_name_free("vm", name, cluster)
         check_clone_source(vm.name, vm.stored)
         _check_original(vm, request)
         storages = read_storages()
@@ -96,7 +96,7 @@ def clone_vm(request: CloneRequest, cluster: ClusterSnapshot) -> Plan:
         define = plan.plan_definition(vm, name, copies, request.description, linked=linked)
         steps = (*plan.plan_live_copy(vm, copies), *define)
         volumes = [each.new for each in copies.values()]
-        with creating("vm", name, request.pool, dry_run=dry_run):
+        with creating("vm", name, request.pool, cluster, dry_run=dry_run):
             return apply_with_new_volumes((vm.name, name), volumes, create, steps, dry_run=dry_run)
 
 
@@ -129,7 +129,7 @@ def set_template(request: TemplateRequest, cluster: ClusterSnapshot) -> Plan:
         before: tuple[Command, ...] = ()
         if request.template:
             _check_can_be_template(vm)
-            before = (Command(make_vm_argv("autostart", vm.name, "--disable")),)
+            before = (plan_autostart(vm.name, False),)
         elif read_metadata(vm.stored).template:
             check_exclusive(vm, map(read_storages().find_volume, list_owned_sources(vm)))
         steps = (*before, *plan_definition_change(vm, edit))

@@ -70,10 +70,11 @@ def create_snapshot(vm: VmState, request: CreateRequest) -> Plan:
     )
     size = _read_memory_bytes(vm) if MEMORY in saved else 0
     capture = tuple(_plan_capture(vm, snapshot, disks))
-    dry_run = request.dry_run
+    # Only an HA-managed VM can be on another node after an interruption.
+    dry_run, begin = request.dry_run, _plan_record(vm, snapshot)
     with files.open_work_directory(vm.stored, size, dry_run=dry_run) as folder:
         try:
-            plan = apply_plan(_plan_record(vm, snapshot), dry_run=dry_run)
+            plan = apply_plan(begin if vm.resource else begin[:1], dry_run=dry_run)
             plan += apply_plan(capture, dry_run=dry_run, undo=True)
             if dry_run:
                 sizes = {STATE: MIB, MEMORY: size}

@@ -7,6 +7,7 @@ import pytest
 from agent.access import changes, plan
 from agent.access.model import Pool
 from agent.access.rights import read_rights
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.guests.settings import events
 
@@ -34,5 +35,5 @@ def test_another_member_applies_a_change_before_the_command_returns(cluster):
 def test_without_quorum_no_guest_is_created_with_a_name_that_has_old_permissions(cluster):
     cluster.quorate = False
     with pytest.raises(SlipwayError, match="quorum"):
-        with events.creating("container", "db", None):
+        with events.creating("container", "db", None, ClusterSnapshot()):
             pytest.fail("the guest was created")

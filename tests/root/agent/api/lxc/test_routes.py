@@ -45,7 +45,7 @@ NUMBERS = count(7101)
 @pytest.fixture(scope="module", autouse=True)
 def node(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(hypervisor, "list_domain_definitions", lambda: ())
+        patched.setattr(hypervisor, "list_domain_definitions", lambda **_: ())
         patched.setattr(local_guests, "list_vms", lambda: ())
         # Without libvirt, the node cannot list its storages. None is named local-lvm.
         patched.setattr(volume_ids, "call", lambda *_: ())

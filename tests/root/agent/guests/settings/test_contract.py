@@ -6,6 +6,7 @@ import pytest
 
 from agent.__main__ import main
 from agent.api import steps
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
@@ -205,7 +206,7 @@ def test_the_settings_and_backups_follow_a_guest_and_end_with_it(kind, family, a
         assert list_names() == {7100: SHOP} and read_identity(kind, SHOP) == identity
         assert (read_ports(SHOP), read_jobs(SHOP)) == ([22], ["job-22"])
         assert read_access(kind, SHOP) == ("shop", True) and list_backed_up() == {SHOP: True}
-        assert (read_ports(WEB), read_jobs(WEB), kept.list_kept()) == ([], [], [])
+        assert (read_ports(WEB), read_jobs(WEB), kept.list_kept(ClusterSnapshot())) == ([], [], [])
     assert api.get("/cluster/backup/job-22").data["vmid"] == "7100"
     front.delete()
     create(kind, SHOP)
@@ -355,7 +356,7 @@ def test_a_rename_that_is_killed_or_cannot_move_a_setting_is_finished_later(kind
     call("firewall.remove", level="guest", name=SHOP)
     reconcile_identities()
     assert read_access(kind, SHOP) == ("shop", False)
-    assert read_ports(WEB) == read_ports(SHOP) == kept.list_kept() == []
+    assert read_ports(WEB) == read_ports(SHOP) == kept.list_kept(ClusterSnapshot()) == []
 
 
 def test_an_older_container_keeps_its_identity_when_its_address_changes():

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.guests.settings import kept
@@ -48,7 +49,7 @@ def test_a_guest_gives_up_no_settings_that_cannot_be_kept(node, tmp_path):
     create("vm", "web")
     protect("web")
     with full_state(tmp_path), pytest.raises(OSError, match="No space"):
-        with keeping_settings(identify("vm-web")):
+        with keeping_settings(identify("vm-web"), ClusterSnapshot()):
             delete("vm", "web")
     assert is_on_this_node("vm", "web") and read_ports("web") == [22]
 

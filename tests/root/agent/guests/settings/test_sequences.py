@@ -34,14 +34,14 @@ def groups(node, monkeypatch):
     """The HA group by guest name. tests/cluster/test_identities.py has a real Pacemaker."""
     found = {}
 
-    def find(key):
+    def find(key, _cluster):
         group = found.get(parse_guest_key(key)[1])
         return registration.Registration(group and HaResource(key, group, "stopped", False, False))
 
     for module in (registration, changes):
         monkeypatch.setattr(module, "find_registration", find)
-    monkeypatch.setattr(registration, "sync_definitions", lambda: None)
-    monkeypatch.setattr(registration.ha, "remove_ha_guest", lambda x: found.pop(x.guest))
+    monkeypatch.setattr(registration, "publish", lambda *_: None)
+    monkeypatch.setattr(registration.ha, "remove_ha_guest", lambda x, _: found.pop(x.guest))
     monkeypatch.setattr(registration.ha, "add_ha_guest", lambda x: found.update({x.guest: x.group}))
     return found
 

@@ -12,6 +12,7 @@ import pytest
 
 from agent.__main__ import main
 from agent.cluster.network import firewall as cluster_firewall
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import node as configuration
 from agent.configuration import read_section
 from agent.configuration.operations import HistoryRequest, list_history
@@ -235,10 +236,10 @@ def test_the_hooks_refuse_only_filtered_guests(stations):
 def test_rules_follow_a_rename(stations):
     firewall("rule add accept --guest old", "guest taken")
     with pytest.raises(SlipwayError, match="has other firewall rules"):
-        with events.renaming(GuestId("vm-old"), "taken"):
+        with events.renaming(GuestId("vm-old"), "taken", ClusterSnapshot()):
             pytest.fail("the guest was renamed")
     rules = read_section(SECTION).guest["old"]
-    with events.renaming(GuestId("vm-old"), "new"):
+    with events.renaming(GuestId("vm-old"), "new", ClusterSnapshot()):
         assert read_section(SECTION).guest["new"] == read_section(SECTION).guest["old"] == rules
     assert read_section(SECTION).guest.keys() == {"new", "taken"}
 

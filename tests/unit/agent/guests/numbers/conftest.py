@@ -9,7 +9,6 @@ import pytest
 
 from agent.cluster import local_daemons
 from agent.cluster.local_store import LocalRecordStore
-from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.operation import Request
@@ -72,7 +71,7 @@ class Cluster(Memory):
             CLAIMS[key].delete(self)
 
     def numbers(self):
-        return {guest.key: guest.number for guest in list_guest_numbers(Request())}
+        return {guest.key: guest.number for guest in list_guest_numbers(Request(), self)}
 
     def ask(self, operation, request, nodes):
         assert set(nodes) <= self.online
@@ -82,8 +81,15 @@ class Cluster(Memory):
                 answers[node] = SimpleNamespace(result=lambda value=operation(request): value)
         return answers
 
-    def publish(self):
-        for key in self.local[OWN.get()]:
+    @property
+    def view(self):
+        return SimpleNamespace(online=self.online)
+
+    def refresh(self):
+        pass
+
+    def publish(self, keys, _cluster):
+        for key in self.local[OWN.get()].intersection(keys):
             self.claim(key, OWN.get())
 
 
@@ -96,16 +102,15 @@ def cluster(tmp_path, monkeypatch):
 
     for module, name, value in (
         (local_daemons, "is_cluster_configured", lambda: made.formed),
-        (crm_mon, "read_pacemaker", lambda: SimpleNamespace(online=made.online)),
         (router, "call_in_parallel", made.ask),
         (owner, "list_members", lambda: set(NODES)),
-        (owner, "read_active_nodes", lambda _keys, _cluster: {}),
+        (owner, "read_active_nodes", lambda *_: {}),
         (ClusterSnapshot, "texts", lambda _self: made.texts()),
-        (table, "Cib", lambda: made),
+        (holding, "ClusterSnapshot", lambda: made),
         (table, "read_known_definition", read_definition),
         (table, "local_node_name", OWN.get),
         (holding, "local_node_name", OWN.get),
-        (holding, "sync_definitions", made.publish),
+        (holding, "publish", made.publish),
         (local, "list_local_keys", lambda _: made.local[OWN.get()]),
         (local, "list_ha_markers", frozenset),
         (local, "LOCKS", PerNode(lambda node: tmp_path / node / "locks")),

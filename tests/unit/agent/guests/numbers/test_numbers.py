@@ -15,13 +15,16 @@ from agent.guests.numbers.plan import MAX_DELETED_ENTRIES
 
 
 def create(cluster, number, name, node="node1"):
-    with cluster.on(node), reserving_number(number, "vm", name):
+    with cluster.on(node), reserving_number(number, "vm", name, cluster):
         cluster.define(f"vm-{name}", node, claim=False)
 
 
 def test_nothing_is_stored_until_a_number_is_used(cluster):
     create(cluster, None, "web")
-    with carrying_number("vm", "web", "shop"), reserving_number(100, "vm", "db", dry_run=True):
+    with (
+        carrying_number("vm", "web", "shop", cluster),
+        reserving_number(100, "vm", "db", cluster, dry_run=True),
+    ):
         pass
     assert cluster.writes == 0
 
@@ -63,7 +66,7 @@ def test_one_of_two_simultaneous_creations_wins(cluster, monkeypatch):
 
 @pytest.mark.parametrize("node", ["node1", "node2"])
 def test_a_number_is_in_use_during_the_creation_and_free_after_a_failure(cluster, node):
-    with pytest.raises(OSError), reserving_number(300, "vm", "web"):
+    with pytest.raises(OSError), reserving_number(300, "vm", "web", cluster):
         with pytest.raises(SlipwayError, match="number 300 already exists"):
             create(cluster, 300, "db", node)
         with pytest.raises(SlipwayError, match="named web already exists"):
@@ -95,7 +98,7 @@ def test_the_entries_of_deleted_guests_are_limited(cluster):
     old = tuple(Entry(100 + index, f"vm-old{index}") for index in range(500))
     TABLE.write(cluster, NumberTable(1, old))
     cluster.define("vm-web")
-    assert len(table.update_table().table.entries) == MAX_DELETED_ENTRIES + 1
+    assert len(table.update_table(cluster).table.entries) == MAX_DELETED_ENTRIES + 1
 
 
 @pytest.mark.parametrize("was_defined", [False, True])
@@ -116,10 +119,10 @@ def test_a_creation_that_lost_its_power(cluster, was_defined):
 
 def test_a_renamed_container_keeps_its_number_throughout(cluster):
     cluster.define("container-a")
-    with pytest.raises(OSError), carrying_number("container", "a", "b"):
+    with pytest.raises(OSError), carrying_number("container", "a", "b", cluster):
         assert cluster.numbers() == {"container-a": 100}
         raise OSError
-    with carrying_number("container", "a", "b"):
+    with carrying_number("container", "a", "b", cluster):
         cluster.define("container-b")
         assert cluster.numbers() == {"container-a": 100}
         cluster.undefine("container-a")
@@ -162,7 +165,7 @@ def test_the_guests_of_joining_nodes_keep_their_numbers_unless_they_are_taken(cl
 
 def test_a_standalone_node_does_not_list_a_container_that_has_no_configuration_yet(cluster):
     cluster.formed = False
-    with reserving_number(205, "container", "incomplete"):
+    with reserving_number(205, "container", "incomplete", cluster):
         cluster.define("container-incomplete", claim=False)
         assert (cluster.numbers(), list_used_numbers(Request())) == ({}, {205})
 

@@ -5,6 +5,7 @@ import re
 from pathlib import Path
 
 from agent.cluster import local_daemons
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store import registry
 from agent.configuration.model import load_sections
 from agent.guests.settings import kept
@@ -36,6 +37,7 @@ def test_only_the_newest_records_are_kept(monkeypatch):
     monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: False)
     for number in range(4):
         monkeypatch.setattr(kept.time, "time", lambda: number)
-        kept.keep(GuestId("vm-web", str(number)), {"firewall": {}})
-    kept.delete_oldest()
-    assert {each.identity for each in kept.list_kept()} == {"2", "3"}
+        guest = GuestId("vm-web", str(number))
+        kept.save(guest, kept.make_record(guest, {"firewall": {}}), ClusterSnapshot())
+    kept.delete_oldest(ClusterSnapshot())
+    assert {each.identity for each in kept.list_kept(ClusterSnapshot())} == {"2", "3"}

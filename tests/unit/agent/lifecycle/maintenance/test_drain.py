@@ -52,7 +52,7 @@ class Node:
         )
         monkeypatch.setattr(drain, "update_constraints", lambda _: None)
         monkeypatch.setattr(drain, "forget_migrations", lambda: None)
-        monkeypatch.setattr(drain, "has_rules", lambda _name: False)
+        monkeypatch.setattr(drain, "has_rules", lambda *_: False)
         monkeypatch.setattr(drain, "check_move", lambda *_, **__: None)
         self.home = set[str]()
         monkeypatch.setattr(drain.query, "is_on_node", lambda one, *_: one in self.home)
