@@ -41,8 +41,10 @@ def changed(monkeypatch):
         names.append(f"{name}>{request.node}" if hasattr(request, "node") else name)
         return Plan()
 
-    monkeypatch.setattr(collection, "collect_inventory", lambda: SimpleNamespace(guests=entries))
-    monkeypatch.setattr(search, "list_pools", lambda _: [shop])
+    monkeypatch.setattr(
+        collection, "collect_inventory", lambda _cluster: SimpleNamespace(guests=entries)
+    )
+    monkeypatch.setattr(search, "list_pools", lambda *_: [shop])
     monkeypatch.setattr(router, "call", call)
     return names
 

@@ -10,6 +10,7 @@ from agent.configuration import read_section
 from agent.core.caller import Caller, Role
 from agent.core.process import run
 from agent.guest_model.cloud_init import read_cloud_init
+from agent.guests import power
 from agent.guests.images.store import list_images
 from agent.guests.vm import definition, interaction, live, operations
 from agent.guests.vm.model import SetRequest
@@ -392,8 +393,9 @@ def test_an_ha_managed_vm_changes_in_its_copy(client, monkeypatch):
     copy = definition_copy_path("vm-vm-7100")
     copy.parent.mkdir(parents=True, exist_ok=True)
     copy.write_text(read_xml())
-    monkeypatch.setattr(definition, "find_resource", lambda _kind, name: f"vm-{name}")
-    monkeypatch.setattr(definition.owner, "read_active_nodes", lambda _keys: {})
+    for module in (definition, power):
+        monkeypatch.setattr(module, "find_resource", lambda _kind, name, _cluster: f"vm-{name}")
+    monkeypatch.setattr(definition.owner, "read_active_nodes", lambda *_: {})
     assert (
         client.put(f"{VM}/config", onboot=0, machine="pc", ide0="none", serial2="socket").data
         is None
