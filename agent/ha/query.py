@@ -7,9 +7,7 @@ from collections.abc import Mapping, Sequence
 from agent.cluster import status
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
-from agent.cluster.pacemaker.crm_mon import PacemakerView
 from agent.cluster.snapshot import ClusterSnapshot
-from agent.cluster.status import ClusterState
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.disk_locations import list_vm_disks
@@ -54,19 +52,6 @@ def read_ha_overview(own: str, cluster: ClusterSnapshot) -> HaOverview:
         guests=build_ha_status(parse_ha_resources(whole), cluster.status),
         groups=tuple(parse_ha_groups(whole).values()),
     )
-
-
-def require_quorate_cluster(own: str) -> tuple[ClusterState, PacemakerView]:
-    """Read this node's view of the cluster. Raises SlipwayError without quorum."""
-    state, view = status.read_cluster(own, ClusterSnapshot())
-    if view is None or not view.quorate:
-        unknown = "Pacemaker does not answer on this node, so the quorum is unknown"
-        raise SlipwayError(
-            "this node is in no cluster with quorum" if view else unknown,
-            hint="slipway cluster status",
-            code=ErrorCode.NO_QUORUM,
-        )
-    return state, view
 
 
 def read_ha_cluster_state(own: str, cluster: ClusterSnapshot) -> HaClusterState:

@@ -32,9 +32,9 @@ class Survey:
     reports: Mapping[str, NodeLoad]
 
 
-def survey_cluster() -> Survey:
+def survey_cluster(cluster: ClusterSnapshot) -> Survey:
     """Read the cluster. The caller decides what its user may see of it. Raises SlipwayError."""
-    state, caller, reports = read_state(read_rules(), ClusterSnapshot()), current_caller(), {}
+    state, caller, reports = read_state(read_rules(cluster), cluster), current_caller(), {}
     with acting_as(replace(caller, role=max(caller.role, Role.VIEWER))):
         answers = router.call_in_parallel(read_node_load, Request(), state.layout.hosts)
     for node, answer in answers.items():
@@ -47,7 +47,9 @@ def survey_cluster() -> Survey:
             verdicts[question] = can_provide_cpu(node, cpu)
         return verdicts[question]
 
-    return Survey(build_layout(state, reports, read_section(mappings.SECTION), has_cpu), reports)
+    return Survey(
+        build_layout(state, reports, read_section(mappings.SECTION, cluster), has_cpu), reports
+    )
 
 
 def build_layout(

@@ -32,7 +32,7 @@ def _is_concerned(cluster: ClusterSnapshot) -> bool:
     cib = cluster.configuration
     probes = len(parse_ha_resources(cib)) * len(cib.findall("configuration/nodes/node"))
     has_own = any(map(is_own, cib.iterfind("configuration/constraints/*")))
-    return has_own or probes > constraints.MANY_PROBES or bool(read_rules())
+    return has_own or probes > constraints.MANY_PROBES or bool(read_rules(cluster))
 
 
 def _must_narrow(state: Placement) -> bool:
@@ -70,7 +70,7 @@ def _try_update(targets: Mapping[str, str], cluster: ClusterSnapshot) -> bool:
     was_idle = controller.is_idle(designated := controller.find_designated())
     cluster.refresh()
     root = cluster.configuration
-    state = read_state(read_rules(), cluster)
+    state = read_state(read_rules(cluster), cluster)
     is_idle = was_idle and controller.is_idle(designated)
     new = plan_constraints(state, narrow=_must_narrow(state), is_idle=is_idle, targets=targets)
     present = {x.attrib["id"]: x.attrib["rsc"] for x in filter(is_own, state.constraints)}
@@ -116,7 +116,7 @@ def plan_admission(
     """Return the constraints with which a guest is added to HA. Raises SlipwayError."""
     if not _is_concerned(cluster):
         return ()
-    state = read_state(read_rules(), cluster).with_groups({key: group})
+    state = read_state(read_rules(cluster), cluster).with_groups({key: group})
     _choose_target(state, key)
     new = plan_constraints(state, narrow=_must_narrow(state), targets={key: ""})
     if (probes := count_probes(state, new)) > constraints.MAX_PROBES:
@@ -136,7 +136,7 @@ def prepare_groups(
 ) -> None:
     """Make sure that these guests have a node in their new groups. Raises SlipwayError."""
     if groups and _is_concerned(cluster):
-        state, targets = read_state(read_rules(), cluster).with_groups(groups), {}
+        state, targets = read_state(read_rules(cluster), cluster).with_groups(groups), {}
         for key in groups:
             targets[key] = _choose_target(state, key)
         if not dry_run:

@@ -66,12 +66,12 @@ class ListedRule(Rule):
 @operation("ha.rule.list", role=Role.VIEWER, changes=False)
 def list_rules(_request: Request, cluster: ClusterSnapshot) -> tuple[ListedRule, ...]:
     """List the placement rules."""
-    rules, broken = sorted(read_section(SECTION).rules.items()), _read_violations(cluster)
+    rules, broken = sorted(read_section(SECTION, cluster).rules.items()), _read_violations(cluster)
     return tuple(ListedRule(name=x, violation=broken.get(x, ""), **dict(y)) for x, y in rules)
 
 
 def _read_violations(cluster: ClusterSnapshot) -> dict[str, str]:
-    rules = read_rules()
+    rules = read_rules(cluster)
     return (
         {x.rule: x.what for x in find_violations(read_state(rules, cluster).layout)}
         if rules
@@ -162,7 +162,7 @@ def _commit(edit: Callable[[dict[str, Rule]], object], request: RuleRequest, ver
 )
 def read_placement_status(_request: Request, cluster: ClusterSnapshot) -> PlacementStatus:
     """Return the violated rules, and the nodes whose HA-managed guests would not fit elsewhere."""
-    rules = read_rules()
+    rules = read_rules(cluster)
     if rules or (
         local_daemons.is_cluster_configured() and parse_ha_resources(cluster.configuration)
     ):

@@ -11,7 +11,7 @@ from pydantic import TypeAdapter
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import controller
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store import registry
 from agent.guests.placement.survey import Survey, survey_cluster
 from agent.guests.vm.migration.operations import migrate_vm
@@ -41,7 +41,8 @@ def reconcile_balance() -> None:
     own = local_node_name()
     if not controller.is_idle(own):
         return
-    texts, survey, now = Cib().texts(), survey_cluster(), time.time()
+    cluster = ClusterSnapshot()
+    texts, survey, now = cluster.texts(), survey_cluster(cluster), time.time()
     since, past = IMBALANCE.read(), DEPARTURES.read(texts) or Departures()
     is_continued = 0 <= now - since.get("", 0) < MAX_BREAK
     move, since = decide(survey.layout, since if is_continued else {}, past, now)
@@ -52,7 +53,7 @@ def reconcile_balance() -> None:
         log.info("balancing is paused: %s", reason)
         # The cause may also have distorted the load.
         IMBALANCE.write({})
-    elif DEPARTURES.compare_and_swap(Cib(), texts, past.add(move, now)):
+    elif DEPARTURES.compare_and_swap(cluster, texts, past.add(move, now)):
         log.info("%s", describe_move(move))
         router.submit(migrate_vm, make_request(move))
 

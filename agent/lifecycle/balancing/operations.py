@@ -62,7 +62,7 @@ class PlacementReport(PlacementStatus):
 def _survey(cluster: ClusterSnapshot) -> Survey:
     require_corosync_conf()
     cluster.require_quorum()
-    return survey_cluster()
+    return survey_cluster(cluster)
 
 
 @operation("cluster.placement", role=Role.VIEWER, changes=False)
@@ -71,7 +71,7 @@ def explain_placement(request: PlacementRequest, cluster: ClusterSnapshot) -> Pl
     survey = _survey(cluster)
     status, automatic = (
         dict(read_placement_status(Request(), cluster)),
-        read_section(SECTION).balance,
+        read_section(SECTION, cluster).balance,
     )
     layout, fixed = survey.layout, ""
     notes = {name: host.closed for name, host in sorted(layout.hosts.items())}

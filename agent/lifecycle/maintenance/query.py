@@ -78,11 +78,12 @@ def read_drain_plan(own: str, cluster: ClusterSnapshot) -> DrainPlan:
         ).keys()
         - managed
     )
-    targets = {node: _target(node) for node in free}
     full = _find_refusing(free, check_target_room) if managed or others else {}
     vms = {key for key in others if parse_guest_key(key)[0] == "vm"}
     guests = {key: _read_guest(key, cluster) for key in (managed | vms) - stops}
-    needs = {key: list_copy_needs(x) for key, x in guests.items() if isinstance(x, MigratingGuest)}
+    movable = [each for each in guests.values() if isinstance(each, MigratingGuest)]
+    targets = {node: _target(node, movable) for node in free}
+    needs = {each.key: list_copy_needs(each) for each in movable}
     rooms = _find_tight(free, [need for each in needs.values() for need in each])
     needs = needs if rooms else {}
     copying = {key for key, guest in guests.items() if _copies_disks_live(guest)}
@@ -108,7 +109,9 @@ def read_drain_plan(own: str, cluster: ClusterSnapshot) -> DrainPlan:
             replicas = copied & replicated.get(key, frozenset()) & {*free}
             copied = copied.difference(_lacking_replica_room(key, replicas, cluster))
         residents.append(GuestToDrain(key, False, key in stops, barred, copied, needs.get(key, ())))
-    return plan_drain(own, residents, free, survey_cluster().layout if residents else None, rooms)
+    return plan_drain(
+        own, residents, free, survey_cluster(cluster).layout if residents else None, rooms
+    )
 
 
 def _read_guest(key: str, cluster: ClusterSnapshot) -> MigratingGuest | ProblemWithRemedy:
@@ -219,9 +222,9 @@ def _has_local_mounts(key: str) -> bool:
     return bool(describe_node_dependencies(parts, GuestOperation.FAILOVER, ha.read_storage_kinds()))
 
 
-def _target(node: str) -> MigrationTarget | ProblemWithRemedy:
+def _target(node: str, guests: Collection[MigratingGuest]) -> MigrationTarget | ProblemWithRemedy:
     try:
-        return read_migration_target(node)
+        return read_migration_target(node, guests)
     except SlipwayError as error:
         return describe_error_with_remedy(error)
 

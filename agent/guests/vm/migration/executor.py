@@ -61,7 +61,7 @@ def migrate_guest(
         check_migration(what, node, here)
         # Pacemaker would restart the VM if libvirt on the target cannot accept it.
         is_vm = parse_guest_key(what.key)[0] == "vm"
-        target = read_migration_target(node) if is_vm else MigrationTarget()
+        target = read_migration_target(node, [what]) if is_vm else MigrationTarget()
         check_target_room(node)
         room = require_room(node, list_needs(what, node))
         channel = _choose_channel(what, node, own, dry_run)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -204,15 +204,17 @@ def _zfs_snapshots(disks: Sequence[VmDisk]) -> Iterator[str]:
                 yield f"its disk {disk.target} has the ZFS snapshot {names[0]}{more}"
 
 
-def read_migration_target(node: str) -> MigrationTarget:
-    """Read a member's pools, volumes and VMs. Raises SlipwayError if its libvirt is unreachable."""
+def read_migration_target(node: str, guests: Collection[MigratingGuest]) -> MigrationTarget:
+    """Read what these guests need of a member. Raises SlipwayError if it is unreachable."""
     there = libvirt.member_uri(node)
+    names = [name for kind, name in (parse_guest_key(x.key) for x in guests) if kind == "vm"]
+    has_volumes = any(each.copies_disks for each in guests)
     try:
         active = [pool for pool, runs in hypervisor.read_pool_states(there).items() if runs]
         return MigrationTarget(
             pools=frozenset(active),
-            volumes=frozenset(hypervisor.list_volumes(there)),
-            guests=frozenset(one.name for one in hypervisor.list_domain_definitions(there)),
+            volumes=frozenset(hypervisor.list_volumes(there) if has_volumes else ()),
+            guests=frozenset(x for x in names if hypervisor.read_definition(x, there)),
             networks=read_member_networks([node]).get(node),
         )
     except TransientError as error:

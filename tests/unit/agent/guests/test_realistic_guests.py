@@ -94,8 +94,8 @@ def node(monkeypatch):
         (migration_query, "run", lambda _argv: SimpleNamespace(stdout=here.snapshots)),
         (maintenance, "check_encryption", lambda _node: None),
         (maintenance, "read_migration_members", lambda *_: CLUSTER),
-        (maintenance, "survey_cluster", lambda: SimpleNamespace(layout=None)),
-        (maintenance, "read_migration_target", lambda _node: TARGET),
+        (maintenance, "survey_cluster", lambda _: SimpleNamespace(layout=None)),
+        (maintenance, "read_migration_target", lambda *_: TARGET),
         (maintenance, "list_local_ha_guests", lambda *_: frozenset(here.managed)),
         (maintenance, "parse_replica_nodes", lambda _texts: dict.fromkeys(TEXTS, MEMBERS)),
     ):
@@ -179,7 +179,7 @@ def test_a_container_does_not_start_elsewhere_without_its_mount(node):
 
 def test_no_guest_moves_to_a_node_without_its_network(node, monkeypatch):
     bare = migration.MigrationTarget(pools=TARGET.pools, networks=NodeNetworks())
-    monkeypatch.setattr(maintenance, "read_migration_target", lambda _node: bare)
+    monkeypatch.setattr(maintenance, "read_migration_target", lambda *_: bare)
     node.texts["container-mounts"] = CONTAINER.text.replace("lxc.mount.entry = /srv", "#")
     monkeypatch.setattr(definitions, "read_local_definition", node.texts.get)
     rows = fates()

@@ -92,7 +92,7 @@ def cluster(tmp_path, monkeypatch):
     monkeypatch.setattr(enforcement.controller, "read_state", lambda _node: "S_IDLE")
     monkeypatch.setattr(enforcement.controller, "find_designated", lambda: "node1")
     monkeypatch.setattr(enforcement, "MAX_DISCARDS", 0)
-    monkeypatch.setattr(enforcement, "read_rules", lambda: made.rules)
+    monkeypatch.setattr(enforcement, "read_rules", lambda _: made.rules)
     monkeypatch.setattr(state.attrd, "read_private_attribute", lambda _name: made.used)
     monkeypatch.setattr(state, "parse_claims", list_claims)
     return made

@@ -215,7 +215,7 @@ def managed(vm, monkeypatch, tmp_path):
     monkeypatch.setattr(power, "plan_target_role", set_role)
     monkeypatch.setattr(rollback, "plan_retry", lambda *_: ())
     monkeypatch.setattr(power, "plan_pcs_cib_write", lambda *_words: plan_call(lambda: None))
-    monkeypatch.setattr(power, "read_placement", lambda _key: HaPlacement("node1", "started"))
+    monkeypatch.setattr(power, "read_placement", lambda *_: HaPlacement("node1", "started"))
     for module in (checks, power):
         monkeypatch.setattr(module, "is_stopped_by_ha", lambda _vm: not state("web"))
     run_plan([set_role("vm-web", started=True)])

@@ -81,7 +81,7 @@ class Both:
         claim = OwnershipClaim(self.owner, ("1" * 64,))
         return MigratingGuest("vm-web", claim, runs=runs, disks=(DISK,), volumes={"vda": volume})
 
-    def look_at(self, name):
+    def look_at(self, name, _guests):
         node = self.nodes[name]
         volumes = frozenset(f"local/{volume}" for volume in node.volumes)
         return MigrationTarget(frozenset({"local"}), volumes, frozenset(node.guests))
