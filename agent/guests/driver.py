@@ -64,7 +64,7 @@ class Driver(ABC):
         return ()
 
     @abstractmethod
-    def plan_start(self, name: str) -> Sequence[Command]:
+    def plan_start(self, name: str, cluster: ClusterSnapshot) -> Sequence[Command]:
         """Plan to start a stopped guest."""
 
     def check_ha_stop(self, _name: str) -> None:

@@ -175,9 +175,9 @@ def write_vm_seed(request: VmXmlRequest) -> None:
 
 
 @operation("guest.may-start", role=Role.ROOT, changes=True)
-def authorize_guest_start(request: StartCheckRequest) -> None:
+def authorize_guest_start(request: StartCheckRequest, cluster: ClusterSnapshot) -> None:
     """Prepare a guest's start on this node, or raise SlipwayError if it must not start."""
-    authorize_start(request.kind, request.name, request.source)
+    authorize_start(request.kind, request.name, request.source, cluster)
 
 
 @operation("guest.give", role=Role.ROOT, changes=True)

@@ -87,7 +87,7 @@ def plan_local_start(kind: GuestKind, name: str) -> tuple[Command, ...]:
             code=ErrorCode.CONFLICT,
         )
     driver = load_driver(kind)
-    return *driver.plan_repair(name, ClusterSnapshot()), *driver.plan_start(name)
+    return *driver.plan_repair(name, ClusterSnapshot()), *driver.plan_start(name, ClusterSnapshot())
 
 
 def _plan_boot(kind: GuestKind, name: str, resource: str, *, wait: bool) -> tuple[Command, ...]:

@@ -6,7 +6,8 @@ A hook must not call libvirt, because libvirt is waiting for the hook.
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -15,12 +16,19 @@ from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.pacemaker.guard import JOIN_SECONDS, has_controller_joined
+from agent.cluster.pacemaker.guard import (
+    JOIN_SECONDS,
+    has_controller_joined,
+    parse_prepared_ring,
+    read_membership,
+)
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import MAINTENANCE
-from agent.cluster.view import has_quorum
+from agent.core import hints
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError, TransientError
 from agent.core.files import write_atomically
+from agent.core.lock import file_lock
 from agent.core.wait import Backoff, poll_until, retry_with_backoff
 from agent.guest_model.vm import Vm
 from agent.ownership import query
@@ -33,7 +41,7 @@ from agent.ownership.keys import (
     format_guest_key,
     hash_definition,
     make_guest_key,
-    parse_claims,
+    parse_claim,
 )
 from agent.ownership.plan import is_copy_outdated
 from agent.ownership.replication_outcomes import apply_latest_outcome
@@ -49,7 +57,8 @@ from agent.ownership.takeover import prepare_firmware_for_start
 REFUSED_START_DIR = Path("/run/slipway/refused")
 # A file for each VM that is about to start from its replica; usr/lib/slipway/half-copied reads it.
 FROM_REPLICA_DIR = Path("/var/lib/slipway/from-replica")
-QUORUM_TIMEOUT_SECONDS = 60
+# A file for each container that a command is starting; usr/lib/slipway/lxc-start-hook reads it.
+AUTHORIZED_DIR = Path("/run/slipway/authorized")
 TRANSFER_RETRIES = Backoff(first=0.1, longest=2, total=30)
 
 
@@ -120,7 +129,7 @@ def check_ha_container_start(guest: str, source: Path, managed: Collection[str])
 
 
 def authorize_start(
-    kind: GuestKind, name: str, source: Path | None = None, shared: RecordStore = Cib()
+    kind: GuestKind, name: str, source: Path | None, cluster: ClusterSnapshot
 ) -> None:
     """Prepare a guest's start on this node, or raise SlipwayError if it must not start.
 
@@ -130,7 +139,7 @@ def authorize_start(
     if not local_daemons.is_cluster_configured():
         return
     guest, own = make_guest_key(kind, name), local_node_name()
-    copy, texts = query.read_copy_digest(guest), _texts(shared, guest, own)
+    copy, texts = query.read_copy_digest(guest), _read_current_records(guest, own, cluster)
     if texts is None:
         write_atomically(REFUSED_START_DIR / guest, "")
         raise SlipwayError(
@@ -142,19 +151,52 @@ def authorize_start(
         raise SlipwayError(
             f"{own} is in maintenance, and starts no guest", hint=f"slipway maintenance off {own}"
         )
-    claim = parse_claims(texts).get(guest)
+    claim = parse_claim(texts, guest)
     if claim is None:
+        _hint_unless_published(source, claim)
         return
-    managed = query.list_ha_guests()
+    managed = query.parse_ha_guests(cluster.get_section("resources"))
     if source is not None:
         check_ha_container_start(guest, source, managed)
     # libvirt or LXC may have read the outdated copy already, so only the next start profits.
     if is_copy_outdated(claim, own, copy, managed=guest in managed):
         refresh_copy(guest, claim, copy, DefinitionCipher())
     if claim.node != own:
-        _take_over(guest, claim, copy, managed, texts, shared)
+        _take_over(guest, claim, copy, managed, texts, cluster)
     elif guest in managed:
         _prepare(guest, claim, texts)
+    _hint_unless_published(source, claim)
+
+
+@contextmanager
+def authorizing_container_start(
+    name: str, source: Path, cluster: ClusterSnapshot
+) -> Iterator[None]:
+    """Like `authorize_start`. During the block, LXC's hook does not repeat the check.
+
+    The hook trusts the file only while it is locked, so a killed command leaves no permission.
+    """
+    authorize_start("container", name, source, cluster)
+    path = AUTHORIZED_DIR / name
+    with file_lock(path):
+        try:
+            # On a full disk, the hook makes the check itself.
+            with suppress(OSError):
+                path.write_text(f"{source}\n")
+            yield
+        finally:
+            path.unlink(missing_ok=True)
+
+
+def _hint_unless_published(source: Path | None, claim: OwnershipClaim | None) -> None:
+    """Nothing else reports that a container was edited by hand, or that Pacemaker has moved it."""
+    if source is None:
+        return
+    with suppress(OSError, ValueError):
+        digest = hash_definition(source.read_text())
+        if claim and claim.node == local_node_name() and digest in claim.digests:
+            return
+    hints.request_run("guests")
 
 
 def _prepare(guest: str, claim: OwnershipClaim, texts: Mapping[str, str]) -> None:
@@ -201,7 +243,7 @@ def transfer_claim(kind: GuestKind, name: str, node: str, shared: RecordStore = 
     guest, own = make_guest_key(kind, name), local_node_name()
 
     def attempt() -> None:
-        claim = parse_claims(shared.texts()).get(guest)
+        claim = parse_claim(shared.texts(), guest)
         if claim is None or claim.node not in (own, node):
             raise SlipwayError(f"{format_guest_key(guest)} does not belong to {own}")
         if claim.node == own:
@@ -211,21 +253,31 @@ def transfer_claim(kind: GuestKind, name: str, node: str, shared: RecordStore = 
     retry_with_backoff(attempt, TransientError, lambda _error, _wait: None, TRANSFER_RETRIES)
 
 
-def _texts(shared: RecordStore, guest: str, own: str) -> Mapping[str, str] | None:
+def _read_current_records(
+    guest: str, own: str, cluster: ClusterSnapshot
+) -> Mapping[str, str] | None:
     """Return the cluster's current records; None without quorum or before Pacemaker has started.
 
     This must not wait for Pacemaker's start, which waits for the guests that start at boot.
     """
     has_joined = partial(has_controller_joined, own)
     try:
-        if not has_quorum(QUORUM_TIMEOUT_SECONDS):
+        membership = read_membership()
+        if not (membership and membership.quorate):
             return None
         # Corosync has quorum seconds before Pacemaker replaces the CIB that this node had saved, in
-        # which a guest may still be its own. Pacemaker's own starts must not wait for a join, which
-        # waits for them. The query fails if Pacemaker does not run.
-        if has_joined() or guest in query.list_ha_guests():
-            return shared.texts()
+        # which a guest may still be its own. Pacemaker loads that CIB without its dc-uuid.
+        root = cluster.configuration
+        if root.get("dc-uuid") and parse_prepared_ring(root) == membership.ring:
+            return cluster.texts()
+        is_current = has_joined()
+        cluster.refresh()
+        # Pacemaker's own starts must not wait for a join, which waits for them.
+        if is_current or guest in query.parse_ha_guests(cluster.get_section("resources")):
+            return cluster.texts()
         is_current = poll_until(bool, has_joined, JOIN_SECONDS, eager=True)
-        return shared.texts() if is_current and has_quorum(QUORUM_TIMEOUT_SECONDS) else None
+        cluster.refresh()
+        membership = read_membership()
+        return cluster.texts() if is_current and membership and membership.quorate else None
     except (CommandFailed, CommandTimeout):
         return None

@@ -44,7 +44,7 @@ def replace_container(backup: Backup, name: str, changes: RestoreChanges, *, dry
     """Give a stopped container the disks and settings in a backup. Raises SlipwayError, OSError."""
 
     def attempt(saved: ContainerMetadata, config: ContainerConfig) -> Plan:
-        current = prepare_offline_change(read_container(name), dry_run=dry_run)
+        current = prepare_offline_change(read_container(name, ClusterSnapshot()), dry_run=dry_run)
         steps = tuple(_plan_replacement(backup, current, saved, config))
         if not dry_run:
             verify_checksums(backup.path)

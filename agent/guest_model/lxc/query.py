@@ -142,8 +142,8 @@ def read_state(name: str, copy: Path | None = None) -> str:
 
 
 def list_states_and_addresses() -> dict[str, tuple[str, tuple[str, ...]]]:
-    """Return the LXC state and IP addresses of all containers, with a single command."""
-    output = run(["lxc-ls", "--fancy", "--fancy-format", "NAME,STATE,IPV4,IPV6"]).stdout
+    """Return the LXC state and IP addresses of all active containers, with a single command."""
+    output = run(["lxc-ls", "--active", "--fancy", "--fancy-format", "NAME,STATE,IPV4,IPV6"]).stdout
     rows = (line.replace(",", " ").split() for line in output.splitlines()[1:])
     return {row[0]: (row[1], tuple(word for word in row[2:] if word != "-")) for row in rows}
 

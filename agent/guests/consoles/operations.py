@@ -27,7 +27,7 @@ def list_consoles(request: ConsolesQuery, cluster: ClusterSnapshot) -> GuestCons
     """List the consoles of a guest. One that is not running has none."""
     offered: dict[ConsoleType, bool] = {}
     if request.kind == "container":
-        if read_container(request.name).seen.state == RUNNING:
+        if read_container(request.name, cluster).seen.state == RUNNING:
             offered = {"shell": True}
     elif vm := inspect_vm(request.name, cluster).running:
         offered = {"vnc": "vnc" in list_display_types(vm), "serial": has_serial_console(vm)}

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Protocol
 from uuid import uuid4
 
 from agent.cluster import local_daemons
-from agent.cluster.names import local_node_name
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, plan_replace_file, plan_write_file
 from agent.core.errors import ContainerError, ErrorCode
@@ -24,11 +23,11 @@ from agent.guest_model.lxc.state import INCOMPLETE, ContainerState, DiskState
 from agent.guest_model.lxc.volumes import ContainerVolumes
 from agent.guests.container import attachment, plan
 from agent.guests.driver import lock_owned_guest
+from agent.guests.location import locate
 from agent.guests.power import find_resource
 from agent.guests.vm.definition import plan_publish_change
 from agent.ha import query as ha
 from agent.ha.model import HaResource, parse_ha_resources
-from agent.ownership import owner
 from agent.ownership.copies import write_copy
 from agent.ownership.ha_containers import read_owned_container
 from agent.ownership.keys import hash_definition, make_guest_key
@@ -42,7 +41,7 @@ class _Named(Protocol):
 
 def locate_container(request: _Named) -> str:
     """Return the member that has the request's container."""
-    return owner.locate_guest(request.name, "container", ClusterSnapshot())
+    return locate(request.name, "container")
 
 
 def locate_unless_replica(request: _Named) -> str:
@@ -52,10 +51,16 @@ def locate_unless_replica(request: _Named) -> str:
 
 @dataclass(frozen=True)
 class Container:
-    """A container of this node. `resource` is its Pacemaker resource, if it is HA-managed."""
+    """A container of this node.
+
+    Attributes:
+        cluster: The snapshot with which it was read, which its changes use too.
+        resource: Its Pacemaker resource, if it is HA-managed.
+    """
 
     seen: ContainerState
     volumes: ContainerVolumes
+    cluster: ClusterSnapshot = field(compare=False, repr=False)
     resource: str = ""
 
     @property
@@ -95,17 +100,15 @@ class Container:
     def read_ha_resource(self) -> HaResource | None:
         """Return the settings of its Pacemaker resource."""
         return (
-            parse_ha_resources(ClusterSnapshot().configuration).get(self.key)
-            if self.resource
-            else None
+            parse_ha_resources(self.cluster.configuration).get(self.key) if self.resource else None
         )
 
 
-def read_container(name: str) -> Container:
+def read_container(name: str, cluster: ClusterSnapshot) -> Container:
     """Read a container of this node. Raises SlipwayError."""
-    resource = find_resource("container", name, ClusterSnapshot())
+    resource = find_resource("container", name, cluster)
     seen = read_owned_container(name, managed=bool(resource))
-    return Container(seen, query.read_container_volumes(seen.record.storage), resource)
+    return Container(seen, query.read_container_volumes(seen.record.storage), cluster, resource)
 
 
 @contextmanager
@@ -113,16 +116,18 @@ def lock_container(
     name: str, operation: str, cluster: ClusterSnapshot, *, skip: bool = False
 ) -> Iterator[Container]:
     """Lock and read a container. Raises SlipwayError unless this node may change it."""
-    verb = f"container {operation}"
-    with lock_owned_guest("container", name, verb, read_container, cluster, skip=skip) as found:
+    verb, read = f"container {operation}", partial(read_container, cluster=cluster)
+    with lock_owned_guest("container", name, verb, read, cluster, skip=skip) as found:
         yield found
 
 
 def prepare_offline_change(container: Container, *, dry_run: bool) -> Container:
     """Return a stopped container with its disks released. Raises SlipwayError if it may run."""
     plan.check_stopped(container.seen)
+    if container.resource:
+        container.cluster.refresh()
     if resource := container.read_ha_resource():
-        place = ha.read_placement(container.key, ClusterSnapshot())
+        place = ha.read_placement(container.key, container.cluster)
         if resource.wanted != "stopped" or (place and place.node):
             raise ContainerError(
                 f"the container {container.name} is HA-managed, and Pacemaker may run it",
@@ -132,7 +137,7 @@ def prepare_offline_change(container: Container, *, dry_run: bool) -> Container:
     if dry_run or not any(disk.is_mounted_by_hook for disk in container.seen.record.disks):
         return container
     attachment.release_disks(container.name, container.seen.record)
-    return read_container(container.name)
+    return read_container(container.name, container.cluster)
 
 
 def plan_store(
@@ -150,7 +155,7 @@ def plan_store(
             code=ErrorCode.CONFLICT,
         )
     if local_daemons.is_cluster_configured():
-        ha.require_quorate_cluster(local_node_name())
+        container.cluster.require_quorum()
     config = container.keep_identity(config)
     text = with_disks(config.text, name, record) if record else config.text
     commands = []
@@ -197,5 +202,5 @@ def plan_change(
 def plan_announce(container: Container) -> Command:
     """Plan to send the stored configuration to the other members. Nothing is undone after it."""
     return plan_publish_change(
-        "container", container.name, ClusterSnapshot(), managed=bool(container.resource)
+        "container", container.name, container.cluster, managed=bool(container.resource)
     )

@@ -27,7 +27,7 @@ def describe_container(container: Container) -> ContainerDetails:
     seen, config = container.seen, container.config
     current = running.read_running_config(seen)
     now, later = _describe_settings(current), _describe_settings(config)
-    firewall = read_section(FIREWALL)
+    firewall = read_section(FIREWALL, container.cluster)
     return ContainerDetails(
         **dict(later),
         name=seen.name,

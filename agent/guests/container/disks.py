@@ -12,7 +12,6 @@ from typing import Annotated
 
 from agent.access.scopes import CONTAINER
 from agent.cluster import local_daemons
-from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.guard import plan_pcs_cib_write
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
@@ -89,11 +88,9 @@ class AttachRequest(DiskRequest):
     locate=locate_container,
     scope=CONTAINER,
 )
-def add_disk(request: AddDiskRequest) -> Plan:
+def add_disk(request: AddDiskRequest, cluster: ClusterSnapshot) -> Plan:
     """Add an empty volume. A running container mounts it at its next start."""
-    with lock_container(
-        request.name, "disk add", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+    with lock_container(request.name, "disk add", cluster, skip=request.dry_run) as container:
         record = container.seen.record
         disk = make_volume(record, request)
         check_can_follow(container, disk)
@@ -117,11 +114,9 @@ def add_disk(request: AddDiskRequest) -> Plan:
     locate=locate_container,
     scope=CONTAINER,
 )
-def resize_disk(request: ResizeRequest) -> Plan:
+def resize_disk(request: ResizeRequest, cluster: ClusterSnapshot) -> Plan:
     """Enlarge a disk and its file system, also while the container runs."""
-    with lock_container(
-        request.name, "disk resize", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+    with lock_container(request.name, "disk resize", cluster, skip=request.dry_run) as container:
         if not container.seen.is_active:
             container = prepare_offline_change(container, dry_run=request.dry_run)
         state = _find_disk(container, request.disk)
@@ -149,11 +144,9 @@ def resize_disk(request: ResizeRequest) -> Plan:
     locate=locate_container,
     scope=CONTAINER,
 )
-def trim_disks(request: ContainerRequest) -> Plan:
+def trim_disks(request: ContainerRequest, cluster: ClusterSnapshot) -> Plan:
     """Return the space of a container's deleted files to its storages, also while it runs."""
-    with lock_container(
-        request.name, "disk trim", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+    with lock_container(request.name, "disk trim", cluster, skip=request.dry_run) as container:
         if not container.seen.is_active:
             container = prepare_offline_change(container, dry_run=request.dry_run)
         disks = container.seen.list_attached(container.volumes)
@@ -168,11 +161,9 @@ def trim_disks(request: ContainerRequest) -> Plan:
     locate=locate_container,
     scope=CONTAINER,
 )
-def move_disk(request: MoveRequest) -> Plan:
+def move_disk(request: MoveRequest, cluster: ClusterSnapshot) -> Plan:
     """Copy a stopped container's disk to another storage, and then delete the old disk."""
-    with lock_container(
-        request.name, "disk move", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+    with lock_container(request.name, "disk move", cluster, skip=request.dry_run) as container:
         container = prepare_offline_change(container, dry_run=request.dry_run)
         old, record = _find_disk(container, request.disk), container.seen.record
         storage = query.choose_storage(config.load(), request.storage)
@@ -204,11 +195,9 @@ def move_disk(request: MoveRequest) -> Plan:
     locate=locate_container,
     scope=CONTAINER,
 )
-def change_disk(request: SetDiskRequest) -> Plan:
+def change_disk(request: SetDiskRequest, cluster: ClusterSnapshot) -> Plan:
     """Exclude a volume from backups, or include it again."""
-    with lock_container(
-        request.name, "disk set", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+    with lock_container(request.name, "disk set", cluster, skip=request.dry_run) as container:
         state = _find_disk(container, request.disk)
         if state.disk.path == ROOT_PATH and not request.backup:
             raise ContainerError("the root disk cannot be excluded from backups")
@@ -224,11 +213,9 @@ def change_disk(request: SetDiskRequest) -> Plan:
     locate=locate_container,
     scope=CONTAINER,
 )
-def detach_disk(request: DiskRequest) -> Plan:
+def detach_disk(request: DiskRequest, cluster: ClusterSnapshot) -> Plan:
     """Detach a volume from a stopped container. It keeps its data, and stays the container's."""
-    with lock_container(
-        request.name, "disk detach", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+    with lock_container(request.name, "disk detach", cluster, skip=request.dry_run) as container:
         container = prepare_offline_change(container, dry_run=request.dry_run)
         state = _find_disk(container, request.disk)
         if state.disk.path == ROOT_PATH:
@@ -244,11 +231,9 @@ def detach_disk(request: DiskRequest) -> Plan:
     locate=locate_container,
     scope=CONTAINER,
 )
-def attach_disk(request: AttachRequest) -> Plan:
+def attach_disk(request: AttachRequest, cluster: ClusterSnapshot) -> Plan:
     """Attach a detached disk. A running container mounts it at its next start."""
-    with lock_container(
-        request.name, "disk attach", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+    with lock_container(request.name, "disk attach", cluster, skip=request.dry_run) as container:
         state = _find_detached(container, request.disk)
         if not state.exists:
             raise ContainerError(f"the creation of the disk {state.disk} was interrupted")
@@ -266,11 +251,9 @@ def attach_disk(request: AttachRequest) -> Plan:
     locate=locate_container,
     scope=CONTAINER,
 )
-def delete_disk(request: DiskRequest) -> Plan:
+def delete_disk(request: DiskRequest, cluster: ClusterSnapshot) -> Plan:
     """Delete a detached disk and its snapshots."""
-    with lock_container(
-        request.name, "disk delete", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+    with lock_container(request.name, "disk delete", cluster, skip=request.dry_run) as container:
         check_unprotected(request.name, container.config)
         state, record = _find_detached(container, request.disk), container.seen.record
         record = record.with_disks([disk for disk in record.disks if disk != state.disk])
@@ -318,7 +301,7 @@ def check_can_follow(container: Container, new: ContainerDisk) -> None:
     """Raise ContainerError if a node that takes the container over would lack the disk."""
     if new.is_shared or not local_daemons.is_cluster_configured():
         return
-    is_replicated = container.key in parse_replication_jobs(Cib().texts())
+    is_replicated = container.key in parse_replication_jobs(container.cluster.texts())
     if is_replicated and isinstance(new.storage, Zfs):
         return
     if is_replicated or container.resource:

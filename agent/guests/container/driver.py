@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
 
 from agent.cluster import local_daemons
 from agent.cluster.snapshot import ClusterSnapshot
-from agent.core.command_plan import Command, plan_call, plan_described_call, run_plan
-from agent.core.errors import CommandFailed, ContainerError, ErrorCode
+from agent.core.command_plan import Command, plan_described_call, run_plan
+from agent.core.errors import CommandFailed, ContainerError, ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.lxc import config, query
@@ -31,11 +30,12 @@ from agent.guests.container.power import HA_SECONDS, check_state
 from agent.guests.driver import Driver, Shutdown
 from agent.guests.metadata import check_unprotected
 from agent.guests.model import GuestPowerState
+from agent.guests.power import find_resource
 from agent.guests.query import CONTAINER_STATES
 from agent.guests.registration import find_registration
 from agent.guests.vm.definition import plan_publish
 from agent.ownership.keys import definition_copy_path, make_guest_key
-from agent.ownership.start_guard import authorize_start
+from agent.ownership.start_guard import authorizing_container_start
 from agent.storage.ceph.availability import check_disks_can_close
 from agent.storage.ceph.model import FILE_FOLDER, POOL
 
@@ -57,22 +57,20 @@ class _ContainerDriver(Driver):
     ) -> AbstractContextManager[object]:
         return lock_container(name, verb, cluster, skip=skip)
 
-    def plan_repair(self, name: str, _cluster: ClusterSnapshot) -> Sequence[Command]:
+    def plan_repair(self, name: str, cluster: ClusterSnapshot) -> Sequence[Command]:
         renaming.check_not_renaming(name)
+        if not find_resource("container", name, cluster) and _has_all_disks(name):
+            return ()
         try:
-            container = read_container(name)
+            container = read_container(name, cluster)
         except ContainerError as error:
             if error.message.endswith(query.FOREIGN):
                 return ()
             raise
         return plan.plan_undo_interrupted_rollback(container.seen, container.volumes)
 
-    def plan_start(self, name: str) -> Sequence[Command]:
-        # The checks of the start hooks run first, because LXC would not show their error messages.
-        source = container_dir(name) / CONFIG_FILE
-        words = ("guest", "may-start", "container", name, "--from", str(source))
-        check = plan_call(partial(_check_start, name, source), *words)
-        return check, config.plan_lxc_start(name)
+    def plan_start(self, name: str, cluster: ClusterSnapshot) -> Sequence[Command]:
+        return (replace(config.plan_lxc_start(name), guard=partial(_check_start, name, cluster)),)
 
     def check_ha_stop(self, name: str) -> None:
         copy = definition_copy_path(make_guest_key("container", name))
@@ -89,8 +87,8 @@ class _ContainerDriver(Driver):
         # A frozen container would ignore the request until the timeout.
         return *([config.plan_lxc_unfreeze(name)] if is_paused else []), stop
 
-    def plan_suspension(self, name: str, _cluster: ClusterSnapshot, *, suspended: bool) -> Command:
-        check_state(read_container(name), RUNNING if suspended else FROZEN)
+    def plan_suspension(self, name: str, cluster: ClusterSnapshot, *, suspended: bool) -> Command:
+        check_state(read_container(name, cluster), RUNNING if suspended else FROZEN)
         return (config.plan_lxc_freeze if suspended else config.plan_lxc_unfreeze)(name)
 
     def is_renaming(self, name: str, new: str) -> bool:
@@ -106,7 +104,9 @@ class _ContainerDriver(Driver):
                 hint=f"run: slipway replicate delete {name}",
                 code=ErrorCode.CONFLICT,
             )
-        return _plan_outside_ha(name, lambda each: renaming.plan_rename(each, new), dry_run=dry_run)
+        return _plan_outside_ha(
+            name, lambda each: renaming.plan_rename(each, new), cluster, dry_run=dry_run
+        )
 
     def plan_deletion(
         self, name: str, cluster: ClusterSnapshot, *, dry_run: bool
@@ -119,24 +119,44 @@ class _ContainerDriver(Driver):
             return *plan.plan_delete(container.seen, container.volumes), *publish
 
         renaming.check_not_renaming(name)
-        return _plan_outside_ha(name, plan_steps, dry_run=dry_run)
+        return _plan_outside_ha(name, plan_steps, cluster, dry_run=dry_run)
 
 
 def _plan_outside_ha(
-    name: str, planner: Callable[[Container], Sequence[Command]], *, dry_run: bool
+    name: str,
+    planner: Callable[[Container], Sequence[Command]],
+    cluster: ClusterSnapshot,
+    *,
+    dry_run: bool,
 ) -> Sequence[Command]:
     """A container that leaves HA gets its own configuration back, so it is then planned again."""
-    container = prepare_offline_change(read_container(name), dry_run=dry_run)
+    container = prepare_offline_change(read_container(name, cluster), dry_run=dry_run)
     commands = planner(container)
     if dry_run or not container.resource:
         return commands
-    return (plan_described_call(lambda: run_plan(planner(read_container(name))), f"change {name}"),)
+
+    def change() -> None:
+        cluster.refresh()
+        run_plan(planner(read_container(name, cluster)))
+
+    return (plan_described_call(change, f"change {name}"),)
 
 
-def _check_start(name: str, source: Path) -> None:
-    authorize_start("container", name, source)
-    for grant in list_grants(ContainerConfig(source.read_text())):
-        check_grant(grant)
+def _has_all_disks(name: str) -> bool:
+    """Reading the whole container would take much longer. False if the answer is unknown."""
+    with suppress(SlipwayError, OSError):
+        disks = query.find_metadata(name, query.read_configuration(name)).disks
+        return all(query.has_disk(each.name_for(name), each.storage) for each in disks)
+    return False
+
+
+def _check_start(name: str, cluster: ClusterSnapshot, start: Callable[[], object]) -> None:
+    """Make the checks of the start hooks first, because LXC would not show their errors."""
+    source = container_dir(name) / CONFIG_FILE
+    with authorizing_container_start(name, source, cluster):
+        for grant in list_grants(ContainerConfig(source.read_text())):
+            check_grant(grant)
+        start()
 
 
 def _explain_timeout(name: str, seconds: int, stop: Callable[[], object]) -> None:

@@ -49,11 +49,9 @@ class SetNicRequest(NicRequest, NicSettings):
     locate=locate_container,
     scope=CONTAINER,
 )
-def add_nic(request: AddNicRequest) -> Plan:
+def add_nic(request: AddNicRequest, cluster: ClusterSnapshot) -> Plan:
     """Add a NIC. A running container gets it at its next start."""
-    with lock_container(
-        request.name, "nic add", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+    with lock_container(request.name, "nic add", cluster, skip=request.dry_run) as container:
         new = networks.make_nic(request, nics.parse_nics(container.config), request.index)
         check_filterable(container.name, new.bridge)
         config = nics.with_nic(container.config, new)
@@ -67,11 +65,9 @@ def add_nic(request: AddNicRequest) -> Plan:
     locate=locate_container,
     scope=CONTAINER,
 )
-def change_nic(request: SetNicRequest) -> Plan:
+def change_nic(request: SetNicRequest, cluster: ClusterSnapshot) -> Plan:
     """Change a NIC. Its addresses apply at the next start, and most other settings at once."""
-    with lock_container(
-        request.name, "nic set", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+    with lock_container(request.name, "nic set", cluster, skip=request.dry_run) as container:
         nic = _find_nic(container, request.nic)
         can_connect = container.config.get_value(f"lxc.net.{nic.index}.type") == "veth"
         if not nic.bridge and not (can_connect and request.bridge):
@@ -95,11 +91,9 @@ def change_nic(request: SetNicRequest) -> Plan:
     locate=locate_container,
     scope=CONTAINER,
 )
-def remove_nic(request: NicRequest) -> Plan:
+def remove_nic(request: NicRequest, cluster: ClusterSnapshot) -> Plan:
     """Remove a NIC. A running container keeps it until it stops."""
-    with lock_container(
-        request.name, "nic remove", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+    with lock_container(request.name, "nic remove", cluster, skip=request.dry_run) as container:
         config = nics.without_nic(container.config, _find_nic(container, request.nic).index)
         return _apply(request, container, config, is_visible_inside=True)
 

@@ -8,7 +8,6 @@ from functools import cache
 
 from agent.access.scopes import CONTAINER, CreationScope, ListScope, Visibility
 from agent.cluster import local_daemons
-from agent.cluster.names import local_node_name
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role
 from agent.core.command_plan import Command
@@ -56,7 +55,7 @@ from agent.guests.container.model import (
 from agent.guests.container.networks import plan_change_with_network_files
 from agent.guests.driver import Shutdown, check_runs_nowhere_else, load_driver
 from agent.guests.power import choose_power_node, plan_stop, start, stop, suspend
-from agent.ha.query import check_still_fails_over, require_quorate_cluster
+from agent.ha.query import check_still_fails_over
 from agent.node.guest_lock import lock_guest
 from agent.ownership.ha_containers import list_containers_with_state
 
@@ -91,10 +90,10 @@ def list_local_containers(_request: Request) -> tuple[ContainerSummary, ...]:
 @operation(
     "container.show", role=Role.VIEWER, changes=False, locate=locate_container, scope=CONTAINER
 )
-def show_container(request: ContainerQuery) -> ContainerDetails:
+def show_container(request: ContainerQuery, cluster: ClusterSnapshot) -> ContainerDetails:
     """Return a container's settings, and name those that wait for a restart."""
     with parsing_definition(request.name):
-        return describe_container(read_container(request.name))
+        return describe_container(read_container(request.name, cluster))
 
 
 @operation(
@@ -105,11 +104,12 @@ def show_container(request: ContainerQuery) -> ContainerDetails:
     locate=creation.choose_node_for,
     scope=CreationScope("container"),
 )
-def create_from_template(request: CreateRequest) -> Plan:
+def create_from_template(request: CreateRequest, cluster: ClusterSnapshot) -> Plan:
     """Create a container from a template. If that fails, nothing is left behind."""
     with lock_guest(model.check_name(request.name), "container create", skip=request.dry_run):
-        created = creation.create_container(request)
-        boot = load_driver("container").plan_start(request.name) if request.start else ()
+        created = creation.create_container(request, cluster)
+        cluster.refresh()
+        boot = load_driver("container").plan_start(request.name, cluster) if request.start else ()
         return created + apply_plan(boot, dry_run=request.dry_run)
 
 
@@ -121,15 +121,15 @@ def create_from_template(request: CreateRequest) -> Plan:
     locate=locate_container,
     scope=CreationScope("container", "new", source="name"),
 )
-def create_clone(request: CloneRequest) -> Plan:
+def create_clone(request: CloneRequest, cluster: ClusterSnapshot) -> Plan:
     """Clone a container on its node."""
-    return creation.clone_container(request)
+    return creation.clone_container(request, cluster)
 
 
 @operation(
     "container.set", role=Role.ADMINISTRATOR, changes=True, locate=locate_container, scope=CONTAINER
 )
-def change_settings(request: SetRequest) -> Plan:
+def change_settings(request: SetRequest, cluster: ClusterSnapshot) -> Plan:
     """Change a container's limits, DNS settings, grants and metadata. Limits apply at once."""
     values = {}
     if request.memory is not None:
@@ -141,7 +141,7 @@ def change_settings(request: SetRequest) -> Plan:
         values[running.SWAP_KEY] = str(creation.parse_swap(request.swap))
     if request.start_at_boot is not None:
         values[lxc.AUTOSTART_KEY] = str(int(request.start_at_boot))
-    with lock_container(request.name, "set", ClusterSnapshot(), skip=request.dry_run) as container:
+    with lock_container(request.name, "set", cluster, skip=request.dry_run) as container:
         if request.revision not in ("", container.revision):
             raise ContainerError(
                 f"detected modified configuration: {request.name} has been changed meanwhile",
@@ -169,11 +169,9 @@ def change_settings(request: SetRequest) -> Plan:
     locate=locate_container,
     scope=CONTAINER,
 )
-def convert_to_template(request: TemplateRequest) -> Plan:
+def convert_to_template(request: TemplateRequest, cluster: ClusterSnapshot) -> Plan:
     """Make a stopped container a source of clones that cannot start, or revert that."""
-    with lock_container(
-        request.name, "template", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+    with lock_container(request.name, "template", cluster, skip=request.dry_run) as container:
         plan.check_stopped(container.seen)
         if container.resource and not request.undo:
             raise ContainerError(
@@ -193,12 +191,10 @@ def convert_to_template(request: TemplateRequest) -> Plan:
     locate=locate_container,
     scope=CONTAINER,
 )
-def rename_container(request: RenameRequest) -> Plan:
+def rename_container(request: RenameRequest, cluster: ClusterSnapshot) -> Plan:
     """Rename a stopped container, its disks and its host name."""
     new = model.check_name(request.new)
-    return changes.rename_guest(
-        "container", request.name, new, ClusterSnapshot(), dry_run=request.dry_run
-    )
+    return changes.rename_guest("container", request.name, new, cluster, dry_run=request.dry_run)
 
 
 def _locate_power(request: ContainerRequest) -> str:
@@ -225,14 +221,12 @@ def shut_down_container(request: StopRequest) -> Plan:
 @operation(
     "container.reboot", role=Role.OPERATOR, changes=True, locate=locate_container, scope=CONTAINER
 )
-def reboot_container(request: RebootRequest) -> Plan:
+def reboot_container(request: RebootRequest, cluster: ClusterSnapshot) -> Plan:
     """Shut down a container and start it, which applies its pending changes."""
-    with lock_container(
-        request.name, "reboot", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+    with lock_container(request.name, "reboot", cluster, skip=request.dry_run) as container:
         if local_daemons.is_cluster_configured():
             # Without quorum, the container would stay stopped.
-            require_quorate_cluster(local_node_name())
+            cluster.require_quorum()
         how = Shutdown(request.force, request.timeout, request.force_after_timeout)
         return _apply(request, power.plan_reboot(container, how))
 
@@ -260,13 +254,13 @@ def resume_container(request: ContainerRequest) -> Plan:
     locate=locate_unless_replica,
     scope=CONTAINER,
 )
-def remove_container(request: ContainerRequest) -> Plan:
+def remove_container(request: ContainerRequest, cluster: ClusterSnapshot) -> Plan:
     """Delete a container with its disks and snapshots, or what a migration has left of it here."""
     name, dry_run = request.name, request.dry_run
     with lock_guest(name, "container delete", skip=dry_run):
         if commands := leftovers.plan_discard(name):
             return _apply(request, commands)
-        return changes.delete_guest("container", name, ClusterSnapshot(), dry_run=dry_run)
+        return changes.delete_guest("container", name, cluster, dry_run=dry_run)
 
 
 @operation(
@@ -276,10 +270,12 @@ def remove_container(request: ContainerRequest) -> Plan:
     locate=locate_container,
     scope=CONTAINER,
 )
-def list_container_snapshots(request: ContainerQuery) -> tuple[SnapshotDetails, ...]:
+def list_container_snapshots(
+    request: ContainerQuery, cluster: ClusterSnapshot
+) -> tuple[SnapshotDetails, ...]:
     """List a container's snapshots, oldest first."""
     with parsing_definition(request.name):
-        return snapshots.describe_snapshots(read_container(request.name))
+        return snapshots.describe_snapshots(read_container(request.name, cluster))
 
 
 @operation(
@@ -290,17 +286,19 @@ def list_container_snapshots(request: ContainerQuery) -> tuple[SnapshotDetails, 
     locate=locate_container,
     scope=CONTAINER,
 )
-def create_snapshot(request: CreateSnapshotRequest) -> Plan:
+def create_snapshot(request: CreateSnapshotRequest, cluster: ClusterSnapshot) -> Plan:
     """Take a snapshot of a container's attached disks."""
     with lock_guest(request.name, "container snapshot", skip=request.dry_run):
-        container, label = read_container(request.name), model.check_snapshot_name(request.snapshot)
-        check_runs_nowhere_else("container", request.name, container, ClusterSnapshot())
+        cluster.refresh()
+        container = read_container(request.name, cluster)
+        label = model.check_snapshot_name(request.snapshot)
+        check_runs_nowhere_else("container", request.name, container, cluster)
         if not container.seen.is_active and any(x.disk.is_shared for x in container.disks):
             # Pacemaker must not start it on another node while its disks are copied.
             container = prepare_offline_change(container, dry_run=request.dry_run)
         taken = _apply(request, plan.plan_snapshot(container.seen, label, container.volumes))
         if not request.dry_run:
-            snapshots.record_snapshot(request)
+            snapshots.record_snapshot(request, container)
         return taken
 
 
@@ -311,10 +309,11 @@ def create_snapshot(request: CreateSnapshotRequest) -> Plan:
     locate=locate_unless_replica,
     scope=CONTAINER,
 )
-def delete_snapshot(request: SnapshotRequest) -> Plan:
+def delete_snapshot(request: SnapshotRequest, cluster: ClusterSnapshot) -> Plan:
     """Delete a snapshot of a container's disks."""
     with lock_guest(request.name, "container snapshot", skip=request.dry_run):
-        container = read_container(request.name)
+        cluster.refresh()
+        container = read_container(request.name, cluster)
         commands = plan.plan_delete_snapshot(container.seen, request.snapshot, container.volumes)
         return _apply(request, commands)
 
@@ -327,18 +326,16 @@ def delete_snapshot(request: SnapshotRequest) -> Plan:
     locate=locate_unless_replica,
     scope=CONTAINER,
 )
-def roll_back_to_snapshot(request: RollbackRequest) -> Plan:
+def roll_back_to_snapshot(request: RollbackRequest, cluster: ClusterSnapshot) -> Plan:
     """Roll a container's disks back to a snapshot. Its settings stay as they are."""
-    done = _roll_back(request)
+    done = _roll_back(request, cluster)
     if request.start:
         done += start("container", request.name, dry_run=request.dry_run)
     return done
 
 
-def _roll_back(request: RollbackRequest) -> Plan:
-    with lock_container(
-        request.name, "rollback", ClusterSnapshot(), skip=request.dry_run
-    ) as container:
+def _roll_back(request: RollbackRequest, cluster: ClusterSnapshot) -> Plan:
+    with lock_container(request.name, "rollback", cluster, skip=request.dry_run) as container:
         if request.force and container.seen.is_active:
             # The rollback is planned first, so that an impossible one does not stop the container.
             stopped = replace(container.seen, state=STOPPED)
@@ -346,7 +343,8 @@ def _roll_back(request: RollbackRequest) -> Plan:
             killed = _apply(request, plan_stop("container", request.name, Shutdown(force=True)))
             if request.dry_run:
                 return killed + _apply(request, later)
-            container = read_container(request.name)
+            cluster.refresh()
+            container = read_container(request.name, cluster)
         container = prepare_offline_change(container, dry_run=request.dry_run)
         commands = plan.plan_rollback(container.seen, request.snapshot, container.volumes)
         for disk in container.disks:

@@ -87,7 +87,7 @@ def plan_create(
         *customize,
         *(command("umount", place) for _, place in reversed(places)),
         *(step for disk in disks for step in plan_finish_disk(disk)),
-        *_configure(container.name, with_disks(edit(config).text, container.name, record)),
+        _configure(container.name, with_disks(edit(config).text, container.name, record)),
     )
 
 
@@ -135,7 +135,7 @@ def plan_clone(
         rootfs.plan_write_host_settings(container, root.volume.path, network_files=writes),
         rootfs.plan_renew_host_keys(root.volume.path),
         *root.volume.plan_close(),
-        *_configure(name, _make_clone_config(source, container, record)),
+        _configure(name, _make_clone_config(source, container, record)),
     )
 
 
@@ -264,14 +264,10 @@ def require_no_disk(volumes: ContainerVolumes, container: str, name: str) -> Pre
     )
 
 
-def _configure(name: str, text: str) -> tuple[Command, ...]:
-    """Write the configuration with a new identity, and distribute it to the cluster's members.
-
-    The service is started explicitly, because systemd notices new directories but not their files.
-    """
-    sync = Command(("systemctl", "--no-block", "start", "slipway-guests.service"), may_fail=True)
+def _configure(name: str, text: str) -> Command:
+    """Write the configuration with a new identity."""
     config = with_identity(ContainerConfig(text), str(uuid4()))
-    return plan_write_file(container_dir(name) / CONFIG_FILE, config.text), sync
+    return plan_write_file(container_dir(name) / CONFIG_FILE, config.text)
 
 
 def check_stopped(seen: ContainerState) -> None:

@@ -10,7 +10,6 @@ import shlex
 from dataclasses import replace
 from pathlib import Path
 
-from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, command, plan_replace_file
 from agent.core.errors import ContainerError, ErrorCode
 from agent.guest_model.container import ContainerConfig
@@ -74,7 +73,7 @@ def plan_rename(container: Container, new: str) -> list[Command]:
         ),
         plan_replace_file(new_dir / METADATA_FILE, plan.format_metadata(record)),
         plan_delete_own_files(old_dir, MARKER),
-        plan_publish([container.key, make_guest_key("container", new)], ClusterSnapshot()),
+        plan_publish([container.key, make_guest_key("container", new)], container.cluster),
     ]
 
 

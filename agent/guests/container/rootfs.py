@@ -127,7 +127,7 @@ except (OSError, StopIteration) as error:
     sys.exit(f"cannot set root's login in the container: {str(error) or 'it has no root'}")"""
 # Replaces the SSH host keys, and deletes their certificates and the keys of obsolete types. The
 # node's ssh-keygen runs between two visits to the container. See above.
-RENEW_HOST_KEYS_SCRIPT = """import os, pathlib, subprocess, sys, tempfile
+RENEW_HOST_KEYS_SCRIPT = """import os, sys
 def enter():
     os.chroot(sys.argv[1])
     os.chdir("/")
@@ -141,11 +141,13 @@ try:
     os.fchdir(node)
     os.chroot(".")
     os.close(node)
+    import pathlib, subprocess, tempfile
     with tempfile.TemporaryDirectory() as folder:
         for kind in ("ecdsa", "ed25519", "rsa"):
             if (name := f"ssh_host_{kind}_key") in old:
                 options = ["-q", "-t", kind, "-N", "", "-C", "", "-f", f"{folder}/{name}"]
-                subprocess.run(["ssh-keygen", *options], check=True)
+                if subprocess.call(["ssh-keygen", *options]):
+                    raise OSError(f"ssh-keygen has failed for the type {kind}")
         new = {path.name: path.read_bytes() for path in pathlib.Path(folder).iterdir()}
     enter()
     for name in old:
@@ -154,7 +156,7 @@ try:
         os.umask(0o022 if name.endswith(".pub") else 0o077)
         with open(f"/etc/ssh/{name}", "xb") as file:
             file.write(content)
-except (OSError, subprocess.CalledProcessError) as error:
+except OSError as error:
     sys.exit(f"cannot give the container its own SSH host keys: {error}")"""
 NETWORK_FILE, RESOLVER_FILE = "etc/systemd/network/05-slipway.network", "etc/resolv.conf"
 

@@ -8,6 +8,7 @@ from typing import Annotated
 from pydantic import AfterValidator, SecretStr
 
 from agent.access.scopes import CONTAINER
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Role, current_caller
 from agent.core.model import LenientModel
 from agent.core.operation import Secret, operation
@@ -79,7 +80,7 @@ def make_attach_argv(name: str, command: tuple[str, ...], *options: str) -> tupl
 
 
 def _offer(request: ConsoleRequest, argv: tuple[str, ...]) -> Session:
-    power.check_state(read_container(request.name), RUNNING)
+    power.check_state(read_container(request.name, ClusterSnapshot()), RUNNING)
     if request.dry_run or current_caller().role is Role.ROOT:
         return Session(argv=argv)
     name = secrets.token_hex(8)

@@ -37,7 +37,7 @@ class _VmDriver(Driver):
     ) -> AbstractContextManager[object]:
         return lock_vm(name, f"vm {verb}", cluster, skip=skip)
 
-    def plan_start(self, name: str) -> Sequence[Command]:
+    def plan_start(self, name: str, _cluster: ClusterSnapshot) -> Sequence[Command]:
         if not has_other_addresses(name):
             return (_virsh("start", name),)
         about = f"give {name} the PCI addresses of this node"

@@ -38,6 +38,7 @@ PRIVATE = (
     *(running.WATCH_LIST_DIR, start_guard.REFUSED_START_DIR, start_guard.FROM_REPLICA_DIR),
     *(unfinished.FOLDER, unfinished.VOLATILE, guest_lock.FOLDER, jobs.TRANSFER_LOCKS),
     *(numbers.STORE.folder, kept.FOLDER, known.PATH.parent),
+    start_guard.AUTHORIZED_DIR,
     *(shutdown.RESUME_DIR, drain.STOPPED_GUESTS_DIR, firewall.FOLDER, firewall.RUNTIME),
     *(failures.PATH, folder_verification.PATH, tracking.STATE_DIR),
     *(lxc.LOG_DIR, RUNTIME_DIR, grants.GRANTED),

@@ -61,9 +61,9 @@ from agent.ha.transfers.model import Route
 from agent.ha.transfers.query import find_route
 from agent.ha.transfers.room import Room, require_room
 from agent.ownership.claims import ClaimConflictError, write_claim
-from agent.ownership.keys import OwnershipClaim, parse_claims
+from agent.ownership.keys import OwnershipClaim, parse_claim, parse_claims
+from agent.ownership.publishing import publish
 from agent.ownership.replication_records import parse_replication_jobs
-from agent.ownership.sync import sync_definitions
 from agent.ownership.unavailable_nodes import parse_unavailable_nodes
 from agent.runtime.dispatch import router
 from agent.runtime.dispatch.ssh_sessions import SessionKey, make_session_key
@@ -95,11 +95,12 @@ def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> P
         raise ContainerError(
             "--storage and --delete-snapshots need the role administrator", code=ErrorCode.FORBIDDEN
         )
+    cluster = ClusterSnapshot()
     with ExitStack() as stack:
         container = stack.enter_context(
-            lock_container(request.name, "migrate", ClusterSnapshot(), skip=request.dry_run)
+            lock_container(request.name, "migrate", cluster, skip=request.dry_run)
         )
-        members, texts = read_migration_members(own, ClusterSnapshot()), Cib().texts()
+        members, texts = read_migration_members(own, cluster), cluster.texts()
         check_target_node(request.node, members)
         job = parse_replication_jobs(texts).get(container.key)
         replicas = job.nodes if job else None
@@ -120,7 +121,7 @@ def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> P
         )
         record = router.call(target.check_arrival, check, request.node)
         if job:
-            require_replica_room(read_guest_disks(request.name, ClusterSnapshot()), request.node)
+            require_replica_room(read_guest_disks(request.name, cluster), request.node)
         room = require_room(request.node, list_needs(copied, record))
         keys = {disk.disk.id: stack.enter_context(make_session_key()) for disk in copied}
         route = find_route("migration", request.node) if copied else Route()
@@ -138,13 +139,13 @@ def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> P
         )
         if resource := container.read_ha_resource():
             ha_move = plan_ha_move(
-                read_migrating_guest(request.name, ClusterSnapshot()), resource, move.node, members
+                read_migrating_guest(request.name, cluster), resource, move.node, members
             )
             steps = (*move.plan_replication(final=False), replace(ha_move, final=True))
             return apply_plan(steps, dry_run=request.dry_run)
         if request.dry_run:
             return apply_plan((*move.plan_handover(stack), *move.plan_finish()), dry_run=True)
-        sync_definitions()
+        publish([container.key], cluster)
         run_plan(move.plan_handover(stack))
         run_plan(move.plan_finish(), undo=False)
         return Plan()
@@ -322,7 +323,7 @@ class _Move:
 
     def _hand_over(self, stack: ExitStack) -> None:
         stack.enter_context(uninterruptible())
-        claim = parse_claims(Cib().texts()).get(self.container.key)
+        claim = parse_claim(Cib().texts(), self.container.key)
         if claim is None or claim.node != local_node_name():
             raise ContainerError(f"this node does not own the container {self.container.name}")
         request = target.ClaimRequest(

@@ -19,7 +19,7 @@ from agent.guest_model.lxc import query
 from agent.guest_model.lxc.model import ContainerDisk, container_dir
 from agent.guest_model.lxc.state import DiskState
 from agent.guests.container.renaming import plan_delete_own_files
-from agent.ownership.keys import make_guest_key, parse_claims
+from agent.ownership.keys import make_guest_key, parse_claim
 from agent.ownership.query import read_active_guests
 from agent.runtime.dispatch.rsync_sessions import rsync_config_path
 from agent.runtime.dispatch.ssh_sessions import end_offer
@@ -53,7 +53,7 @@ def plan_discard(name: str) -> list[Command]:
     if not marker_path(name).exists() or not local_daemons.is_cluster_configured():
         return []
     key = make_guest_key("container", name)
-    claim = parse_claims(Cib().texts()).get(key)
+    claim = parse_claim(Cib().texts(), key)
     # Without a claim, a complete container may be the only one that is left.
     if claim.node == local_node_name() if claim else query.read_configuration(name):
         return []
