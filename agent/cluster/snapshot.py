@@ -79,6 +79,17 @@ class ClusterSnapshot(cib.Cib):
                 code=ErrorCode.NO_QUORUM,
             )
 
+    def is_of_this_membership(self) -> bool:
+        """Return whether the CIB was written in the current membership, which has quorum.
+
+        This node has then joined. False proves nothing; `view` decides that at a higher cost.
+        """
+        try:
+            ring = guard.parse_prepared_ring(self.configuration)
+            return ring is not None and guard.read_membership() == guard.Membership(ring, True)
+        except (CommandFailed, CommandTimeout):
+            return False
+
     def refresh(self) -> None:
         """Read each part again when it is next needed."""
         for name in ("configuration", "properties", "status", "view", "_records"):

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from typing import Any, TypeVar
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import node
 from agent.configuration.commit import MAX_ATTEMPTS, Update, commit_updates, conflict_error
 from agent.configuration.initial import import_initial_file
@@ -14,7 +15,12 @@ from agent.configuration.large_sections import read_whole
 from agent.configuration.model import Change, Section
 from agent.configuration.records import SECTIONS
 from agent.configuration.secrets.references import resolve_references
-from agent.configuration.store import Snapshot, UnreadableSectionError, read_snapshot
+from agent.configuration.store import (
+    Snapshot,
+    UnreadableSectionError,
+    read_local_snapshot,
+    read_snapshot,
+)
 from agent.configuration.take_over import read_with_own_settings, take_over_sections
 from agent.configuration.values import dump_value, parse_value
 from agent.core.errors import ErrorCode, SlipwayError
@@ -58,21 +64,25 @@ def change_sections(
     dry_run: bool = False,
     base: int | None = None,
     replace: bool = False,
+    cluster: ClusterSnapshot | None = None,
 ) -> Change:
     """Change several sections in one transaction, like `change_section`.
 
     With `base`, the change is refused unless that is still the current revision. With `replace`,
     the edit of an unreadable section receives the default, so that the section can be repaired.
     """
+    cluster = cluster or ClusterSnapshot()
     if dry_run:
-        change = _plan_change(edits, _read_base(base, for_change=False), replace)[0]
+        change = _plan_change(edits, _read_base(base, cluster, for_change=False), replace)[0]
         return change.model_copy(update={"commands": tuple(f"# {x}" for x in change.difference)})
     with node.lock_node():
+        cluster.refresh()
         # `slipway config status` reports an invalid file.
         with suppress(SlipwayError):
             import_initial_file()
-        change = _commit_change(edits, summary, base, replace)
-    return change.model_copy(update={"problems": _apply_here(edits.keys())})
+        change = _commit_change(edits, summary, base, replace, cluster)
+        copied = _copy_here(edits.keys(), cluster)
+    return change.model_copy(update={"problems": _apply_here(edits.keys(), *copied)})
 
 
 def confirm_section(section: Section[Any], *, dry_run: bool = False) -> bool:
@@ -88,21 +98,25 @@ def confirm_section(section: Section[Any], *, dry_run: bool = False) -> bool:
         if dry_run:
             return True
         if commit_updates(snapshot, [Update(section, value, value)], f"confirm {section.name}"):
-            _apply_here([section])
+            with node.lock_node():
+                copied = _copy_here([section], ClusterSnapshot())
+            _apply_here([section], *copied)
             return True
     raise conflict_error()
 
 
-def _read_base(base: int | None, *, for_change: bool) -> Snapshot:
-    snapshot = read_snapshot(for_change=for_change)
+def _read_base(base: int | None, cluster: ClusterSnapshot, *, for_change: bool) -> Snapshot:
+    snapshot = read_snapshot(cluster, for_change=for_change)
     if base not in (None, snapshot.revision):
         raise conflict_error(snapshot.revision)
     return snapshot
 
 
-def _commit_change(edits: Edits, summary: str, base: int | None, replace: bool) -> Change:
+def _commit_change(
+    edits: Edits, summary: str, base: int | None, replace: bool, cluster: ClusterSnapshot
+) -> Change:
     for _ in range(MAX_ATTEMPTS):
-        snapshot = _read_base(base, for_change=True)
+        snapshot = _read_base(base, cluster, for_change=True)
         readable = [each for each in edits if not replace or _is_readable(each, snapshot)]
         snapshot = take_over_sections(readable, snapshot)
         change, updates = _plan_change(edits, snapshot, replace)
@@ -178,19 +192,32 @@ def _undoes_unconfirmed_change(section: Section[T], snapshot: Snapshot, new: T) 
     )
 
 
-def _apply_here(sections: Collection[Section[Any]]) -> tuple[str, ...]:
-    """The change is committed, so a failure here is a problem of this node, and not an error."""
+def _copy_here(
+    sections: Collection[Section[Any]], cluster: ClusterSnapshot
+) -> tuple[list[Section[Any]], tuple[str, ...]]:
+    """Return the sections that were copied, and the problems. The caller holds the node's lock.
+
+    The change is committed, so a failure from here on is a problem of this node, and not an error.
+    """
     try:
-        with node.lock_node():
-            snapshot = read_snapshot()
-            ready = [each for each in sections if snapshot.is_taken_over(each)]
-            for section in ready:
-                node.copy_section(section, snapshot)
-        problems = tuple(problem for each in ready for problem in node.apply_section(each))
-        if not snapshot.cluster:
-            node.save_progress(snapshot.revision, node.read_status().errors)
+        snapshot = read_snapshot(cluster)
+        ready = [each for each in sections if snapshot.is_taken_over(each)]
+        for section in ready:
+            node.copy_section(section, snapshot)
     except (SlipwayError, OSError) as error:
-        ready, problems = [], (node.describe_error(error),)
+        return [], (node.describe_error(error),)
+    return ready, ()
+
+
+def _apply_here(
+    sections: Collection[Section[Any]], ready: Collection[Section[Any]], problems: tuple[str, ...]
+) -> tuple[str, ...]:
+    try:
+        problems += tuple(problem for each in ready for problem in node.apply_section(each))
+        if not (own := read_local_snapshot()).cluster:
+            node.save_progress(own.revision, node.read_status().errors)
+    except (SlipwayError, OSError) as error:
+        problems += (node.describe_error(error),)
     for problem in problems:
         warn(f"not applied on this node yet: {problem}")
     if problems or len(ready) < len(sections):

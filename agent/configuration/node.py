@@ -6,7 +6,7 @@ import hashlib
 import logging
 import time
 import traceback
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any, TypeVar
@@ -15,6 +15,7 @@ from pydantic import ValidationError
 
 from agent.cluster.names import local_node_name
 from agent.configuration import paths, timers
+from agent.configuration.large_sections import read_whole
 from agent.configuration.model import NodeStatus, Section, SectionStatus, StoredSection
 from agent.configuration.records import SECTIONS
 from agent.configuration.secrets import files
@@ -88,13 +89,31 @@ def _save_section(section: Section[Any], snapshot: Snapshot) -> None:
             raise
 
 
+def is_applied(section: Section[Any], texts: Mapping[str, str]) -> bool:
+    """Return whether a section in this node's records is confirmed and completely applied."""
+    stored = read_whole(section.name, texts)
+    if stored is None or stored.deadline:
+        return False
+    status = _read_file(SectionStatus, _get_status_path(section))
+    return status == SectionStatus(digest=_compute_digest(section, stored))
+
+
+def _get_status_path(section: Section[Any]) -> Path:
+    return paths.RUNTIME / "sections" / f"{section.name}.json"
+
+
+def _compute_digest(section: Section[Any], stored: StoredSection) -> str:
+    applied = section.version, stored.value_at(time.time())
+    return hashlib.sha256(repr(applied).encode()).hexdigest()
+
+
 def apply_section(section: Section[Any], *, force: bool = False) -> tuple[str, ...]:
     """Apply this node's copy unless it is applied already, and return the problems.
 
     Each section has its own lock, so that a dead storage server cannot delay the firewall.
     Raises OSError.
     """
-    path = paths.RUNTIME / "sections" / f"{section.name}.json"
+    path = _get_status_path(section)
     with file_lock(path.with_suffix(".lock")):
         texts = open_local_store().texts()
         try:
@@ -102,9 +121,7 @@ def apply_section(section: Section[Any], *, force: bool = False) -> tuple[str, .
                 return ()
             if stored.deadline > time.time():
                 timers.schedule_revert(section.name, stored.deadline)
-            applied = section.version, stored.value_at(time.time())
-            digest = hashlib.sha256(repr(applied).encode()).hexdigest()
-            status = _read_file(SectionStatus, path)
+            digest, status = _compute_digest(section, stored), _read_file(SectionStatus, path)
             if not force and status == SectionStatus(digest=digest):
                 return ()
             # If this process is killed, the node matches neither the old nor the new value.

@@ -10,6 +10,7 @@ from pydantic import Field
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import history, node
 from agent.configuration.changes import RefusedChangeError, change_sections, confirm_section
 from agent.configuration.document import format_document
@@ -87,35 +88,37 @@ class ClusterStatus(LenientModel):
 
 
 @operation("config.export", role=Role.ADMINISTRATOR, changes=False)
-def export_configuration(request: ExportRequest) -> str:
+def export_configuration(request: ExportRequest, cluster: ClusterSnapshot) -> str:
     """Return the configuration as TOML, with a placeholder for each secret."""
-    known, snapshot = load_sections(), read_snapshot()
+    known, snapshot = load_sections(), read_snapshot(cluster)
     sections = [_find_section(known, name) for name in request.sections or known]
     values = {x: read_with_own_settings(x, snapshot) for x in sections}
     return format_document({x.name: x.spell_out(v, dump_value(x, v)) for x, v in values.items()})
 
 
 @operation("config.apply", role=Role.ADMINISTRATOR, changes=True)
-def apply_configuration(request: ApplyRequest) -> Change:
+def apply_configuration(request: ApplyRequest, cluster: ClusterSnapshot) -> Change:
     """Replace the sections that a file has, in one transaction."""
     file = ConfigurationFile.decode(request.name, request.text.get_secret_value().encode())
-    snapshot = read_snapshot()
+    snapshot = read_snapshot(cluster)
     values = file.parse(load_sections(), lambda section: _read_or_default(section, snapshot))
     try:
-        return _replace_sections(values, f"apply {file.name}", snapshot, request)
+        return _replace_sections(values, f"apply {file.name}", snapshot, request, cluster)
     except RefusedChangeError as error:
         raise file.make_error([((error.section,), error.message)]) from None
 
 
 @operation("config.revert", role=Role.ADMINISTRATOR, changes=True)
-def revert_configuration(request: RevertRequest) -> Change:
+def revert_configuration(request: RevertRequest, cluster: ClusterSnapshot) -> Change:
     """Commit the values of an earlier revision as a new revision."""
-    known, snapshot = load_sections(), read_snapshot()
+    known, snapshot = load_sections(), read_snapshot(cluster)
     values = {}
     for name, data in history.find_values_at(snapshot.texts, request.revision).items():
         section = _find_section(known, name)
         values[section] = parse_value(section, data)
-    return _replace_sections(values, f"revert to revision {request.revision}", snapshot, request)
+    return _replace_sections(
+        values, f"revert to revision {request.revision}", snapshot, request, cluster
+    )
 
 
 @operation("config.confirm", role=Role.ADMINISTRATOR, changes=True)
@@ -133,9 +136,9 @@ def confirm_changes(request: ChangeRequest) -> tuple[str, ...]:
 
 
 @operation("config.history", role=Role.ADMINISTRATOR, changes=False)
-def list_history(request: HistoryRequest) -> tuple[HistoryEntry, ...]:
+def list_history(request: HistoryRequest, cluster: ClusterSnapshot) -> tuple[HistoryEntry, ...]:
     """List the revisions that are kept, oldest first."""
-    texts, number = read_snapshot().texts, request.revision
+    texts, number = read_snapshot(cluster).texts, request.revision
     revisions = read_history(texts) if number is None else [history.find_revision(texts, number)]
     return tuple(
         HistoryEntry(
@@ -158,9 +161,9 @@ def read_node_status(_request: Request) -> NodeStatus:
 
 
 @operation("config.status", role=Role.VIEWER, changes=False)
-def read_cluster_status(request: Request) -> ClusterStatus:
+def read_cluster_status(request: Request, cluster: ClusterSnapshot) -> ClusterStatus:
     """Return the status of all members, which are queried in parallel."""
-    snapshot = read_snapshot()
+    snapshot = read_snapshot(cluster)
     names = [local_node_name()]
     if snapshot.cluster:
         names = [member.name for member in corosync_conf.require_corosync_conf().nodes]
@@ -207,6 +210,7 @@ def _replace_sections(
     summary: str,
     snapshot: Snapshot,
     request: ApplyRequest | RevertRequest,
+    cluster: ClusterSnapshot,
 ) -> Change:
     def replace_with(value: Any) -> Callable[[Any], Any]:
         return lambda _old: value
@@ -217,4 +221,5 @@ def _replace_sections(
         dry_run=request.dry_run,
         base=snapshot.revision if request.base is None else request.base,
         replace=True,
+        cluster=cluster,
     )

@@ -20,6 +20,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.guard import NoQuorumError
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.view import has_quorum
@@ -59,16 +60,17 @@ class Cluster:
 
     def is_online(self) -> bool:
         """Return whether this node is online with quorum, and therefore has the current CIB."""
-        return is_online(local_node_name())
+        has_joined = isinstance(self.store, ClusterSnapshot) and self.store.is_of_this_membership()
+        return has_joined or is_online(local_node_name())
 
 
-def find_cluster() -> Cluster | None:
+def find_cluster(shared: RecordStore | None = None) -> Cluster | None:
     """Return this node's cluster, or None until its join is complete. Raises OSError."""
     conf = corosync_conf.read_corosync_conf() if ClusterStateDir().member.exists() else None
     if conf is None:
         return None
     is_first = conf.nodes[0].name == local_node_name()
-    return Cluster(f"{conf.cluster_name} {conf.cluster_uuid}", Cib(), is_first)
+    return Cluster(f"{conf.cluster_name} {conf.cluster_uuid}", shared or Cib(), is_first)
 
 
 def open_local_store() -> LocalRecordStore:
@@ -126,9 +128,12 @@ def read_local_origin(section: Section[Any], snapshot: Snapshot) -> str | None:
     return (ORIGINS.read(snapshot.local) or {}).get(section.origin_key)
 
 
-def read_snapshot(*, for_change: bool = False) -> Snapshot:
-    """Read all records. Raises NoQuorumError if the CIB is unreachable, or cannot be changed."""
-    cluster, local = find_cluster(), open_local_store().texts()
+def read_snapshot(shared: RecordStore | None = None, *, for_change: bool = False) -> Snapshot:
+    """Read all records. Raises NoQuorumError if the CIB is unreachable, or cannot be changed.
+
+    shared: the operation's `ClusterSnapshot`, or an earlier result's store; else the live CIB.
+    """
+    cluster, local = find_cluster(shared), open_local_store().texts()
     if cluster is None:
         return Snapshot(None, local, local)
     if for_change and not cluster.has_quorum():
@@ -145,13 +150,13 @@ def read_local_snapshot() -> Snapshot:
     return Snapshot(find_cluster(), texts, texts)
 
 
-def read_section(section: Section[T]) -> T:
+def read_section(section: Section[T], cluster: ClusterSnapshot | None = None) -> T:
     """Return a section's current value, or this node's copy if the CIB is unreachable.
 
     It does not include settings that `take_over` has yet to add. Raises UnreadableSectionError.
     """
     with suppress(NoQuorumError, PermissionError):
-        snapshot = read_snapshot()
+        snapshot = read_snapshot(cluster or ClusterSnapshot())
         # The local copy is in force until the take-over, and while a new CIB is still empty.
         is_current = snapshot.is_taken_over(section) and (section.records or snapshot.revision)
         if is_current or not SECTIONS[section.name].exists(snapshot.local):

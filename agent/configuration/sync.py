@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Mapping
+from pathlib import Path
 from typing import Any
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.trust.state_dir import ClusterStateDir
-from agent.configuration import node
+from agent.configuration import node, store
 from agent.configuration.commit import Update, commit_updates
 from agent.configuration.initial import import_initial_file
 from agent.configuration.large_sections import read_whole
@@ -45,13 +47,21 @@ def synchronize(sections: Collection[Section[Any]], *, force: bool = False) -> N
     own = read_local_snapshot()
     # An expired change may have locked the administrator out, so it must not wait for the others.
     for section in sorted(sections, key=lambda each: not each.confirm_within):
-        if own.is_taken_over(section):
+        has_copy = own.is_taken_over(section) and SECTIONS[section.name].exists(own.texts)
+        if has_copy and (force or not node.is_applied(section, own.texts)):
             node.apply_section(section, force=force)
     node.save_progress(revision, errors, waiting)
     status = node.read_status()
     if status.list_obstacles():
         request_run("configuration")
     return status
+
+
+def are_applied(sections: Collection[Section[Any]], files: Collection[Path]) -> bool:
+    """Return whether all these files are this node's copies of sections that it has applied."""
+    own = open_local_store()
+    copies, texts = {own.folder / SECTIONS[x.name].name: x for x in sections}, own.texts()
+    return all(path in copies and node.is_applied(copies[path], texts) for path in files)
 
 
 def _update_copy(sections: Collection[Section[Any]]) -> tuple[int, list[str]]:
@@ -76,13 +86,14 @@ def _update_copy(sections: Collection[Section[Any]]) -> tuple[int, list[str]]:
 
 
 def _read_current_snapshot() -> Snapshot:
-    cluster, folder = read_local_snapshot().cluster, ClusterStateDir()
+    shared = ClusterSnapshot()
+    cluster, folder = store.find_cluster(shared), ClusterStateDir()
     if cluster is None and (folder.request.exists() or folder.forming.exists()):
         raise TransientError("this node has not finished joining its cluster")
     # Until the node is online, its CIB may be empty or out of date.
     if cluster and not cluster.is_online():
         raise TransientError("this node is not online in a cluster with quorum")
-    return read_snapshot()
+    return read_snapshot(shared)
 
 
 def _commit_expiry(section: Section[Any], snapshot: Snapshot) -> Snapshot:
@@ -94,7 +105,7 @@ def _commit_expiry(section: Section[Any], snapshot: Snapshot) -> Snapshot:
         section, parse_value(section, resolve_references(stored.value)), snapshot.read(section)
     )
     commit_updates(snapshot, [update], f"revert the unconfirmed change of {section.name}")
-    return read_snapshot()
+    return read_snapshot(snapshot.store)
 
 
 def _update_secrets(snapshot: Snapshot) -> bool:

@@ -59,12 +59,12 @@ def take_over_sections(sections: Collection[Section[Any]], snapshot: Snapshot) -
         changed = [each for each in updates if each.old != each.new]
         summary = f"take over the settings of {local_node_name()}"
         if changed and not commit_updates(snapshot, changed, summary):
-            snapshot = read_snapshot(for_change=True)
+            snapshot = read_snapshot(snapshot.store, for_change=True)
             continue
         if first := [each for each in pending if not snapshot.is_taken_over(each)]:
             _record_origin(first, snapshot)
         if changed:
-            return read_snapshot(for_change=True)
+            return read_snapshot(snapshot.store, for_change=True)
         return Snapshot(snapshot.cluster, snapshot.texts, open_local_store().texts())
     raise conflict_error()
 

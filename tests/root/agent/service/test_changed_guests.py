@@ -6,6 +6,7 @@ from agent.cluster.pacemaker import cib, guard
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.cluster.store.digests import get_digests_path
 from agent.cluster.store.registry import KEY_ROTATION, REPLICATION_KEYS, Watcher
+from agent.core import process
 from agent.core.errors import TransientError
 from agent.core.files import write_atomically
 from agent.node import hypervisor
@@ -25,17 +26,19 @@ CLAIMS = get_digests_path(Watcher.GUESTS)
 @pytest.fixture(scope="module")
 def started(tmp_path_factory):
     with counted_member(tmp_path_factory.mktemp("member")) as made:
-        yield made
+        yield made, process.execute
 
 
 @pytest.fixture
 def member(started, monkeypatch):
+    made, execute = started
+    # The executor is restored after each test.
+    monkeypatch.setattr(process, "execute", execute)
     monkeypatch.setattr(guests, "start_maintenance_if_needed", lambda *_: None)
     for _ in range(2):
         records.reconcile_records()
         guests.reconcile_guests()
-    started.programs.clear()
-    return started
+    return made
 
 
 def define(name):

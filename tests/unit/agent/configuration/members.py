@@ -38,7 +38,7 @@ class Members:
         self._patch.setattr(paths, "RUNTIME", self.folder / name / "run")
         self._patch.setattr(paths, "INITIAL_FILE", self.folder / name / "initial.toml")
 
-    def _find_cluster(self):
+    def _find_cluster(self, _shared=None):
         if self.name in self.standalone:
             return None
         return store.Cluster("lab", self.cib, is_founder=self.name == "node1")

@@ -10,7 +10,7 @@ import pytest
 
 from agent.configuration import change_section, initial, paths, read_section
 from agent.configuration.records import read_history
-from agent.configuration.sync import synchronize
+from agent.configuration.sync import are_applied, synchronize
 from agent.monitoring.overview.model import NodeReport, ReportSection
 from agent.monitoring.overview.problems.node import evaluate_node
 from tests.unit.agent.configuration.samples import Folder, make_section, put, share
@@ -47,6 +47,24 @@ def test_a_node_applies_each_value_once_and_again_after_a_boot(members, section,
     members.quorate = False
     assert "quorum" in synchronize([section]).waiting
     assert applied[2:] == [("node2", ["a"])]
+
+
+def test_only_a_changed_section_is_looked_at_again(members, section, monkeypatch):
+    sections, looked = [section, other := make_section("other")], []
+    for each in sections:
+        change_section(each, put("a", Folder()))
+    members.use("node2")
+    synchronize(sections)
+    copies = [paths.STATE / "records" / f"config-section-{each.name}" for each in sections]
+    assert are_applied(sections, copies) and not are_applied(sections, [paths.STATE / "records"])
+    members.use("node1")
+    change_section(other, put("b", Folder()))
+    members.use("node2")
+    monkeypatch.setattr(
+        "agent.configuration.node.apply_section", lambda each, **_: looked.append(each)
+    )
+    synchronize(sections)
+    assert looked == [other] and not are_applied(sections, copies)
 
 
 def test_a_failing_section_is_retried_and_reported_and_affects_no_other(
