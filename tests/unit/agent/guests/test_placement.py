@@ -44,8 +44,8 @@ def test_members_in_maintenance_or_without_an_answer_are_skipped(monkeypatch):
 
     view = SimpleNamespace(online=("a", "b", "busy", "silent"))
     monkeypatch.setattr(choice.local_daemons, "is_cluster_configured", lambda: True)
-    monkeypatch.setattr(choice.crm_mon, "read_pacemaker", lambda: view)
-    monkeypatch.setattr(choice.Cib, "texts", lambda _self: {"maintenance-busy": "1"})
+    cluster = SimpleNamespace(view=view, texts=lambda: {"maintenance-busy": "1"})
+    monkeypatch.setattr(choice, "ClusterSnapshot", lambda: cluster)
     monkeypatch.setattr(choice.router, "call", call)
     assert choice.choose_node(GuestNeeds()) == "b"
 

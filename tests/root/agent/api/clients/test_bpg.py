@@ -10,6 +10,7 @@ import pytest
 
 from agent.api import volume_ids
 from agent.backup import local_guests
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.process import run
 from agent.guest_model.cloud_init import read_cloud_init
 from agent.guest_model.vm import get_seed_path
@@ -200,11 +201,14 @@ def test_the_first_example_of_the_manual_has_an_empty_second_plan(client, tmp_pa
     client.finish(client.post(QEMU, sent))
     client.finish(client.put(f"{VM}/resize", disk="scsi0", size=8 << 30))
     # This node lacks the hook that writes the seed and mounts the share.
-    write_seed(read_vm("web").stored)
-    claim_devices(VmXmlRequest(xml=read_vm("web").stored.xml))
+    write_seed(read_vm("web", ClusterSnapshot()).stored)
+    claim_devices(VmXmlRequest(xml=read_vm("web", ClusterSnapshot()).stored.xml))
     client.finish(client.post(f"{VM}/status/start", timeout=1800))
     assert client.get(f"{VM}/status/current").data["status"] == "running"
-    assert SNIPPET.encode() in get_seed_path(read_vm("web").stored.uuid).read_bytes()
+    assert (
+        SNIPPET.encode()
+        in get_seed_path(read_vm("web", ClusterSnapshot()).stored.uuid).read_bytes()
+    )
 
     found = refresh(client)
     assert list_drift(sent, found) == {} and found["cipassword"] == "**********"
@@ -212,7 +216,10 @@ def test_the_first_example_of_the_manual_has_an_empty_second_plan(client, tmp_pa
     assert re.match("local-lvm:[^,]*vm-7100-cloudinit", found["ide2"])
     assert found["tpmstate0"].startswith("local-lvm:") and found["net0"].startswith("virtio=")
     # The provider records an absent ciupgrade as true.
-    assert found.get("ciupgrade", 1) == read_cloud_init(read_vm("web").stored).upgrade
+    assert (
+        found.get("ciupgrade", 1)
+        == read_cloud_init(read_vm("web", ClusterSnapshot()).stored).upgrade
+    )
     destroy(client)
     delete_mapping(client, "dir", "data_share")
     for volume in (snippet, image):

@@ -8,6 +8,7 @@ from urllib.parse import quote
 
 import pytest
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.guest_model.vm import get_seed_path
 from agent.guests.vm.definition import read_vm
 from agent.guests.vm.seed import write_seed
@@ -65,7 +66,7 @@ def configure(api, path, **more):
     devices = {"scsi0": f"{volume},replicate=0", "net0": "virtio,bridge=vmbr0"}
     assert api.put(f"{path}/config", sent | devices, delete="shares,serial0").data is None
     # This node lacks the hook that writes the seed.
-    write_seed(read_vm("web").stored)
+    write_seed(read_vm("web", ClusterSnapshot()).stored)
     api.finish(api.post(f"{path}/status/start"))
     return {key: value for key, value in sent.items() if key != "ide2"} | {"name": "web"}
 
@@ -119,7 +120,7 @@ def test_a_clone_gets_a_seed_drive_with_a_snippet(client):
     path = clone(client, scsi0=RAW)
     more = {"cicustom": "vendor=local:snippets/agent.yml", "ide2": "local-lvm:cloudinit,format=raw"}
     check_plan(client, path, configure(client, path, **more), "8M")
-    seed = get_seed_path(read_vm("web").stored.uuid).read_bytes()
+    seed = get_seed_path(read_vm("web", ClusterSnapshot()).stored.uuid).read_bytes()
     assert SNIPPET.encode() in seed and KEY.encode() in seed
 
 

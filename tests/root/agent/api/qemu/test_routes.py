@@ -6,6 +6,7 @@ from urllib.parse import quote
 from agent.access import operations as access
 from agent.access.identity import identify_account
 from agent.api.firewall import nics
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.configuration import read_section
 from agent.core.caller import Caller, Role
 from agent.core.process import run
@@ -20,7 +21,6 @@ from agent.node import hypervisor
 from agent.ownership.keys import definition_copy_path
 from agent.storage.images import POOL_PATH
 from tests.root.agent.api.qemu.real_node import KEY, QEMU, VM, list_volumes
-from tests.unit.agent.access.conftest import accounts  # noqa: F401
 from tests.unit.agent.guests.vm.volumes import vms
 
 # This is what proxmox_kvm sends for a VM from a cloud image.
@@ -71,7 +71,7 @@ def create(client, values=(), **more):
 
 
 def read_xml(name="vm-7100"):
-    return definition.read_vm(name).stored.xml
+    return definition.read_vm(name, ClusterSnapshot()).stored.xml
 
 
 def list_pending(client):
@@ -104,7 +104,7 @@ def test_the_requests_of_ansible(client, capsys):
 
     client.finish(client.put(f"{VM}/resize", disk="scsi0", size="6G"))
     client.finish(client.post(f"{VM}/config", scsi1="local:1,backup=0"))
-    write_seed(definition.read_vm("a-web").stored)
+    write_seed(definition.read_vm("a-web", ClusterSnapshot()).stored)
     run(["virsh", "start", "a-web"])
     assert list_pending(client) == {}
     assert client.put(f"{VM}/config", name="a-web", memory=96, ipconfig0="ip=dhcp").data is None
@@ -162,9 +162,12 @@ def test_the_requests_of_terraform(client):
         clone["sata1"] == "local:vm-7101-cloudinit,media=cdrom" and "aa:00:01" not in clone["net0"]
     )
     assert clone["net0"].endswith("rate=1.500000") and not {"template", "ipconfig0"} & set(clone)
-    assert read_cloud_init(definition.read_vm("web").stored).password_hash == "$6$salt$hash"
+    assert (
+        read_cloud_init(definition.read_vm("web", ClusterSnapshot()).stored).password_hash
+        == "$6$salt$hash"
+    )
     assert client.put(f"{QEMU}/7101/config", delete="sata1,ciuser,cipassword").data is None
-    assert read_cloud_init(definition.read_vm("web").stored) is None
+    assert read_cloud_init(definition.read_vm("web", ClusterSnapshot()).stored) is None
 
 
 def test_qemu_starts_with_every_device(client):

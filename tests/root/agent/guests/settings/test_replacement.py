@@ -8,6 +8,7 @@ import pytest
 
 from agent.__main__ import main
 from agent.backup.replacement import containers, vms
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.core.progress import listening
@@ -47,7 +48,9 @@ def fast(tmp_path):
 
 
 def list_paths(name=WEB):
-    return {x.target: Path(x.source.path) for x in list_disks(read_vm(name).stored)}
+    return {
+        x.target: Path(x.source.path) for x in list_disks(read_vm(name, ClusterSnapshot()).stored)
+    }
 
 
 def list_folders(name=WEB):
@@ -55,7 +58,9 @@ def list_folders(name=WEB):
 
 
 def list_detached():
-    return [Path(x.path) for x in read_volume_record(read_vm(WEB).stored).detached]
+    return [
+        Path(x.path) for x in read_volume_record(read_vm(WEB, ClusterSnapshot()).stored).detached
+    ]
 
 
 def write(path, byte):
@@ -169,14 +174,18 @@ def test_a_vm_whose_disk_is_lost_is_replaced():
 def test_a_vm_stays_as_it_is_if_libvirt_rejects_the_saved_definition():
     create("vm", WEB)
     back_up(WEB)
-    before, [saved] = read_vm(WEB), POOL_PATH.glob(f"backup/vm/{WEB}/*/definition.xml")
+    before, [saved] = read_vm(WEB, ClusterSnapshot()), POOL_PATH.glob(
+        f"backup/vm/{WEB}/*/definition.xml"
+    )
     saved.with_name("checksums.json").unlink()
     saved.write_text(
         saved.read_text().replace("<devices>", "<devices><video><model/></video><rng/>")
     )
     with pytest.raises(SlipwayError):
         replace()
-    assert read_vm(WEB) == before and {*POOL_PATH.glob(f"{WEB}*")} == {*list_paths().values()}
+    assert read_vm(WEB, ClusterSnapshot()) == before and {*POOL_PATH.glob(f"{WEB}*")} == {
+        *list_paths().values()
+    }
 
 
 @pytest.mark.parametrize("has_switched", [False, True])
@@ -250,7 +259,7 @@ def test_a_container_stays_as_it_is_if_the_switch_fails(monkeypatch):
 
 def list_connected(kind, name):
     if kind == "vm":
-        return [nic.connected for nic in list_nics(read_vm(name).stored)]
+        return [nic.connected for nic in list_nics(read_vm(name, ClusterSnapshot()).stored)]
     return [bool(nic.bridge) for nic in parse_nics(read_container(name).config).values()]
 
 

@@ -16,6 +16,7 @@ import pytest
 
 from agent.__main__ import main
 from agent.access.rights import read_rights
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.caller import Caller, Role
 from agent.core.errors import SlipwayError
 from agent.core.process import export_variable, run
@@ -39,6 +40,7 @@ from tests.unit.agent import own_node
 from tests.unit.agent.access.calls import call as call_as
 from tests.unit.agent.access.conftest import create_pool, grant
 from tests.unit.agent.cluster.shared import Memory
+from tests.unit.agent.guests.vm.volumes.vms import failing_virsh
 
 __all__ = ["node", "vm"]
 
@@ -163,7 +165,7 @@ def test_windows_is_detected_and_gets_uefi_and_a_tpm(vm, isos):
     iso = make_iso(isos / "windows.iso", "CCCOMA_X64FRE_EN-US_DV9")
     vm("create", "office", "--no-kvm", "--disk", "8M", "--iso", iso, "--no-start")
     shown = vm.show("office")
-    hardware, stored = shown["hardware"], definition.read_vm("office").stored
+    hardware, stored = shown["hardware"], definition.read_vm("office", ClusterSnapshot()).stored
     assert (hardware["firmware"], hardware["tpm"], hardware["isos"]) == ("uefi", True, [str(iso)])
     assert (hardware["memory_bytes"], hardware["sockets"], hardware["cores"]) == (4 << 30, 1, 2)
     assert list(shown["disks"]) == ["sda"] and shown["nics"][0]["model"] == "e1000e"
@@ -197,14 +199,9 @@ def test_a_refused_creation_leaves_nothing(vm, words, reason):
 
 def test_a_call_that_fails_after_its_effect_is_undone(vm):
     define_with_virsh("old")
-    virsh = shutil.which("virsh")
-    fail = 'case "$*" in *" define "* | *"--new-name new") exit 1 ;; esac'
-    own_node.stand_in("virsh", f'{virsh} "$@" || exit\n{fail}')
-    try:
+    with failing_virsh("define", works=True), failing_virsh("new", works=True):
         vm("create", "web", *SMALL, status=1)
         vm("rename", "old", "new", status=1)
-    finally:
-        (own_node.PROGRAMS / "virsh").unlink()
     assert not list_files() and [each.name for each in hypervisor.list_vms()] == ["old"]
 
 
@@ -234,7 +231,7 @@ def test_a_running_vm_of_virsh_changes_live_and_keeps_foreign_xml(vm, isos):
     assert "powering it off" in vm("stop", "old", "--timeout", "1", "--force-after-timeout")
     vm("nic", "remove", "old", "net0")
     assert [nic["name"] for nic in vm.show("old")["nics"]] == ["net1"]
-    stored = definition.read_vm("old").stored.xml
+    stored = definition.read_vm("old", ClusterSnapshot()).stored.xml
     assert ">kept</other:note>" in stored and "i6300esb" in stored
 
 
@@ -265,7 +262,7 @@ def test_libvirt_accepts_every_hardware_option(vm):
     expected = {"chipset": "i440fx", "cpu_limit": 1.5, "watchdog_action": "pause"}
     assert expected.items() <= shown["devices"].items() and "2 queues" in vm("show", "old")
     assert (shown["nics"][0]["rate"], shown["nics"][0]["mtu"]) == (12, 1400)
-    assert "hunter2" in definition.read_vm("old").stored.xml
+    assert "hunter2" in definition.read_vm("old", ClusterSnapshot()).stored.xml
     words = ("--no-numa", "--pin", "none", "--numa-nodes", "none", "--hugepages", "none")
     words += ("--usb", "none", "--balloon", "none", "--display", "none", "--no-cloud-init")
     vm(
@@ -293,8 +290,8 @@ def copy(vm, monkeypatch):
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(hypervisor.read_definition("ha", stored=True))
     run(["virsh", "undefine", "ha"])
-    monkeypatch.setattr(definition, "find_resource", lambda _kind, name: f"vm-{name}")
-    monkeypatch.setattr(definition.owner, "read_active_nodes", lambda _keys: {})
+    monkeypatch.setattr(definition, "find_resource", lambda _kind, name, _: f"vm-{name}")
+    monkeypatch.setattr(definition.owner, "read_active_nodes", lambda *_: {})
     yield path
     path.unlink()
 
@@ -310,7 +307,8 @@ def test_an_ha_managed_vm_changes_in_its_copy(vm, copy):
     assert "could no longer fail over" in vm("set", "ha", "--hugepages", "2M", status=1)
     assert "Pacemaker decides" in vm("set", "ha", "--start-at-boot", status=1)
     broken = definition.plan_definition_change(
-        definition.read_vm("ha"), lambda each: Vm(each.xml.replace("q35", "imaginary"))
+        definition.read_vm("ha", ClusterSnapshot()),
+        lambda each: Vm(each.xml.replace("q35", "imaginary")),
     )
     with pytest.raises(SlipwayError, match="libvirt rejects the change"):
         broken[0].call()
@@ -332,13 +330,13 @@ def test_an_ha_managed_vm_also_changes_in_libvirt_if_it_is_defined_there(vm, cop
 
 
 def test_an_ha_managed_vm_is_found_while_libvirt_forgets_it(copy, monkeypatch):
-    monkeypatch.setattr(hypervisor, "list_persistent_vms", lambda: {"ha"})
-    assert definition.read_vm("ha").stored == Vm(copy.read_text())
+    monkeypatch.setattr(hypervisor, "is_persistent", lambda _name: True)
+    assert definition.read_vm("ha", ClusterSnapshot()).stored == Vm(copy.read_text())
 
 
 def test_an_outdated_definition_is_deleted_unless_the_vm_leaves_ha(vm, monkeypatch, tmp_path):
     vm("create", "web", *SMALL, "--firmware", "uefi")
-    stored, managed = definition.read_vm("web").stored, set()
+    stored, managed = definition.read_vm("web", ClusterSnapshot()).stored, set()
     firmware.write_state(stored, {firmware.VARIABLES: b"boot entries"})
     run(["virsh", "snapshot-create-as", "web", "--disk-only"])
     monkeypatch.setattr(sync.query, "list_ha_guests", lambda _folder: managed)
@@ -377,7 +375,7 @@ def test_a_vm_that_is_named_like_the_id_of_another_is_not_taken_for_it(vm):
 
 def test_a_vm_is_not_taken_for_one_whose_name_is_a_part_of_its_own(vm):
     define_with_virsh("17")
-    uuid = definition.read_vm("17").stored.uuid
+    uuid = definition.read_vm("17", ClusterSnapshot()).stored.uuid
     assert not definition.make_identity_check("17", uuid).problem(run)
     assert definition.make_identity_check("7", uuid).problem(run) == "found: <name>17</name>"
 
@@ -386,11 +384,11 @@ def test_a_renamed_vm_keeps_its_uefi_variables_apart_from_its_successor(vm):
     uefi = "<loader readonly='yes' type='pflash'>/usr/share/OVMF/OVMF_CODE_4M.fd</loader>"
     define_with_virsh("old", boot=uefi)
     define_with_virsh("taken")
-    before = definition.read_vm("old").stored
+    before = definition.read_vm("old", ClusterSnapshot()).stored
     firmware.write_state(before, {firmware.VARIABLES: b"boot entries"})
     assert "already exists" in vm("rename", "old", "taken", status=1)
     vm("rename", "old", "new")
-    after = definition.read_vm("new").stored
+    after = definition.read_vm("new", ClusterSnapshot()).stored
     assert after.uuid == before.uuid and "no VM old" in vm("show", "old", status=1)
     assert firmware.read_state(after) == {firmware.VARIABLES: b"boot entries"}
     assert not firmware.get_default_nvram_path("old").exists()
@@ -398,7 +396,7 @@ def test_a_renamed_vm_keeps_its_uefi_variables_apart_from_its_successor(vm):
 
 def test_delete_keeps_what_another_vm_uses(vm):
     vm("create", "web", *SMALL, "--disk", "8M", "--firmware", "uefi")
-    stored, disks = definition.read_vm("web").stored, vm.show("web")["disks"]
+    stored, disks = definition.read_vm("web", ClusterSnapshot()).stored, vm.show("web")["disks"]
     firmware.write_state(stored, {firmware.VARIABLES: b"boot entries"})
     twin = stored.xml.replace("<name>web<", "<name>twin<")
     root = Vm(twin.replace(f"<uuid>{stored.uuid}</uuid>", "")).copy_root()
@@ -410,7 +408,9 @@ def test_delete_keeps_what_another_vm_uses(vm):
 
 def test_a_template_does_not_start_even_with_virsh(vm):
     define_with_virsh("base")
-    template = with_metadata(definition.read_vm("base").stored, GuestMetadata(template=True))
+    template = with_metadata(
+        definition.read_vm("base", ClusterSnapshot()).stored, GuestMetadata(template=True)
+    )
     run(["virsh", "define", "/dev/stdin"], input=template.xml)
     assert "is a template" in vm("start", "base", status=1)
     assert "is a template" in run(["virsh", "start", "base"], check=False).stderr

@@ -2,6 +2,7 @@
 
 import pytest
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import command, run_plan
 from agent.core.process import run
 from agent.guests.vm.definition import read_vm
@@ -52,7 +53,10 @@ def test_a_disk_goes_through_its_whole_life(vm, start):
     assert read("web", "sda") == 2
     vm("disk detach web sda")
     vm("disk delete web nas/web-sda.qcow2")
-    assert list_files() == [str(first)] and "urn:slipway" not in read_vm("web").stored.xml
+    assert (
+        list_files() == [str(first)]
+        and "urn:slipway" not in read_vm("web", ClusterSnapshot()).stored.xml
+    )
 
 
 @BOTH
@@ -64,8 +68,11 @@ def test_a_raw_disk_moves_with_its_settings(vm, start):
         ("vda", "attached", "nas/web-vda.qcow2"),
         ("", "detached", "local/web.raw"),
     ]
-    assert read("web") == 3 and "<serial>first</serial>" in read_vm("web").stored.xml
-    run_plan(plan_delete_volumes(read_vm("web")))
+    assert (
+        read("web") == 3
+        and "<serial>first</serial>" in read_vm("web", ClusterSnapshot()).stored.xml
+    )
+    run_plan(plan_delete_volumes(read_vm("web", ClusterSnapshot())))
     assert list_files() == []
 
 
@@ -83,7 +90,7 @@ def test_a_running_vm_keeps_its_data_if_a_move_fails(vm, step, works, storage):
     with failing_virsh(step, works=works):
         vm("disk move web vda nas", 1)
     write("web", 2)
-    assert "<mirror" not in read_vm("web").running.xml and read("web") == 2
+    assert "<mirror" not in read_vm("web", ClusterSnapshot()).running.xml and read("web") == 2
     assert rows(vm)[0][1] == "attached" and rows(vm)[0][2].startswith(storage)
     assert len(list_files()) == (1 if storage == "local" else 2)
 
@@ -102,7 +109,7 @@ def test_a_vm_that_starts_after_the_copy_keeps_its_volume(vm, monkeypatch):
 
 def test_a_new_disk_avoids_the_name_that_a_vm_has_on_another_node(vm):
     make()
-    renamed = read_vm("web").stored.xml.replace("web.qcow2", "web-vdb.qcow2")
+    renamed = read_vm("web", ClusterSnapshot()).stored.xml.replace("web.qcow2", "web-vdb.qcow2")
     write_copy(copy := definition_copy_path("vm-old"), renamed.replace(">web<", ">old<"))
     try:
         vm("disk add web 1M")
@@ -138,10 +145,13 @@ def test_a_disk_of_another_guest_is_neither_taken_nor_deleted(vm):
 def test_a_copied_record_owns_nothing(vm):
     make()
     vm("disk detach web vda")
-    stored = read_vm("web").stored
+    stored = read_vm("web", ClusterSnapshot()).stored
     copy = stored.as_clone("copy", "0a1b2c3d-1111-4222-8333-444444444444")
     run(["virsh", "define", "/dev/stdin"], input=copy.xml)
-    assert vm("disk list copy --json") == [] and plan_delete_volumes(read_vm("copy")) == ()
+    assert (
+        vm("disk list copy --json") == []
+        and plan_delete_volumes(read_vm("copy", ClusterSnapshot())) == ()
+    )
 
 
 @pytest.mark.parametrize(
@@ -168,7 +178,7 @@ def test_a_dry_run_changes_nothing(vm, start):
     make(start=start)
     vm("snapshot web one --memory")
     vm("disk add web 1M")
-    before = list_files(), read_vm("web"), vm("disk list web --json")
+    before = list_files(), read_vm("web", ClusterSnapshot()), vm("disk list web --json")
     for words in (
         "disk add web 1M",
         "disk resize web vda 1G",
@@ -180,7 +190,7 @@ def test_a_dry_run_changes_nothing(vm, start):
         "clone web web2",
     ):
         assert "qemu-img" in (said := vm(f"{words} --dry-run")) or "virsh" in said
-    assert (list_files(), read_vm("web"), vm("disk list web --json")) == before
+    assert (list_files(), read_vm("web", ClusterSnapshot()), vm("disk list web --json")) == before
     assert not list(POOL_PATH.glob(".*"))
 
 

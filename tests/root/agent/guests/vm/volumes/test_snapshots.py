@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from agent.backup.definition import make_restored_definition
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import plan_call, run_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run
@@ -58,7 +59,7 @@ def test_a_rollback_restores_disks_and_hardware(vm, start):
     assert hypervisor.list_vm_snapshots_and_saved_state("web") == ()
 
     vm("rollback web one")
-    xml, rows = read_vm("web").stored.xml, vm("disk list web --json")
+    xml, rows = read_vm("web", ClusterSnapshot()).stored.xml, vm("disk list web --json")
     assert (read("web"), state("web")) == (1, "shut off")
     assert ">1</vcpu>" in xml and "<description>kept<" in xml
     assert [(x["state"], x["size_bytes"] >> 20) for x in rows] == [("attached", 4), ("detached", 1)]
@@ -93,13 +94,13 @@ def test_a_uefi_vm_with_a_tpm_continues_from_its_memory(vm):
     assert (remember("web"), read("web")) == (7, 1)
 
     vm("rollback web two")
-    stored = read_vm("web").stored
+    stored = read_vm("web", ClusterSnapshot()).stored
     saved = firmware.read_state(stored)
     firmware.write_state(stored, dict.fromkeys(saved, b"later"))
     vm("rollback web two")
     vm("clone web web2")
     assert len(saved) == 2 and firmware.read_state(stored) == saved
-    assert firmware.read_state(read_vm("web2").stored) == saved
+    assert firmware.read_state(read_vm("web2", ClusterSnapshot()).stored) == saved
     run(["virsh", "start", "--paused", "web2"])
 
 
@@ -151,7 +152,9 @@ def test_snapshots_name_what_prevents_them(vm):
 def test_a_restored_backup_does_not_claim_the_snapshots(vm):
     make()
     vm("snapshot web one")
-    restored, _ = make_restored_definition(read_vm("web").stored, "web", "", {}, {})
+    restored, _ = make_restored_definition(
+        read_vm("web", ClusterSnapshot()).stored, "web", "", {}, {}
+    )
     assert read_volume_record(restored).snapshots == ()
 
 
@@ -167,10 +170,10 @@ def test_a_full_clone_is_independent(vm, start):
     write("web", 2)
     assert (read("web"), read("web2"), read("web2", "sda")) == (2, 1, 5)
     assert state("web") == ("running" if start else "shut off")
-    old, new = read_vm("web").stored, read_vm("web2").stored
+    old, new = read_vm("web", ClusterSnapshot()).stored, read_vm("web2", ClusterSnapshot()).stored
     assert old.uuid != new.uuid and old.parts[-1].name != new.parts[-1].name
     assert vm("snapshot web2 --json") == []
-    run_plan(plan_delete_volumes(read_vm("web")))
+    run_plan(plan_delete_volumes(read_vm("web", ClusterSnapshot())))
     assert list_files() == [str(NAS / "web2-sda.qcow2"), str(NAS / "web2-vda.qcow2")]
 
 
@@ -184,7 +187,7 @@ def test_a_template_cannot_change_while_it_has_linked_clones(vm):
     for words in ("template web --undo", "disk resize web vda 1G", "disk move web vda nas"):
         assert "other guests depend on local/web.qcow2: vm web2" in vm(words, 1)
     with pytest.raises(SlipwayError, match="vm web2"):
-        plan_delete_volumes(read_vm("web"))
+        plan_delete_volumes(read_vm("web", ClusterSnapshot()))
     vm("disk attach web2 local/web2-vda.qcow2")
     run(["virsh", "start", "--paused", "web2"])
     vm("disk move web2 vda local")
@@ -198,7 +201,7 @@ def managed(vm, monkeypatch, tmp_path):
     """`web` as HA runs it: a transient domain, which the resource agent starts from its copy."""
     make(folder=NAS)
     copy = definition_copy_path("vm-web")
-    write_copy(copy, read_vm("web").stored.xml)
+    write_copy(copy, read_vm("web", ClusterSnapshot()).stored.xml)
     run(["virsh", "undefine", "web"])
     standard = tmp_path / "resource.d/heartbeat/VirtualDomain"
     standard.parent.mkdir(parents=True)
@@ -210,8 +213,10 @@ def managed(vm, monkeypatch, tmp_path):
         settings = {"OCF_ROOT": str(tmp_path), "OCF_RESKEY_config": str(copy)}
         return plan_call(lambda: started and run(agent, env=settings, check=False))
 
-    monkeypatch.setattr(definition, "find_resource", lambda _kind, name: "vm-web" * (name == "web"))
-    monkeypatch.setattr(definition.owner, "read_active_nodes", lambda _keys: {})
+    monkeypatch.setattr(
+        definition, "find_resource", lambda _kind, name, _: "vm-web" * (name == "web")
+    )
+    monkeypatch.setattr(definition.owner, "read_active_nodes", lambda *_: {})
     monkeypatch.setattr(power, "plan_target_role", set_role)
     monkeypatch.setattr(rollback, "plan_retry", lambda *_: ())
     monkeypatch.setattr(power, "plan_pcs_cib_write", lambda *_words: plan_call(lambda: None))

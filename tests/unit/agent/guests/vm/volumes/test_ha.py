@@ -38,10 +38,10 @@ def cluster(monkeypatch):
 
     seen.change = change
     monkeypatch.setattr(
-        ha, "find_registration", lambda _: registration.Registration(resource, seen.job)
+        ha, "find_registration", lambda *_: registration.Registration(resource, seen.job)
     )
-    monkeypatch.setattr(registration, "sync_definitions", lambda: None)
-    monkeypatch.setattr(registration.ha, "remove_ha_guest", lambda _: seen.calls.append("leave"))
+    monkeypatch.setattr(registration, "publish", lambda *_: None)
+    monkeypatch.setattr(registration.ha, "remove_ha_guest", lambda *_: seen.calls.append("leave"))
     monkeypatch.setattr(registration.ha, "add_ha_guest", add)
     monkeypatch.setattr(ha.jobs, "read_guest_disks", lambda *_: seen)
     monkeypatch.setattr(ha.jobs, "replicate_guest", lambda *_: seen.calls.append("replicate"))

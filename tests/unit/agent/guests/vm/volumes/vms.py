@@ -1,6 +1,5 @@
 """VMs in real libvirt and QEMU. They have no operating system, so the monitor writes for them."""
 
-import os
 import re
 import shutil
 from contextlib import contextmanager
@@ -8,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from agent.cluster.snapshot import ClusterSnapshot
+from agent.core import process
 from agent.core.process import run
 from agent.core.template import TEMPLATES
 from agent.guest_model.disks import list_disks
@@ -18,7 +19,7 @@ from agent.storage import registry
 from agent.storage.images import POOL_PATH
 from agent.storage.model import Nfs
 from agent.storage.volumes.query import read_storages
-from tests.unit.agent.own_node import PROGRAMS, define, libvirt, own_folders, stand_in
+from tests.unit.agent.own_node import define, libvirt, own_folders
 
 NAS = MOUNTS / "nas"
 HOOK = Path("/etc/libvirt/hooks/qemu.d/slipway")
@@ -58,13 +59,18 @@ def open_node(memory, name="node1"):
 @contextmanager
 def failing_virsh(word, *, works):
     """virsh reports a failure if it gets this word. works: it has done its job before."""
-    work = '/usr/bin/virsh "$@"'
-    failure = f"{work if works else ':'}; exit 1"
-    stand_in("virsh", f'case " $* " in *" {word} "*) {failure} ;; esac; exec {work}')
+    execute = process.execute
+
+    def fail(call):
+        if call.argv[0] != "virsh" or word not in call.argv:
+            return execute(call)
+        if works:
+            execute(call)
+        return 1, b"", b""
+
     with pytest.MonkeyPatch.context() as patched:
-        patched.setenv("PATH", f"{PROGRAMS}:{os.environ['PATH']}")
+        patched.setattr(process, "execute", fail)
         yield
-    (PROGRAMS / "virsh").unlink()
 
 
 def remove_all():
@@ -99,7 +105,7 @@ def state(name):
 
 
 def find_disk(name, target):
-    vm = read_vm(name)
+    vm = read_vm(name, ClusterSnapshot())
     return vm, next(x for x in list_disks(vm.running or vm.stored) if x.target == target)
 
 
