@@ -42,7 +42,12 @@ class RefusedChangeError(SlipwayError):
 
 
 def change_section(
-    section: Section[T], edit: Callable[[T], T], *, dry_run: bool = False, summary: str = ""
+    section: Section[T],
+    edit: Callable[[T], T],
+    *,
+    dry_run: bool = False,
+    summary: str = "",
+    cluster: ClusterSnapshot | None = None,
 ) -> Change:
     """Validate and commit `edit(current value)`, and apply it to this node before returning.
 
@@ -54,7 +59,9 @@ def change_section(
     `summary` describes the change in the history, such as "add the storage nas".
     Raises NoQuorumError, other SlipwayErrors, and OSError.
     """
-    return change_sections({section: edit}, summary or f"change {section.name}", dry_run=dry_run)
+    return change_sections(
+        {section: edit}, summary or f"change {section.name}", dry_run=dry_run, cluster=cluster
+    )
 
 
 def change_sections(

@@ -30,3 +30,23 @@ def flush_files(*paths: str | Path) -> LibraryCall:
                 os.close(descriptor)
 
     return LibraryCall(("sync", *paths), flush)
+
+
+def delete_empty_directory(path: Path) -> LibraryCall:
+    """Delete a directory, unless it has entries."""
+    return LibraryCall(("rmdir", path), path.rmdir)
+
+
+def create_directory(path: Path, mode: int) -> LibraryCall:
+    """Create a new directory with exactly this mode."""
+
+    def create() -> None:
+        path.mkdir(mode)
+        path.chmod(mode)
+
+    return LibraryCall(("mkdir", f"--mode={mode:04o}", path), create)
+
+
+def change_owner(path: Path, user: int, group: int) -> LibraryCall:
+    """Give a file or directory to a user and group."""
+    return LibraryCall(("chown", f"{user}:{group}", path), lambda: os.chown(path, user, group))

@@ -16,6 +16,7 @@ from agent.core.operation import Plan, apply_plan
 from agent.core.progress import warn
 from agent.core.wait import poll_until
 from agent.guests.driver import Shutdown, load_driver
+from agent.guests.location import locate
 from agent.guests.start_order import read_start_metadata
 from agent.ha.failed_starts import plan_retry
 from agent.ha.model import parse_ha_resources
@@ -37,7 +38,7 @@ def choose_power_node(name: str, kind: GuestKind | None) -> str:
     That is the guest's node, which has its lock. Any member can instruct Pacemaker, so an
     HA-managed guest does not depend on a node that is offline or does not respond.
     """
-    node = owner.locate_guest(name, kind, ClusterSnapshot())
+    node = locate(name, kind)
     if node in ("", local_node_name()):
         return ""
     if not any(
@@ -72,13 +73,14 @@ def suspend(kind: GuestKind, name: str, *, suspended: bool, dry_run: bool) -> Pl
 
 def plan_start(kind: GuestKind, name: str, *, wait: bool = True) -> tuple[Command, ...]:
     """Plan to start a local or HA-managed guest, unless it runs. Raises SlipwayError."""
-    resource = _find_existing(kind, name)
+    cluster = ClusterSnapshot()
+    resource = _find_existing(kind, name, cluster)
     if not resource and load_driver(kind).read_state(name) in ("running", "paused"):
         return ()
-    return _plan_boot(kind, name, resource, wait=wait)
+    return _plan_boot(kind, name, resource, cluster, wait=wait)
 
 
-def plan_local_start(kind: GuestKind, name: str) -> tuple[Command, ...]:
+def plan_local_start(kind: GuestKind, name: str, cluster: ClusterSnapshot) -> tuple[Command, ...]:
     """Plan to start a stopped guest that is not HA-managed. Raises SlipwayError."""
     if read_start_metadata(make_guest_key(kind, name)).template:
         raise SlipwayError(
@@ -87,12 +89,14 @@ def plan_local_start(kind: GuestKind, name: str) -> tuple[Command, ...]:
             code=ErrorCode.CONFLICT,
         )
     driver = load_driver(kind)
-    return *driver.plan_repair(name, ClusterSnapshot()), *driver.plan_start(name, ClusterSnapshot())
+    return *driver.plan_repair(name, cluster), *driver.plan_start(name, cluster)
 
 
-def _plan_boot(kind: GuestKind, name: str, resource: str, *, wait: bool) -> tuple[Command, ...]:
+def _plan_boot(
+    kind: GuestKind, name: str, resource: str, cluster: ClusterSnapshot, *, wait: bool
+) -> tuple[Command, ...]:
     if not resource:
-        return plan_local_start(kind, name)
+        return plan_local_start(kind, name, cluster)
     # This node may only be instructing Pacemaker, because the guest's own node is offline.
     is_own = owner.locate_guest(name, kind, ClusterSnapshot()) in ("", local_node_name())
     repair = load_driver(kind).plan_repair(name, ClusterSnapshot()) if is_own else ()
@@ -102,7 +106,7 @@ def _plan_boot(kind: GuestKind, name: str, resource: str, *, wait: bool) -> tupl
 
 def plan_stop(kind: GuestKind, name: str, how: Shutdown = Shutdown()) -> tuple[Command, ...]:
     """Plan to stop a local or HA-managed guest, unless it is stopped. Raises SlipwayError."""
-    driver, resource = load_driver(kind), _find_existing(kind, name)
+    driver, resource = load_driver(kind), _find_existing(kind, name, ClusterSnapshot())
     # Pacemaker has its own timeout.
     is_left_to_pacemaker = resource and not (how.force or (how.kill and how.timeout))
     if resource and not how.force and (how.timeout or 0) > HA_SHUTDOWN_SECONDS:
@@ -128,7 +132,10 @@ def plan_restart(kind: GuestKind, name: str, how: Shutdown) -> tuple[Command, ..
     first, *others = plan_stop(kind, name, how)
     if resource := find_resource(kind, name, ClusterSnapshot()):
         first = replace(first, undo=plan_target_role(resource, started=True).argv)
-    return first, *others, *_plan_boot(kind, name, resource, wait=True)
+    boot = _plan_boot(kind, name, resource, cluster := ClusterSnapshot(), wait=True)
+    # The shutdown can take long, so the start must not rely on what has been read by now.
+    cluster.refresh()
+    return first, *others, *boot
 
 
 def plan_ha_state(kind: GuestKind, name: str, resource: str, state: str) -> tuple[Command, Command]:
@@ -154,9 +161,9 @@ def plan_ha_state(kind: GuestKind, name: str, resource: str, state: str) -> tupl
     return role, plan_described_call(wait, f"wait until Pacemaker has {state} {name}")
 
 
-def _find_existing(kind: GuestKind, name: str) -> str:
+def _find_existing(kind: GuestKind, name: str, cluster: ClusterSnapshot) -> str:
     """Return a guest's resource. Raises SlipwayError unless it has one, or is on this node."""
-    resource = find_resource(kind, name, ClusterSnapshot())
+    resource = find_resource(kind, name, cluster)
     if not resource and not is_on_this_node(kind, name):
         raise SlipwayError(
             f"the {load_driver(kind).noun} {name} does not exist",

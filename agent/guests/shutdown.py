@@ -10,6 +10,7 @@ import time
 from collections.abc import Collection
 from pathlib import Path
 
+from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command, run_plan
 from agent.core.errors import CommandFailed, SlipwayError, TransientError
 from agent.core.files import list_written_files, write_atomically
@@ -216,7 +217,7 @@ def _start(one: str) -> str:
     try:
         # A busy guest must not delay the others, and is retried with those that failed.
         with lock_guest(name, f"{kind} start", timeout=0):
-            run_plan(power.plan_local_start(kind, name), undo=False)
+            run_plan(power.plan_local_start(kind, name, ClusterSnapshot()), undo=False)
     except SlipwayError as error:
         return error.message
     return ""

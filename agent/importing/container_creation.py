@@ -14,7 +14,7 @@ from agent.guest_model.lxc.model import (
 )
 from agent.guest_model.port_policy import PortPolicy
 from agent.guests.container import plan, rootfs
-from agent.guests.container.creation import recheck_name
+from agent.guests.container.creation import plan_in_cluster
 from agent.guests.container.model import NestingRequest
 from agent.guests.images.compression import find_decompressor
 from agent.guests.metadata import MetadataRequest
@@ -75,7 +75,8 @@ def create_container(source: ContainerSource, storage: str | None, *, dry_run: b
         with creating(
             "container", container.name, None, ClusterSnapshot(), dry_run=dry_run, settings=settings
         ):
-            return apply_plan(recheck_name(container.name, commands), dry_run=dry_run, undo=True)
+            steps = plan_in_cluster(container.name, commands, ClusterSnapshot())
+            return apply_plan(steps, dry_run=dry_run, undo=True)
 
 
 def _configure(text: ContainerConfig, foreign: ForeignContainer) -> ContainerConfig:

@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from agent.access.node_access import check_clone_source
+from agent.cluster import local_daemons
 from agent.cluster.snapshot import ClusterSnapshot
 from agent.core.command_plan import Command
 from agent.core.errors import ContainerError, SlipwayError
@@ -39,6 +40,7 @@ from agent.guests.placement.new_guests import has_rules
 from agent.guests.placement.operations import GuestNeeds
 from agent.guests.settings.events import creating
 from agent.guests.templates.store import TemplateStore
+from agent.guests.vm.definition import plan_publish
 from agent.ha.placement.planner import Tenant
 from agent.node import config
 from agent.node.guest_lock import lock_guest, lock_guests
@@ -74,7 +76,7 @@ def choose_node_for(request: CreateRequest) -> str:
     return ""
 
 
-def create_container(request: CreateRequest) -> Plan:
+def create_container(request: CreateRequest, cluster: ClusterSnapshot) -> Plan:
     """Create a stopped container from a template. After a failure, nothing is left behind."""
     dns = request.apply_dns(DnsSettings())
     made = {} if request.no_default_nic else {0: networks.make_nic(request, {})}
@@ -107,10 +109,10 @@ def create_container(request: CreateRequest) -> Plan:
     with (
         lock_guest(container.name, "container create", skip=request.dry_run),
         reserving_number(
-            request.number, "container", container.name, ClusterSnapshot(), dry_run=request.dry_run
+            request.number, "container", container.name, cluster, dry_run=request.dry_run
         ),
     ):
-        check_name_free("container", container.name, ClusterSnapshot())
+        check_name_free("container", container.name, cluster)
         archive = TemplateStore().get(request.template).path
         volumes = query.read_container_volumes(record.storage)
         root = volumes[container.name].path
@@ -127,11 +129,11 @@ def create_container(request: CreateRequest) -> Plan:
             customize=customize,
             edit=edit,
         )
-        with creating(
-            "container", container.name, request.pool, ClusterSnapshot(), dry_run=request.dry_run
-        ):
+        with creating("container", container.name, request.pool, cluster, dry_run=request.dry_run):
             return apply_plan(
-                recheck_name(container.name, commands), dry_run=request.dry_run, undo=True
+                plan_in_cluster(container.name, commands, cluster),
+                dry_run=request.dry_run,
+                undo=True,
             )
 
 
@@ -174,16 +176,15 @@ def _hash_password(request: CreateRequest) -> str:
     return run(argv, input=f"{password}\n").stdout.strip() if password else ""
 
 
-def clone_container(request: CloneRequest) -> Plan:
+def clone_container(request: CloneRequest, cluster: ClusterSnapshot) -> Plan:
     """Clone a container, and warn about the parts that are not copied."""
     new = model.check_name(request.new)
     with (
-        reserving_number(
-            request.number, "container", new, ClusterSnapshot(), dry_run=request.dry_run
-        ),
+        reserving_number(request.number, "container", new, cluster, dry_run=request.dry_run),
         lock_guests((request.name, new), "container clone", skip=request.dry_run),
     ):
-        source = read_container(request.name)
+        cluster.refresh()
+        source = read_container(request.name, cluster)
         check_clone_source(source.name, source.config)
         own = {n: networks.renew_nic(nic) for n, nic in nics.parse_nics(source.config).items()}
         first = own.pop(0, ContainerNetwork("", query.generate_mac()))
@@ -193,7 +194,7 @@ def clone_container(request: CloneRequest) -> Plan:
         if request.interface:
             networks.check_conflicts(first, own)
         container = ContainerSpec(new, first, 0, 0, False, more)
-        check_name_free("container", new, ClusterSnapshot())
+        check_name_free("container", new, cluster)
         storage = query.choose_storage(config.load(), request.storage) if request.storage else None
         target = (storage, query.read_container_volumes(storage)) if storage else None
         seen, release = attachment.plan_release(source.seen)
@@ -203,19 +204,29 @@ def clone_container(request: CloneRequest) -> Plan:
             seen, container, source.volumes, linked=request.linked, target=target
         )
         _warn_about_uncopied_parts(source, new)
-        with creating("container", new, request.pool, ClusterSnapshot(), dry_run=request.dry_run):
-            return apply_plan(recheck_name(new, commands), dry_run=request.dry_run, undo=True)
+        with creating("container", new, request.pool, cluster, dry_run=request.dry_run):
+            return apply_plan(
+                plan_in_cluster(new, commands, cluster), dry_run=request.dry_run, undo=True
+            )
 
 
-def recheck_name(name: str, commands: Iterable[Command]) -> Iterator[Command]:
-    """Check the name again once other members can see it, in case one creates it meanwhile."""
+def plan_in_cluster(
+    name: str, commands: Iterable[Command], cluster: ClusterSnapshot
+) -> Iterator[Command]:
+    """Add the cluster's steps to the plan of a new container, which is published last.
+
+    The name is checked again once other members can see it, in case one creates it meanwhile.
+    """
 
     def write_and_check(write: Callable[[], object]) -> None:
         write()
-        owner.check_name_unused_elsewhere(name, ClusterSnapshot())
+        cluster.refresh()
+        owner.check_name_unused_elsewhere(name, cluster)
 
     metadata = str(model.container_dir(name) / METADATA_FILE)
-    return (replace(x, guard=write_and_check) if x.writes == metadata else x for x in commands)
+    yield from (replace(x, guard=write_and_check) if x.writes == metadata else x for x in commands)
+    if local_daemons.is_cluster_configured():
+        yield plan_publish([make_guest_key("container", name)], cluster)
 
 
 def _warn_about_uncopied_parts(source: Container, new: str) -> None:

@@ -15,10 +15,11 @@ from agent.core.command_plan import (
     command,
     delete_tree_argv,
     destructive_command,
-    plan_create_directory,
-    plan_write_file,
+    plan_replace_file,
 )
 from agent.core.errors import ContainerError, ErrorCode
+from agent.core.file_calls import create_directory, delete_empty_directory
+from agent.core.library_call import convert_to_words
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.identity import with_identity
@@ -246,9 +247,11 @@ def plan_container_dir(
     )
     return (
         # A power cut may have left an empty directory.
-        Command(("rmdir", str(folder)), may_fail=True, preconditions=free),
-        plan_create_directory(folder, "0711"),
-        plan_write_file(folder / METADATA_FILE, format_metadata(record)),
+        Command(delete_empty_directory(folder), may_fail=True, preconditions=free),
+        Command(
+            create_directory(folder, 0o711), convert_to_words(delete_tree_argv(folder)), makes=True
+        ),
+        plan_replace_file(folder / METADATA_FILE, format_metadata(record)),
     )
 
 
@@ -267,7 +270,7 @@ def require_no_disk(volumes: ContainerVolumes, container: str, name: str) -> Pre
 def _configure(name: str, text: str) -> Command:
     """Write the configuration with a new identity."""
     config = with_identity(ContainerConfig(text), str(uuid4()))
-    return plan_write_file(container_dir(name) / CONFIG_FILE, config.text)
+    return plan_replace_file(container_dir(name) / CONFIG_FILE, config.text)
 
 
 def check_stopped(seen: ContainerState) -> None:

@@ -15,6 +15,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from agent.core.command_plan import EVERY_LINE, Command, command
+from agent.core.file_calls import change_owner
 from agent.core.template import render
 from agent.guest_model.lxc.model import FIRST_ID, ID_COUNT, ContainerNetwork, ContainerSpec
 from agent.storage.volumes.meters import make_archive_meter
@@ -192,7 +193,7 @@ def plan_extract_template(template: Path, root: Path) -> tuple[Command, ...]:
     # The container's root cannot enter the store. tar detects no compression with `--file -`.
     inside = (*AS_CONTAINER_ROOT, *EXTRACT_COMMAND, *EXCLUDE_DEV_OPTIONS, "--file", "/dev/stdin")
     return (
-        command("chown", f"{FIRST_ID}:{FIRST_ID}", root),
+        Command(change_owner(root, FIRST_ID, FIRST_ID)),
         replace(
             command("sh", "-c", OPEN_ARCHIVE_SCRIPT, "sh", template, root, *inside),
             warnings=EVERY_LINE,

@@ -205,7 +205,7 @@ def _list_disk_sizes(request: CreateRequest, os: str, image: DiskImage | None) -
 def _start(request: CreateRequest) -> Plan:
     if not (bool(request.image or request.isos) if request.start is None else request.start):
         return Plan()
-    commands = load_driver("vm").plan_start(request.name)
+    commands = load_driver("vm").plan_start(request.name, ClusterSnapshot())
     try:
         return apply_plan(commands, dry_run=request.dry_run)
     except CommandFailed as error:

@@ -317,7 +317,7 @@ class _Move:
             name = self.container.name
             # A container that was too slow to shut down still runs.
             if self.may_restart and not self.stopped and query.read_state(name) != RUNNING:
-                run_plan(power.plan_local_start("container", name))
+                run_plan(power.plan_local_start("container", name, ClusterSnapshot()))
         except (SlipwayError, OSError) as error:
             warn(f"{self.container.name} did not start again: {error}")
 
